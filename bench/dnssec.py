@@ -23,7 +23,7 @@ from controllers.providers.hosted.parameters import DnssecPolicy, Parameters, bu
 from controllers.providers.hosted.zoneunit.layout import build_layout
 from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntry
 from kube.config import connect
-from operations.backup import dnssec_status
+from operations.read.store import dnssec_status
 from zonemodel.hosted_zone import HostedRecordSet
 from zonemodel.name import Fqdn
 

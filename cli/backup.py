@@ -11,8 +11,8 @@ import typer
 from cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
 from kube.client import Client
 from kube.errors import Forbidden
-from operations.backup import collect_backup, encode_backup, write_private
-from operations.name_server import list_joined_servers
+from operations.backup.archive import collect_backup, encode_backup, write_private
+from operations.read.name_servers import list_joined_servers
 
 
 def register(app: typer.Typer) -> None:

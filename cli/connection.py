@@ -19,9 +19,9 @@ from kube.errors import (
     Unauthorized,
     Unavailable,
 )
-from operations.api.warning_headers import receive_warning
-from operations.errors import CommandError, format_api_error
-from operations.notices import Notice, listen
+from operations.output.errors import CommandError, format_api_error
+from operations.output.notices import Notice, listen
+from operations.read.warning_headers import receive_warning
 from standalone.up.instances import select_files
 
 KubeconfigOption = Annotated[

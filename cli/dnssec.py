@@ -31,14 +31,13 @@ from kube import system
 from kube.client import Client
 from kube.errors import AlreadyExists, NotFound
 from kube.objects import ObjectKey
-from operations.backup import dnssec_status
-from operations.dnssec import read_bind_key, store_first_keys
-from operations.errors import CommandError
-from operations.record.store import get_zone, short_name
-from operations.record.values import InputError
-from operations.table import TableWriter
-from operations.zone.dnssec_keys import confirm_no_ds, export_keys, mark_keys, start_rollover
-from operations.zone.views import server_group_of
+from operations.output.errors import CommandError
+from operations.output.table import TableWriter
+from operations.read.store import dnssec_status, get_zone, short_name
+from operations.read.values import InputError
+from operations.read.views import server_group_of
+from operations.zones.dnssec_keys import confirm_no_ds, export_keys, mark_keys, start_rollover
+from operations.zones.key_store import read_bind_key, store_first_keys
 
 ZONE_ARGUMENT: Final = typer.Argument(metavar="ZONE", help=ZONE_HELP)
 KeyNamespaceOption = Annotated[str, typer.Option(metavar="NAME", help="Namespace in which the manager stores keys.")]

@@ -16,8 +16,8 @@ from pydantic import ValidationError
 from typer.core import TyperArgument, TyperCommand, TyperGroup, TyperOption
 
 from cli.output import escaped_output
-from operations.api.arguments import FALSE_VALUES, TRUE_VALUES
-from operations.zone.manifests import dump_yaml
+from operations.read.arguments import FALSE_VALUES, TRUE_VALUES
+from operations.read.manifests import dump_yaml
 
 _Result = TypeVar("_Result")
 _EXPECTED_VALUES: Final = {

@@ -14,13 +14,8 @@ from controllers.api.switches import DYNDNS
 from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name, uses_http
 from kube.client import Client
 from kube.objects import ObjectKey
-from operations.api.installation import find_up_address
-from operations.escaping import escape_line
-from operations.key_formats import Address, KeyFormat, check_server, format_key
-from operations.record.store import format_keys, short_name
-from operations.switches import find_key_warnings
-from operations.table import TableWriter
-from operations.update_keys import (
+from operations.access.key_formats import Address, KeyFormat, check_server, format_key
+from operations.access.update_keys import (
     NEEDS_ADOPTION,
     KeyRequest,
     create_key,
@@ -33,6 +28,11 @@ from operations.update_keys import (
     read_credentials,
     read_key,
 )
+from operations.output.escaping import escape_line
+from operations.output.table import TableWriter
+from operations.read.installation import find_up_address
+from operations.read.store import format_keys, short_name
+from operations.read.switches import find_key_warnings
 from zonemodel.name import validate_host_name
 
 NameArgument = Annotated[str, typer.Argument(metavar="NAME", help="Name of the UpdateKey.")]

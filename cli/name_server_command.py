@@ -17,15 +17,16 @@ from controllers.api.server_group import group_in
 from controllers.providers.hosted.parameters import NOTIFY_DESCRIPTION, parse_address_port
 from kube.client import Client
 from kube.objects import ObjectKey
-from operations.errors import CommandError
-from operations.name_server import NewServer, find_credential, issue_credential, list_name_servers, revoke_credential
-from operations.record.published import is_generated
-from operations.record.values import parse_name
-from operations.record.waiting import wait_error, with_progress
-from operations.table import TableWriter
-from operations.zone.manifests import Manifest, class_key
-from operations.zone.setting import NAME_SERVERS, ListMode
-from operations.zone.settings import SettingsPlan, apply_settings, check_settings, plan_settings, wait_for_settings
+from operations.access.name_server import NewServer, find_credential, issue_credential, revoke_credential
+from operations.change.waiting import wait_error, with_progress
+from operations.output.errors import CommandError
+from operations.output.table import TableWriter
+from operations.read.manifests import Manifest, class_key
+from operations.read.name_servers import list_name_servers
+from operations.read.published import is_generated
+from operations.read.setting import NAME_SERVERS, ListMode
+from operations.read.values import parse_name
+from operations.zones.settings import SettingsPlan, apply_settings, check_settings, plan_settings, wait_for_settings
 from server.credential import JOIN_VARIABLE, JoinCode
 from server.registration import NAMESPACE
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP

@@ -14,7 +14,7 @@ from typing import TextIO
 
 import typer
 
-from operations.escaping import escape_text
+from operations.output.escaping import escape_text
 
 
 class _EscapingStream(io.TextIOBase):

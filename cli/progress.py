@@ -11,7 +11,7 @@ import typer
 
 from cli.output import unescaped_stderr
 from kube import system
-from operations.progress import ProgressCallback
+from operations.output.progress import ProgressCallback
 
 _LINE_PERIOD_S: Final = 5.0
 

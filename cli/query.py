@@ -17,7 +17,7 @@ import typer
 
 from cli.flags import with_option_groups
 from kube.text import pluralize
-from operations.dns_client import (
+from operations.read.dns_client import (
     QueryError,
     QueryOptions,
     QueryResult,
@@ -172,7 +172,7 @@ def query_command(flags: QuestionFlags, transport_flags: TransportFlags) -> None
 
 def _find_server(transport: Transport) -> str:
     """Return the DNS address of a running `dns-api up`, or else the default address of a name server."""
-    from operations.api.installation import find_local_address  # Slow to import, and not needed with @SERVER.
+    from operations.read.installation import find_local_address  # Slow to import, and not needed with @SERVER.
 
     address = find_local_address()
     if address is None:

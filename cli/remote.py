@@ -10,7 +10,7 @@ import typer
 
 from controllers.providers.shared.source_zone import SourceZone
 from controllers.providers.shared.zone_access import MissingCredentialsError, ZoneBackend
-from operations.zone_access import ZONE_ACCESS
+from operations.imports.zone_access import ZONE_ACCESS
 
 
 @dataclass(frozen=True, slots=True)

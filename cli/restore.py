@@ -13,10 +13,10 @@ import typer
 
 from cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
 from kube.client import Client
-from operations.backup import SOURCES, load_backup, load_joined_servers
-from operations.name_server import describe_locked_out
-from operations.restore import RestoreRequest, check_restore, preview_restore, restore_backup
-from operations.restore_scope import find_saved_zone
+from operations.backup.archive import SOURCES, load_backup, load_joined_servers
+from operations.backup.restore import RestoreRequest, check_restore, preview_restore, restore_backup
+from operations.backup.restore_scope import find_saved_zone
+from operations.read.name_servers import describe_locked_out
 
 
 def register(app: typer.Typer) -> None:

@@ -11,9 +11,9 @@ from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_
 from cli.progress import show_progress
 from cli.verify import parse_resolvers
 from kube.client import Client
-from operations.record.access import Reader
-from operations.trace.result import Status
-from operations.trace.run import TraceRequest, trace_name
+from operations.diagnose.trace.result import Status
+from operations.diagnose.trace.run import TraceRequest, trace_name
+from operations.read.reader import Reader
 
 EXIT_CODES: Final = {Status.PROBLEM: 1, Status.UNKNOWN: 3}
 

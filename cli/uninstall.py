@@ -9,7 +9,7 @@ import typer
 from cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
 from kube.client import Client
 from kube.text import pluralize
-from operations.uninstall import FINALIZED_KINDS, remove_finalizers, require_stopped
+from operations.backup.uninstall import FINALIZED_KINDS, remove_finalizers, require_stopped
 
 
 def register(app: typer.Typer) -> None:

@@ -13,8 +13,8 @@ from cli.zone.arguments import ZONE_HELP
 from controllers.probe.address import Address, ServerName, parse_server
 from kube.client import Client
 from kube.objects import ObjectKey
-from operations.record.store import get_zone
-from operations.verify import VerifyRequest, verify_zone
+from operations.diagnose.verify import VerifyRequest, verify_zone
+from operations.read.store import get_zone
 
 
 def register(app: typer.Typer) -> None:

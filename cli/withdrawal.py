@@ -25,9 +25,9 @@ from kube.client import Client
 from kube.errors import NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
-from operations.record.values import InputError
-from operations.table import TableWriter
-from operations.withdrawal import Reservation, create_waiver, parse_reservation
+from operations.output.table import TableWriter
+from operations.read.values import InputError
+from operations.records.withdrawal import Reservation, create_waiver, parse_reservation
 
 HEADER: Final = ("NAME", "ZONE", "OWNER", "ADDRESS", "ACCEPTED", "WITHDRAWN", "READY", "REASON")
 EXIT_NOT_READY: Final = 1

@@ -9,10 +9,10 @@ from cli.console.pages import paginate
 from cli.console.server import Page, Redirect, Request
 from controllers.api.switches import AUDIT_RESOLVER
 from kube.objects import ObjectKey
-from operations.audit import NOT_DETECTED, list_findings, parse_causes, set_dismissed
-from operations.errors import CommandError
-from operations.notices import Notice, listen
-from operations.switches import read_switches
+from operations.diagnose.audit import NOT_DETECTED, list_findings, parse_causes, set_dismissed
+from operations.output.errors import CommandError
+from operations.output.notices import Notice, listen
+from operations.read.switches import read_switches
 
 
 async def audit(request: Request) -> Page | Redirect:

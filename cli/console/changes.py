@@ -24,28 +24,34 @@ from controllers.providers.shared.source_zone import SkipReason
 from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
-from operations.audit import find_change_warnings
-from operations.errors import CommandError, format_api_error, parse_causes
-from operations.plan.report import PlanReport
-from operations.record.access import Reader, is_partial
-from operations.record.changes import (
+from operations.change.audit import find_change_warnings
+from operations.change.builder import ImportTarget, ZoneImportError
+from operations.change.occlusion import ZoneAfterChanges
+from operations.change.predict.report import PlanReport
+from operations.change.records import (
     Change,
     ZoneEditor,
     apply_changes,
     discard_rejected,
     is_served,
     plan_changes,
-    wait_for,
     wait_for_changes,
 )
-from operations.record.glue import glue_of, read_glue, read_zone_class
-from operations.record.occlusion import ZoneAfterChanges
-from operations.record.rejection import rephrase
-from operations.record.retention import find_retention_warnings, require_removal
-from operations.record.reverse import reverse_zones
-from operations.record.routing import RoutingEdit
-from operations.record.store import Record, is_overridable, record_namespace, relative_name
-from operations.record.values import (
+from operations.change.rejection import rephrase
+from operations.change.retention import find_retention_warnings, require_removal
+from operations.imports.convergence import plan_records
+from operations.imports.formats.master_file import read_pasted_text
+from operations.imports.importer import format_problems, import_zone
+from operations.output.errors import CommandError, format_api_error, parse_causes
+from operations.read.classless import reverse_zones
+from operations.read.connection import RFC2136
+from operations.read.glue import glue_of, read_glue, read_zone_class
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.reader import Reader, is_partial
+from operations.read.routing import RoutingEdit
+from operations.read.store import Record, is_overridable, record_namespace, relative_name
+from operations.read.switches import find_health_warnings
+from operations.read.values import (
     ALIAS,
     EXAMPLES,
     InputError,
@@ -56,14 +62,11 @@ from operations.record.values import (
     parse_type,
     parse_value,
 )
-from operations.switches import find_health_warnings
-from operations.withdrawal import create_waiver, parse_reservation
-from operations.zone import lifecycle
-from operations.zone.approval import approve_change, guard_hash, read_blocked_change, wait_for_approval
-from operations.zone.builder import ImportTarget, ZoneImportError
-from operations.zone.connection import RFC2136
-from operations.zone.convergence import plan_records
-from operations.zone.eviction import (
+from operations.read.waiting import wait_for
+from operations.records.withdrawal import create_waiver, parse_reservation
+from operations.zones import lifecycle
+from operations.zones.approval import approve_change, guard_hash, read_blocked_change, wait_for_approval
+from operations.zones.eviction import (
     describe_eviction,
     evictions_of,
     find_evicted,
@@ -71,13 +74,10 @@ from operations.zone.eviction import (
     set_eviction,
     wait_until_evicted,
 )
-from operations.zone.formats.master_file import read_pasted_text
-from operations.zone.history import apply_rollback, format_content, plan_rollback
-from operations.zone.importer import format_problems, import_zone
-from operations.zone.manifests import Manifest, zone_ref_key
-from operations.zone.parent import with_delegation
-from operations.zone.secondary import create_with_key, has_tried_transfer, with_primaries
-from operations.zone.waiting import wait_for_new_zone
+from operations.zones.history import apply_rollback, format_content, plan_rollback
+from operations.zones.parent import with_delegation
+from operations.zones.secondary import create_with_key, has_tried_transfer, with_primaries
+from operations.zones.waiting import wait_for_new_zone
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import APEX, Fqdn, OwnerName
 from zonemodel.records import BODY_FIELDS, CORE_TYPES, RecordType

@@ -18,17 +18,17 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from kube.errors import KubeError
 from kube.informer import Informer
 from kube.objects import ObjectKey, ResourceRef
-from operations.api.conditions import find_condition, get_conditions
-from operations.api.identity import Identity, read_identity
-from operations.doctor.finding import load_runbook
-from operations.hostnames import RequestedHostname, list_endpoints, requested_hostnames
-from operations.record.access import Reader, is_partial
-from operations.record.apex import ApexRecord, read_apex_records
-from operations.record.store import DISABLED, LIVE, NEEDS_CONFIRMATION, Record, list_records, summarize_status
-from operations.switches import describe_denied_checks
-from operations.zone.approval import guard_hash, guard_reason
-from operations.zone.manifests import Manifest, zone_ref_key
-from operations.zone.secondary import secondary_status
+from operations.diagnose.doctor.finding import load_runbook
+from operations.read.apex import ApexRecord, read_apex_records
+from operations.read.conditions import find_condition, get_conditions
+from operations.read.hostnames import RequestedHostname, list_endpoints, requested_hostnames
+from operations.read.identity import Identity, read_identity
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.reader import Reader, is_partial
+from operations.read.store import DISABLED, LIVE, NEEDS_CONFIRMATION, Record, list_records, summarize_status
+from operations.read.switches import describe_denied_checks
+from operations.zones.approval import guard_hash, guard_reason
+from operations.zones.secondary import secondary_status
 from standalone.tokens import Role
 from zonemodel.name import is_at_or_below
 

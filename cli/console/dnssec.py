@@ -15,10 +15,10 @@ from cli.console.server import Page, Redirect, Request
 from cli.console.settings import read_own_zone, review_settings
 from controllers.providers.hosted.dnssec.keys import Role
 from kube.objects import ObjectKey
-from operations.errors import CommandError
-from operations.zone.dnssec_keys import ExportedKeys, awaits_ds_removal, confirm_no_ds, export_keys, start_rollover
-from operations.zone.manifests import Manifest
-from operations.zone.setting import DNSSEC
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.read.setting import DNSSEC
+from operations.zones.dnssec_keys import ExportedKeys, awaits_ds_removal, confirm_no_ds, export_keys, start_rollover
 
 
 async def dnssec(request: Request) -> Page | Redirect | web.Response:

@@ -11,12 +11,12 @@ from controllers.api.update_key import UPDATE_KEYS, uses_http
 from controllers.core.providercontract.field import is_subdomain
 from kube.errors import AlreadyExists
 from kube.objects import ObjectKey
-from operations.errors import CommandError
-from operations.key_formats import KeyFormat, format_key
-from operations.record.values import InputError
-from operations.switches import find_key_warnings
-from operations.update_keys import KeyRequest, create_key, delete_key, find_server
-from operations.zone.manifests import Manifest, zone_ref_key
+from operations.access.key_formats import KeyFormat, format_key
+from operations.access.update_keys import KeyRequest, create_key, delete_key, find_server
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.switches import find_key_warnings
+from operations.read.values import InputError
 
 
 async def keys(request: Request) -> Page | Redirect:

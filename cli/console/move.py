@@ -9,15 +9,15 @@ from cli.console.changes import WAIT_S, collect_errors
 from cli.console.cluster import zone_path
 from cli.console.server import Page, Redirect, Request
 from cli.console.settings import LIFE_CYCLE_WAIT_S, read_own_zone
-from operations.record.values import InputError
-from operations.zone.lifecycle import ZoneRequest, parse_provider
-from operations.zone.manifests import Manifest
+from operations.read.manifests import Manifest
+from operations.read.values import InputError
+from operations.zones.lifecycle import ZoneRequest, parse_provider
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import Fqdn
 
 
 async def move(request: Request) -> Page | Redirect:
-    from operations.zone import move as moves  # Loads every provider.
+    from operations.move import steps as moves  # Loads every provider.
 
     client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
     found = await moves.find_move(client, zone)

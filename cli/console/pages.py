@@ -16,21 +16,21 @@ from controllers.api.group import RECORD_SETS, ZONES
 from kube import system
 from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey
-from operations.doctor.checks import build_checks, run_check
-from operations.doctor.finding import CheckResult
-from operations.errors import CommandError
-from operations.record.access import is_partial
-from operations.record.apex import ApexRecord
-from operations.record.published import is_generated
-from operations.record.search import has_value, parse_network
-from operations.record.store import Record, get_zone
-from operations.record.values import InputError, parse_name
-from operations.trace.run import TraceRequest, trace_name
-from operations.zone.delegation import build_delegation
-from operations.zone.exporter import ExportOptions, ZoneExportError, export_zone
-from operations.zone.gather import gather, missing_settings
-from operations.zone.history import format_content, read_history, select_revisions
-from operations.zone.manifests import zone_ref_key
+from operations.diagnose.doctor.checks import build_checks, run_check
+from operations.diagnose.doctor.finding import CheckResult
+from operations.diagnose.trace.run import TraceRequest, trace_name
+from operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
+from operations.imports.gather import gather, missing_settings
+from operations.output.errors import CommandError
+from operations.read.apex import ApexRecord
+from operations.read.manifests import zone_ref_key
+from operations.read.published import is_generated
+from operations.read.reader import is_partial
+from operations.read.registrar import build_delegation
+from operations.read.search import has_value, parse_network
+from operations.read.store import Record, get_zone
+from operations.read.values import InputError, parse_name
+from operations.zones.history import format_content, read_history, select_revisions
 
 PAGE_SIZE: Final = 50
 _Row = TypeVar("_Row", Record, ApexRecord)

@@ -8,7 +8,7 @@ from contextlib import suppress
 import yaml
 
 from controllers.api.routing import HealthCheck, format_health_check
-from operations.record.routing import NO_EDIT, RoutingEdit, Spec, listed_values, routing_of
+from operations.read.routing import NO_EDIT, RoutingEdit, Spec, listed_values, routing_of
 
 
 def routing_form(spec: Spec) -> dict[str, str]:

@@ -9,11 +9,11 @@ from cli.console.pages import paginate, search_records
 from cli.console.server import Page, Redirect, Request
 from kube.errors import KubeError
 from kube.objects import ObjectKey
-from operations.record.apex import ApexRecord
-from operations.record.renumber import Renumbering, apply_renumbering, plan_renumbering, wait_for_renumbering
-from operations.record.search import parse_network
-from operations.record.store import Record
-from operations.zone.manifests import Manifest, zone_ref_key
+from operations.read.apex import ApexRecord
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.search import parse_network
+from operations.read.store import Record
+from operations.records.renumber import Renumbering, apply_renumbering, plan_renumbering, wait_for_renumbering
 
 
 async def search(request: Request) -> Page | Redirect:

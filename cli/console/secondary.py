@@ -9,11 +9,12 @@ from cli.console.cluster import zone_path
 from cli.console.server import Page, Redirect, Request
 from cli.console.settings import LIFE_CYCLE_WAIT_S, read_own_zone
 from controllers.api.group import ZONES
-from operations.name_server import list_name_servers, revoke_credential
-from operations.record.changes import wait_for
-from operations.record.store import find_owner
-from operations.zone.conversion import convert_zone, plan_conversion
-from operations.zone.secondary import is_transferred, request_retransfer, set_primaries
+from operations.access.name_server import revoke_credential
+from operations.imports.conversion import convert_zone, plan_conversion
+from operations.read.name_servers import list_name_servers
+from operations.read.store import find_owner
+from operations.read.waiting import wait_for
+from operations.zones.secondary import is_transferred, request_retransfer, set_primaries
 
 
 async def primaries(request: Request) -> Page | Redirect:

@@ -25,15 +25,15 @@ from cli.console.sessions import COOKIE, PROXY_ROOT, Session, Sessions, matches
 from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError, Unauthorized
 from kube.http_server import HttpLimits, is_trusted_host
 from kube.text import pluralize
-from operations.api.conditions import find_condition
-from operations.doctor.storage import find_storage_problem
-from operations.errors import CommandError, format_api_error
-from operations.record.access import is_partial
-from operations.record.published import is_generated
-from operations.record.store import is_overridable, summarize_status
-from operations.zone.secondary import secondary_status
-from operations.zone.setting import SOA_SETTINGS
-from operations.zone.views import server_group_of
+from operations.diagnose.doctor.storage import find_storage_problem
+from operations.output.errors import CommandError, format_api_error
+from operations.read.conditions import find_condition
+from operations.read.published import is_generated
+from operations.read.reader import is_partial
+from operations.read.setting import SOA_SETTINGS
+from operations.read.store import is_overridable, summarize_status
+from operations.read.views import server_group_of
+from operations.zones.secondary import secondary_status
 from standalone.tokens import name_of_token
 from standalone.up.console_login import Login, LoginStore
 

@@ -15,7 +15,7 @@ from cli.console.proxy import Proxy
 from kube import system
 from kube.client import Client
 from kube.errors import Unauthorized
-from operations.api.identity import read_identity
+from operations.read.identity import read_identity
 from standalone.tokens import name_of_token, token_user
 from standalone.up.console_login import Login, LoginStore
 

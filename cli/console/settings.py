@@ -11,16 +11,17 @@ from cli.console.cluster import zone_path
 from cli.console.server import Page, Redirect, Request
 from kube.errors import KubeError
 from kube.text import pluralize
-from operations.errors import CommandError
-from operations.record.access import is_partial
-from operations.record.store import format_keys
-from operations.zone import sharing
-from operations.zone.deletion import check_deletion, delete_zone, finish_deletion, plan_deletion
-from operations.zone.manifests import Manifest
-from operations.zone.parent import TTL_FIELD, build_delegation_patch, describe_delegation, removal_wait_s
-from operations.zone.saved import load_zone
-from operations.zone.setting import DNSSEC, SETTINGS, Edits, normalize, settings_of
-from operations.zone.settings import (
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.read.reader import is_partial
+from operations.read.setting import DNSSEC, SETTINGS, Edits, normalize, settings_of
+from operations.read.store import describe_delegation, format_keys
+from operations.read.views import patch_zone
+from operations.zones import sharing
+from operations.zones.deletion import check_deletion, delete_zone, finish_deletion, plan_deletion
+from operations.zones.parent import TTL_FIELD, build_delegation_patch, removal_wait_s
+from operations.zones.saved import load_zone
+from operations.zones.settings import (
     SettingsPlan,
     apply_settings,
     check_settings,
@@ -30,14 +31,13 @@ from operations.zone.settings import (
     read_shared_domains,
     wait_for_settings,
 )
-from operations.zone.undelete import (
+from operations.zones.undelete import (
     format_restoration,
     list_deleted_zones,
     restore_zone,
     undelete_zone,
     wait_until_restored,
 )
-from operations.zone.views import patch_zone
 
 LIFE_CYCLE_WAIT_S: Final = 60
 """How long a request waits for a Zone to disappear. The steps that follow cannot be left to the live status."""

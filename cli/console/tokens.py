@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from cli.console.changes import collect_errors
 from cli.console.server import Page, Redirect, Request
-from operations.record.values import InputError
-from operations.tokens import TokenRequest, create_token, list_tokens, revoke_token
+from operations.access.tokens import TokenRequest, create_token, list_tokens, revoke_token
+from operations.read.values import InputError
 from standalone.tokens import Role
 
 

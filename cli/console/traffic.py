@@ -16,8 +16,8 @@ from controllers.api.group import ENDPOINT_SLICES
 from kube import system
 from kube.client import Client
 from kube.errors import KubeError
-from operations.api.installation import installed_name
-from operations.zone_servers import SERVER_SELECTOR
+from operations.diagnose.zone_servers import SERVER_SELECTOR
+from operations.read.installation import installed_name
 from standalone.up.web_console import MAX_SAMPLES, SAMPLE_INTERVAL_S, Sample
 
 METRIC: Final = "dns_api_server_queries_total"

@@ -8,13 +8,11 @@ from cli.console.server import Page, Redirect, Request
 from controllers.api.switches import source_switch
 from controllers.apps.registry import SOURCES
 from kube.objects import ObjectKey
-from operations.errors import CommandError
-from operations.record.access import is_partial
-from operations.record.store import find_owner
-from operations.switches import read_switches
-from operations.zone.reverse import FIELD as REVERSE_FIELD
-from operations.zone.reverse import build_reverse_patch, format_forward_zones
-from operations.zone.views import (
+from operations.output.errors import CommandError
+from operations.read.reader import is_partial
+from operations.read.store import find_owner
+from operations.read.switches import read_switches
+from operations.read.views import (
     SOURCE_FIELDS,
     build_include_patch,
     build_sources_patch,
@@ -22,6 +20,8 @@ from operations.zone.views import (
     list_other_views,
     patch_zone,
 )
+from operations.zones.reverse import FIELD as REVERSE_FIELD
+from operations.zones.reverse import build_reverse_patch, format_forward_zones
 from zonemodel.reverse import is_reverse_domain
 
 

@@ -9,9 +9,9 @@ import typer
 from cli.connection import ContextOption, KubeconfigOption, SystemNamespaceOption, connect, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, print_data
 from kube.client import Client
-from operations.doctor.checks import build_checks, run_check
-from operations.doctor.finding import failed, format_findings, is_healthy, ok
-from operations.doctor.memory import LowMemoryError, check_free_memory
+from operations.diagnose.doctor.checks import build_checks, run_check
+from operations.diagnose.doctor.finding import failed, format_findings, is_healthy, ok
+from operations.read.scan import LowMemoryError, check_free_memory
 
 
 def register(app: typer.Typer) -> None:

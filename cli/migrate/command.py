@@ -24,7 +24,18 @@ from controllers.providers.shared.api import DeletionPolicy, ProviderBinding
 from controllers.providers.shared.source_zone import SourceZone
 from controllers.registry import REGISTRATIONS
 from kube import system
-from operations.dns_client import (
+from operations.change.builder import ImportTarget, ZoneImportError, zone_object_name
+from operations.imports.external_dns import (
+    DEFAULT_OWNER_ID,
+    REGISTRY_TYPES,
+    Affix,
+    MigrationOptions,
+    MigrationPlan,
+    plan_migration,
+    txt_names,
+)
+from operations.imports.zone_access import REMOTE_FLAGS, ZONE_ACCESS
+from operations.read.dns_client import (
     QueryError,
     QueryOptions,
     Question,
@@ -35,20 +46,9 @@ from operations.dns_client import (
     send_query,
     transfer_zone,
 )
-from operations.migrate.plan import (
-    DEFAULT_OWNER_ID,
-    REGISTRY_TYPES,
-    Affix,
-    MigrationOptions,
-    MigrationPlan,
-    plan_migration,
-    txt_names,
-)
-from operations.providers import find_registration
-from operations.zone.builder import ImportTarget, ZoneImportError, zone_object_name
-from operations.zone.manifests import ManifestFormat, dump_manifests
-from operations.zone.tracking import derive_owner_id, track_ownership
-from operations.zone_access import REMOTE_FLAGS, ZONE_ACCESS
+from operations.read.manifests import ManifestFormat, dump_manifests
+from operations.read.providers import find_registration
+from operations.read.tracking import derive_owner_id, track_ownership
 from ownership.errors import BackendError
 from zonemodel.name import Fqdn, to_wire, validate_domain_name
 from zonemodel.rrset import RRset, ZoneData

@@ -13,8 +13,8 @@ from cli.flags import with_option_groups
 from kube.client import Client
 from kube.documents import Document, DocumentError, read_documents
 from kube.text import pluralize
-from operations.apply import ApplyOptions, ApplyResult, apply_documents
-from operations.escaping import escape_line
+from operations.change.manifests import ApplyOptions, ApplyResult, apply_documents
+from operations.output.escaping import escape_line
 
 FilenamesOption = Annotated[
     list[str],

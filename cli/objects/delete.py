@@ -22,9 +22,9 @@ from kube.documents import Document, read_documents
 from kube.errors import Forbidden, KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
-from operations.api.conditions import DeletionGoal
-from operations.api.discovery import ResourceMapper, complete_resource_type, parse_resource_args
-from operations.errors import CommandError, format_api_error
+from operations.output.errors import CommandError, format_api_error
+from operations.read.conditions import DeletionGoal
+from operations.read.discovery import ResourceMapper, complete_resource_type, parse_resource_args
 
 MAX_CONCURRENT_DELETES: Final = 16
 
@@ -148,8 +148,8 @@ async def _warn_about_dependents(client: Client, namespace: str, targets: Sequen
     record_sets, zones = ({each.key for each in targets if each.kind.ref == ref} for ref in (RECORD_SETS, ZONES))
     if not record_sets and not zones:
         return
-    from operations.audit import find_deletion_warnings  # Slow to import.
-    from operations.record.access import Reader
+    from operations.change.audit import find_deletion_warnings
+    from operations.read.reader import Reader
 
     for warning in await find_deletion_warnings(Reader(client, namespace), record_sets=record_sets, zones=zones):
         typer.echo(f"warning: {warning}", err=True)

@@ -24,10 +24,10 @@ from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
 from kube.text import pluralize
 from kube.timestamp import utc_now
-from operations.api.conditions import get_conditions, observed_generation, pending_reasons
-from operations.api.discovery import API_GROUP, complete_resource_type
-from operations.table import TableWriter
-from operations.zone.manifests import zone_ref_key
+from operations.output.table import TableWriter
+from operations.read.conditions import get_conditions, observed_generation, pending_reasons
+from operations.read.discovery import API_GROUP, complete_resource_type
+from operations.read.manifests import zone_ref_key
 from standalone.printing.age import format_age
 
 Manifest = Mapping[str, Any]

@@ -16,9 +16,9 @@ from kube.client import Client
 from kube.objects import ResourceRef
 from kube.timestamp import parse_time, utc_now
 from kube.watch import WatchScope, list_and_watch
-from operations.api.discovery import ResourceMapper, parse_resource_args
-from operations.errors import CommandError
-from operations.table import TableWriter
+from operations.output.errors import CommandError
+from operations.output.table import TableWriter
+from operations.read.discovery import ResourceMapper, parse_resource_args
 from standalone.printing.age import format_age
 
 Event = Mapping[str, Any]

@@ -19,9 +19,9 @@ from kube.errors import Gone, KubeError, RetryableError
 from kube.ratelimit import map_concurrently
 from kube.timestamp import utc_now
 from kube.watch import WatchScope, watch_from
-from operations.api.discovery import ResourceMapper, complete_resource_type, parse_resource_args
-from operations.errors import CommandError
-from operations.table import Columns, TableWriter, as_table
+from operations.output.errors import CommandError
+from operations.output.table import Columns, TableWriter, as_table
+from operations.read.discovery import ResourceMapper, complete_resource_type, parse_resource_args
 
 MAX_CONCURRENT_READS: Final = 16
 

@@ -18,9 +18,9 @@ from kube.client import Client
 from kube.discovery import ApiResource
 from kube.objects import ObjectKey
 from kube.watch import ObjectChange, WatchScope, list_and_watch
-from operations.api.conditions import ConditionGoal, DeletionGoal, Goal
-from operations.api.discovery import ResourceArg, ResourceMapper, complete_resource_type, parse_resource_args
-from operations.errors import CommandError
+from operations.output.errors import CommandError
+from operations.read.conditions import ConditionGoal, DeletionGoal, Goal
+from operations.read.discovery import ResourceArg, ResourceMapper, complete_resource_type, parse_resource_args
 
 FIRST_PROGRESS_S: Final = 1.0
 REPEATED_PROGRESS_S: Final = 30.0

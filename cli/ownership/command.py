@@ -28,8 +28,8 @@ from cli.ownership.report import (
 from cli.progress import show_progress
 from cli.remote import RemoteFlags
 from kube import system
-from operations.dns_client import QueryError, Transport, read_tsig_key, resolve_server
-from operations.zone_access import REMOTE_FLAGS
+from operations.imports.zone_access import REMOTE_FLAGS
+from operations.read.dns_client import QueryError, Transport, read_tsig_key, resolve_server
 from ownership.backends.protocol import Backend
 from ownership.backends.rfc2136 import Rfc2136Backend
 from ownership.backends.zone_file import open_zone_file

@@ -11,8 +11,8 @@ import typer
 
 from cli.flags import OutputFormat, print_data
 from kube.text import pluralize
-from operations.escaping import escape_line
-from operations.table import TableWriter
+from operations.output.escaping import escape_line
+from operations.output.table import TableWriter
 from ownership.entry import Entry
 from ownership.legacy import (
     LegacyMarker,

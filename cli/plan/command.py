@@ -15,11 +15,11 @@ from kube.client import Client
 from kube.documents import Document, DocumentError, read_documents
 from kube.errors import Forbidden
 from kube.timestamp import format_now
-from operations.apply import ApplyOptions
-from operations.errors import CommandError
-from operations.escaping import escape_line
-from operations.plan.dry_run import DryRun
-from operations.plan.manifests import build_report, find_unserved, list_objects
+from operations.change.manifests import ApplyOptions
+from operations.change.predict.dry_run import DryRun
+from operations.change.predict.manifests import build_report, find_unserved, list_objects
+from operations.output.errors import CommandError
+from operations.output.escaping import escape_line
 
 
 class PlanFormat(StrEnum):

@@ -20,38 +20,32 @@ from kube.client import Client
 from kube.errors import AlreadyExists, Conflict
 from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
-from operations.errors import CommandError
-from operations.escaping import escape_line
-from operations.record.access import CachingReader, Reader, is_partial
-from operations.record.apex import ApexRecord, read_apex_records
-from operations.record.changes import (
-    ADDRESSES,
-    Change,
-    ZoneEditor,
-    apply_changes,
-    is_rejected,
-    plan_changes,
-)
-from operations.record.glue import glue_of, read_zone_class
-from operations.record.occlusion import ZoneAfterChanges
-from operations.record.retention import find_retention_warnings, require_removal
-from operations.record.routing import NO_EDIT, RoutingEdit, routing_of
-from operations.record.search import has_value
-from operations.record.store import (
+from operations.change.occlusion import ZoneAfterChanges
+from operations.change.records import ADDRESSES, Change, ZoneEditor, apply_changes, plan_changes
+from operations.change.retention import find_retention_warnings, require_removal
+from operations.change.waiting import wait_unless_blocked
+from operations.output.errors import CommandError
+from operations.output.escaping import escape_line
+from operations.output.table import TableWriter
+from operations.read.apex import ApexRecord, read_apex_records
+from operations.read.glue import glue_of, read_zone_class
+from operations.read.manifests import Manifest, ManifestFormat, dump_manifests, zone_ref_key
+from operations.read.reader import CachingReader, Reader, is_partial
+from operations.read.routing import NO_EDIT, RoutingEdit, routing_of
+from operations.read.search import has_value
+from operations.read.store import (
     Record,
     get_zone,
     infer_zone,
     infer_zones,
     is_overridable,
+    is_rejected,
     list_records,
     record_namespace,
     relative_name,
 )
-from operations.record.values import ALIAS, InputError, alias_target, is_alias, parse_ttl, parse_type
-from operations.record.waiting import wait_unless_blocked
-from operations.switches import find_health_warnings
-from operations.table import TableWriter
-from operations.zone.manifests import Manifest, ManifestFormat, dump_manifests, zone_ref_key
+from operations.read.switches import find_health_warnings
+from operations.read.values import ALIAS, InputError, alias_target, is_alias, parse_ttl, parse_type
 from zonemodel.name import APEX, OwnerName, is_at_or_below
 from zonemodel.records import RecordType
 
@@ -322,7 +316,7 @@ async def _find_zone(client: Client, record: RecordArguments, namespace: str) ->
 
 
 def _dismiss(record: RecordArguments, texts: Sequence[str], flags: WriteFlags) -> None:
-    from operations.audit import DISMISSIBLE, parse_causes, set_dismissed  # `record list` does not need it.
+    from operations.diagnose.audit import DISMISSIBLE, parse_causes, set_dismissed  # `record list` does not need it.
 
     connection = flags.connect()
 
@@ -348,7 +342,7 @@ def _dismiss(record: RecordArguments, texts: Sequence[str], flags: WriteFlags) -
 
 
 def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
-    from operations.audit import find_change_warnings  # `record list` does not need it.
+    from operations.change.audit import find_change_warnings
 
     connection = flags.connect()
     own = connection.namespace
@@ -599,7 +593,7 @@ def replace_command(
 
     Exit codes: 0 success; 1 the change failed or was not confirmed; 2 usage error; 3 something keeps an old address.
     """
-    from operations.record import renumber  # Slow to import.
+    from operations.records import renumber  # Slow to import.
 
     connection = flags.connect()
     planned: list[renumber.RenumberPlan] = []

@@ -11,7 +11,7 @@ import structlog
 import typer
 
 from kube.log_stream import nonblocking_stderr
-from operations.escaping import escape_line, escape_text
+from operations.output.escaping import escape_line, escape_text
 
 
 class LogLevel(StrEnum):

@@ -236,7 +236,7 @@ def up_command(
 
 
 async def _save_zone(client: Client, zone: dict[str, Any]) -> None:
-    from operations.zone.deletion import save_before_deletion  # Slow to import, and rarely needed.
+    from operations.zones.deletion import save_before_deletion  # Slow to import, and rarely needed.
 
     await save_before_deletion(client, zone)
 

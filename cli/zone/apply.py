@@ -12,10 +12,8 @@ from cli.progress import show_progress
 from controllers.api.meta import NamespacedRef
 from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
-from operations.api.warning_headers import defer_warnings, report_warnings
-from operations.providers import record_style
-from operations.verify import Comparison
-from operations.zone.apply import (
+from operations.diagnose.verify import Comparison
+from operations.imports.apply import (
     ImportOptions,
     ImportPlan,
     carry_out_import,
@@ -23,8 +21,10 @@ from operations.zone.apply import (
     import_target,
     plan_import,
 )
-from operations.zone.importer import ZoneImport, format_problems, format_summary
-from operations.zone.lifecycle import (
+from operations.imports.importer import ZoneImport, format_problems, format_summary
+from operations.read.providers import record_style
+from operations.read.warning_headers import defer_warnings, report_warnings
+from operations.zones.lifecycle import (
     ZoneRequest,
 )
 from zonemodel.name import owner_fqdn

@@ -6,11 +6,11 @@ from cli.connection import run_with_client
 from cli.record.command import WriteFlags
 from cli.zone.arguments import YesOption, ZoneArgument, require_confirmation
 from kube.client import Client
-from operations.record.changes import format_diff
-from operations.record.store import get_zone, list_records
-from operations.record.waiting import wait_error, with_progress
-from operations.zone.approval import BlockedChange, approve_change, guard_hash, read_blocked_change, wait_for_approval
-from operations.zone.manifests import Manifest
+from operations.change.records import format_diff
+from operations.change.waiting import wait_error, with_progress
+from operations.read.manifests import Manifest
+from operations.read.store import get_zone, list_records
+from operations.zones.approval import BlockedChange, approve_change, guard_hash, read_blocked_change, wait_for_approval
 from zonemodel.name import OwnerName, owner_fqdn
 
 

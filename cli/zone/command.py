@@ -17,10 +17,10 @@ from cli.zone.arguments import ZONE_HELP
 from kube import system
 from kube.client import Client
 from kube.objects import ObjectKey
-from operations.record.store import get_zone
-from operations.zone.exporter import ALIAS_WARNING, ExportOptions, ZoneExportError, export_zone
-from operations.zone.gather import gather, missing_settings
-from operations.zone.manifests import Manifest, ManifestError, load_manifests
+from operations.imports.exporter import ALIAS_WARNING, ExportOptions, ZoneExportError, export_zone
+from operations.imports.gather import gather, missing_settings
+from operations.read.manifests import Manifest, ManifestError, load_manifests
+from operations.read.store import get_zone
 
 
 @dataclass(frozen=True, slots=True)

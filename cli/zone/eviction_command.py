@@ -14,10 +14,11 @@ from controllers.api.zone_unit import UnitRecordSet
 from kube.client import Client
 from kube.objects import ObjectKey
 from kube.text import pluralize
-from operations.errors import CommandError
-from operations.record.store import get_zone
-from operations.record.waiting import wait_error, with_progress
-from operations.zone.eviction import (
+from operations.change.waiting import wait_error, with_progress
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.read.store import get_zone
+from operations.zones.eviction import (
     describe_eviction,
     evictions_of,
     find_evicted,
@@ -25,7 +26,6 @@ from operations.zone.eviction import (
     set_eviction,
     wait_until_evicted,
 )
-from operations.zone.manifests import Manifest
 from zonemodel.name import OwnerName, owner_fqdn
 
 

@@ -18,12 +18,13 @@ from kube.client import Client
 from kube.errors import AlreadyExists, Conflict
 from kube.objects import ObjectKey
 from kube.timestamp import format_micro_time, utc_now
-from operations.errors import CommandError
-from operations.escaping import escape_line
-from operations.record.store import get_zone, relative_name
-from operations.record.waiting import wait_unless_blocked
-from operations.table import TableWriter
-from operations.zone.history import (
+from operations.change.waiting import wait_unless_blocked
+from operations.output.errors import CommandError
+from operations.output.escaping import escape_line
+from operations.output.table import TableWriter
+from operations.read.manifests import Manifest
+from operations.read.store import get_zone, relative_name
+from operations.zones.history import (
     History,
     RollbackPlan,
     apply_rollback,
@@ -32,7 +33,6 @@ from operations.zone.history import (
     read_history,
     select_revisions,
 )
-from operations.zone.manifests import Manifest
 from zonemodel.name import OwnerName, owner_fqdn
 
 

@@ -24,15 +24,11 @@ from kube import system
 from kube.client import Client
 from kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid
 from kube.text import pluralize
-from operations.dns_client import QueryError, Transport, read_tsig_key, resolve_server, transfer_zone
-from operations.errors import CommandError, format_api_error
-from operations.providers import find_registration
-from operations.verify import VerifyRequest
-from operations.zone.apply import ImportOptions, plan_import
-from operations.zone.builder import ImportTarget, ZoneImportError, zone_object_name
-from operations.zone.connection import RFC2136, ServerConnection, parse_connection
-from operations.zone.formats.master_file import read_master_text, read_pasted_text
-from operations.zone.importer import (
+from operations.change.builder import ImportTarget, ZoneImportError, zone_object_name
+from operations.diagnose.verify import VerifyRequest
+from operations.imports.apply import ImportOptions, plan_import
+from operations.imports.formats.master_file import read_master_text, read_pasted_text
+from operations.imports.importer import (
     ZoneImport,
     format_apex,
     format_derived_warning,
@@ -42,11 +38,16 @@ from operations.zone.importer import (
     import_zone,
     zone_domain,
 )
-from operations.zone.lifecycle import ZoneRequest, parse_name_server, parse_provider
-from operations.zone.manifests import ManifestFormat, dump_manifests
-from operations.zone.sources import FoundZones, read_zones
-from operations.zone.tsig import parse_primary_key
-from operations.zone_access import REMOTE_FLAGS
+from operations.imports.sources import FoundZones, read_zones
+from operations.imports.zone_access import REMOTE_FLAGS
+from operations.output.errors import CommandError, format_api_error
+from operations.read.connection import RFC2136
+from operations.read.dns_client import QueryError, Transport, read_tsig_key, resolve_server, transfer_zone
+from operations.read.manifests import ManifestFormat, dump_manifests
+from operations.read.providers import find_registration
+from operations.zones.connection import ServerConnection, parse_connection
+from operations.zones.lifecycle import ZoneRequest, parse_name_server, parse_provider
+from operations.zones.tsig import parse_primary_key
 from ownership.errors import BackendError
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import validate_domain_name

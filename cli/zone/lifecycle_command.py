@@ -19,40 +19,49 @@ from kube.client import Client
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from kube.timestamp import format_time
-from operations.backup import dnssec_status
-from operations.errors import CommandError
-from operations.record.access import Reader, is_partial
-from operations.record.apex import is_hosted
-from operations.record.changes import is_served, wait_for
-from operations.record.published import is_generated
-from operations.record.reverse import is_classless_zone, reverse_zones
-from operations.record.store import format_keys, get_zone, guard_message, list_records, short_name, summarize_status
-from operations.record.values import parse_domain
-from operations.record.waiting import wait_error, with_progress
-from operations.zone.deletion import Deletion, check_deletion, delete_zone, finish_deletion, plan_deletion
-from operations.zone.lifecycle import (
+from operations.change.records import is_served
+from operations.change.waiting import wait_error, with_progress
+from operations.output.errors import CommandError
+from operations.read.apex import is_hosted
+from operations.read.classless import is_classless_zone, reverse_zones
+from operations.read.manifests import Manifest, class_key, zone_ref_key
+from operations.read.published import is_generated
+from operations.read.reader import Reader, is_partial
+from operations.read.setting import DNSSEC
+from operations.read.store import (
+    describe_delegation,
+    dnssec_status,
+    format_keys,
+    get_zone,
+    guard_message,
+    list_records,
+    short_name,
+    summarize_status,
+)
+from operations.read.values import parse_domain
+from operations.read.views import server_group_of
+from operations.read.waiting import wait_for
+from operations.zones.deletion import Deletion, check_deletion, delete_zone, finish_deletion, plan_deletion
+from operations.zones.lifecycle import (
     ZoneRequest,
     build_zone,
     is_requested_zone,
     parse_provider,
     warn_about_public_reverse_zones,
 )
-from operations.zone.manifests import Manifest, class_key, zone_ref_key
-from operations.zone.parent import describe_delegation, removal_wait_s, wait_for_delegation, with_delegation
-from operations.zone.reverse import describe_forward_zones
-from operations.zone.saved import SavedZone, load_zone
-from operations.zone.secondary import create_with_key, has_tried_transfer, secondary_status, with_primaries
-from operations.zone.setting import DNSSEC
-from operations.zone.settings import apply_settings, check_settings, is_disabling, is_signed, plan_settings
-from operations.zone.undelete import (
+from operations.zones.parent import removal_wait_s, wait_for_delegation, with_delegation
+from operations.zones.reverse import describe_forward_zones
+from operations.zones.saved import SavedZone, load_zone
+from operations.zones.secondary import create_with_key, has_tried_transfer, secondary_status, with_primaries
+from operations.zones.settings import apply_settings, check_settings, is_disabling, is_signed, plan_settings
+from operations.zones.undelete import (
     find_undeletable,
     format_restoration,
     restore_zone,
     undelete_zone,
     wait_until_restored,
 )
-from operations.zone.views import server_group_of
-from operations.zone.waiting import wait_for_new_zone
+from operations.zones.waiting import wait_for_new_zone
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import Fqdn
 

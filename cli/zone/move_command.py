@@ -15,11 +15,7 @@ from cli.zone.settings_command import format_delegation
 from kube.client import Client
 from kube.objects import ObjectKey
 from kube.text import format_list
-from operations.errors import CommandError
-from operations.record.store import format_keys
-from operations.zone.lifecycle import ZoneRequest, parse_provider
-from operations.zone.manifests import Manifest
-from operations.zone.move import (
+from operations.move.steps import (
     MAX_LISTED,
     Move,
     cancel_move,
@@ -32,8 +28,12 @@ from operations.zone.move import (
     plan_move,
     start_move,
 )
-from operations.zone.parent import removal_wait_s
-from operations.zone.secondary import with_primaries
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.read.store import format_keys
+from operations.zones.lifecycle import ZoneRequest, parse_provider
+from operations.zones.parent import removal_wait_s
+from operations.zones.secondary import with_primaries
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import Fqdn
 

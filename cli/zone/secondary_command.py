@@ -16,14 +16,14 @@ from controllers.api.group import ZONES
 from kube.client import Client
 from kube.objects import ObjectKey
 from kube.text import pluralize
-from operations.errors import CommandError
-from operations.record.changes import wait_for
-from operations.record.store import find_owner, get_zone
-from operations.record.waiting import with_progress
-from operations.zone.connection import change_connection, uses_own_server
-from operations.zone.manifests import Manifest
-from operations.zone.secondary import is_transferred, only_primary, request_retransfer, secondary_status, set_primaries
-from operations.zone.tsig import parse_primary_key
+from operations.change.waiting import with_progress
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.read.store import find_owner, get_zone
+from operations.read.waiting import wait_for
+from operations.zones.connection import change_connection, uses_own_server
+from operations.zones.secondary import is_transferred, only_primary, request_retransfer, secondary_status, set_primaries
+from operations.zones.tsig import parse_primary_key
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,7 +135,7 @@ def convert_command(
 
     The transferred records become RecordSets. The primary does not have to be reachable.
     """
-    from operations.zone.conversion import convert_zone, plan_conversion  # The importer is slow to import.
+    from operations.imports.conversion import convert_zone, plan_conversion  # The importer is slow to import.
 
     if not flags.wait:
         raise typer.BadParameter("a conversion has steps that wait for each other", param_hint="--no-wait")

@@ -16,25 +16,15 @@ from cli.zone.secondary_command import SecondaryFlags, change_source
 from cli.zone.views_command import source_rows
 from kube.client import Client
 from kube.objects import ObjectKey
-from operations.api.conditions import pending_reasons
-from operations.backup import dnssec_status
-from operations.errors import CommandError
-from operations.escaping import escape_line
-from operations.record.apex import read_apex_records
-from operations.record.store import format_keys, get_zone, guard_message, list_records, summarize_status
-from operations.record.waiting import wait_error, with_progress
-from operations.table import TableWriter
-from operations.zone.delegation import Delegation, build_delegation
-from operations.zone.manifests import Manifest, class_key
-from operations.zone.parent import (
-    build_delegation_patch,
-    describe_delegation,
-    has_automatic_delegation,
-    wait_for_delegation,
-)
-from operations.zone.reverse import build_reverse_patch, describe_forward_zones, format_forward_zones
-from operations.zone.secondary import secondary_status
-from operations.zone.setting import (
+from operations.change.waiting import wait_error, with_progress
+from operations.output.errors import CommandError
+from operations.output.escaping import escape_line
+from operations.output.table import TableWriter
+from operations.read.apex import read_apex_records
+from operations.read.conditions import pending_reasons
+from operations.read.manifests import Manifest, class_key
+from operations.read.registrar import Delegation, build_delegation
+from operations.read.setting import (
     CHANGE_GUARD,
     DNSSEC,
     GUARD_MIN_RECORDS,
@@ -46,7 +36,20 @@ from operations.zone.setting import (
     normalize,
     settings_of,
 )
-from operations.zone.settings import (
+from operations.read.store import (
+    describe_delegation,
+    dnssec_status,
+    format_keys,
+    get_zone,
+    guard_message,
+    list_records,
+    summarize_status,
+)
+from operations.read.views import patch_zone, server_group_of
+from operations.zones.parent import build_delegation_patch, has_automatic_delegation, wait_for_delegation
+from operations.zones.reverse import build_reverse_patch, describe_forward_zones, format_forward_zones
+from operations.zones.secondary import secondary_status
+from operations.zones.settings import (
     SYSTEM_NAMESPACE,
     SettingsPlan,
     apply_settings,
@@ -57,8 +60,7 @@ from operations.zone.settings import (
     read_shared_domains,
     wait_for_settings,
 )
-from operations.zone.sharing import allows_all_namespaces, describe_sharing, set_all_namespaces
-from operations.zone.views import patch_zone, server_group_of
+from operations.zones.sharing import allows_all_namespaces, describe_sharing, set_all_namespaces
 
 _POINTERS: Final = "Automatic PTR"
 

@@ -12,10 +12,10 @@ from cli.record.command import ForceOption, WriteFlags
 from cli.zone.arguments import ZoneArgument
 from kube.client import Client
 from kube.objects import ObjectKey
-from operations.record.store import get_zone
-from operations.table import TableWriter
-from operations.zone.manifests import Manifest
-from operations.zone.views import (
+from operations.output.table import TableWriter
+from operations.read.manifests import Manifest
+from operations.read.store import get_zone
+from operations.read.views import (
     NONE,
     SOURCE_FIELDS,
     build_include_patch,

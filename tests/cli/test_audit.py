@@ -30,10 +30,11 @@ from kube.client import Client
 from kube.config import connect
 from kube.errors import Forbidden
 from kube.objects import ObjectKey, ResourceRef
-from operations.audit import audit_zones, find_change_warnings
-from operations.record.access import Reader
-from operations.record.changes import Change
-from operations.record.store import Record
+from operations.change.audit import find_change_warnings
+from operations.change.records import Change
+from operations.diagnose.audit import audit_zones
+from operations.read.reader import Reader
+from operations.read.store import Record
 from tests.cli.command import Cli
 from tests.cli.manifest import to_yaml, zone, zone_class
 from tests.product.claim import claim
@@ -161,8 +162,8 @@ def test_failure_of_the_audit_blocks_no_edit(cli: Cli, served_zone: str, monkeyp
 
     for name in (
         "controllers.audit.records.check_alone",
-        "operations.audit.audit_change",
-        "operations.plan.audit.audit_change",
+        "operations.change.audit.audit_change",
+        "operations.change.predict.audit.audit_change",
     ):
         monkeypatch.setattr(name, fail)
     manifests = to_yaml(claim("b", "CNAME", "gone.example").manifest())

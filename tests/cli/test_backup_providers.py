@@ -15,8 +15,8 @@ from controllers.api.group import SECRETS
 from controllers.providers.registration import IdentityKind
 from controllers.registry import REGISTRATIONS
 from kube.objects import ObjectKey, ResourceRef
-from operations import backup
-from operations.errors import CommandError
+from operations.backup import archive as backup
+from operations.output.errors import CommandError
 from tools.identity_list import render_identities
 
 PENS = ResourceRef("notebook.test", "v1alpha1", "pens", "Pen")

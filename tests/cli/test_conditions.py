@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from operations.api.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
+from operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
 
 
 def condition(

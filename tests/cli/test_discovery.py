@@ -11,8 +11,8 @@ from kube.client import Client
 from kube.discovery import ApiResource
 from kube.objects import ResourceRef
 from kube.transport import ClientConfig
-from operations.api.discovery import ResourceArg, ResourceMapper, parse_resource_args
-from operations.errors import CommandError
+from operations.output.errors import CommandError
+from operations.read.discovery import ResourceArg, ResourceMapper, parse_resource_args
 from tests.kube.fake_api import FakeApi, Request
 
 

@@ -14,8 +14,8 @@ from kube import system
 from kube.config import connect
 from kube.leader_election import LEASES
 from kube.timestamp import format_micro_time
-from operations.doctor.finding import failed, format_findings, ok, skipped, warning
-from operations.doctor.installation import check_lease
+from operations.diagnose.doctor.finding import failed, format_findings, ok, skipped, warning
+from operations.diagnose.doctor.installation import check_lease
 from tests.cli.command import Cli
 from tests.cli.manifest import to_yaml, zone, zone_class
 from tests.product.product import Up

@@ -8,9 +8,9 @@ import pytest
 
 from kube.client import Client
 from kube.transport import ClientConfig
-from operations.doctor import memory
-from operations.doctor.zones import MAX_REPORTED_OBJECTS, check_objects
-from operations.record.access import Reader
+from operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS, check_objects
+from operations.read import scan as memory
+from operations.read.reader import Reader
 from tests.kube.fake_api import FakeApi
 from tests.kube.fake_api_fixtures import api
 

@@ -9,8 +9,8 @@ from aiohttp import web
 
 from controllers.rbac import manager_permissions, server_permissions
 from kube.client import Client
-from operations.doctor.finding import CheckResult, Finding
-from operations.doctor.rbac import check_rbac, parse_manager_flags
+from operations.diagnose.doctor.finding import CheckResult, Finding
+from operations.diagnose.doctor.rbac import check_rbac, parse_manager_flags
 from tests.helm.chart import container, find_object, only_providers
 from tests.helm.rbac import Permission, granted_permissions
 from tests.helm.test_rbac import CASES

@@ -11,8 +11,8 @@ import pytest
 from cryptography import x509
 
 from kube.client import Client
-from operations.doctor.finding import CheckResult, Finding
-from operations.doctor.installation import check_webhook, check_webhook_configuration
+from operations.diagnose.doctor.finding import CheckResult, Finding
+from operations.diagnose.doctor.installation import check_webhook, check_webhook_configuration
 from tests.helm.chart import find_object, only_providers
 from tests.kube.fake_api import FakeApi, error_response
 from tests.kube.fake_api_fixtures import api, client
@@ -84,7 +84,7 @@ async def test_healthy_webhook_passes_all_checks(
     api: FakeApi, client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
-        "operations.doctor.installation.EXPIRY_WARNING", timedelta(hours=1)
+        "operations.diagnose.doctor.installation.EXPIRY_WARNING", timedelta(hours=1)
     )  # Test certificates are valid for one day.
     AUTHORITY.write(KeyPairFiles(tmp_path), 2, "dns-api-webhook-service.dns-api-system.svc")
     certificate = (tmp_path / "tls.crt").read_bytes()

@@ -18,8 +18,8 @@ from controllers.probe.delegation import Delegation
 from controllers.probe.round import Server
 from kube.client import Client
 from kube.transport import ClientConfig
-from operations.doctor.finding import CheckResult, Finding
-from operations.doctor.zones import check_servers, evaluate_delegation, is_private_zone
+from operations.diagnose.doctor.finding import CheckResult, Finding
+from operations.diagnose.doctor.zones import check_servers, evaluate_delegation, is_private_zone
 from tests.kube.fake_api import FakeApi
 from tests.kube.fake_api_fixtures import api
 from tools.chart import NAMESPACE

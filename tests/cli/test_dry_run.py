@@ -10,8 +10,8 @@ from controllers.core.zoneunit.dry_run import FieldChange
 from controllers.providers.hosted.contract import provider_manifest
 from kube.documents import Document, DocumentError
 from kube.objects import ObjectKey
-from operations.apply import ApplyOptions
-from operations.plan.dry_run import AdmittedManifest, DryRun, Objects
+from operations.change.manifests import ApplyOptions
+from operations.change.predict.dry_run import AdmittedManifest, DryRun, Objects
 from tests.cli.manifest import record_set, zone
 
 NOW = "2026-11-30T12:00:00Z"

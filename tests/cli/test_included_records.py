@@ -16,12 +16,12 @@ from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION
 from controllers.core.history.controller import _find_source
 from kube.errors import NotFound
 from kube.objects import ObjectKey, ObjectMeta
-from operations.record.changes import ZoneEditor
-from operations.record.store import Record, find_owner
-from operations.zone.convergence import RecordsPlan, plan_records
-from operations.zone.deletion import plan_deletion
-from operations.zone.history import RollbackPlan, _Planner
-from operations.zone.lifecycle import find_zone
+from operations.change.records import ZoneEditor
+from operations.imports.convergence import RecordsPlan, plan_records
+from operations.read.store import Record, find_owner
+from operations.zones.deletion import plan_deletion
+from operations.zones.history import RollbackPlan, _Planner
+from operations.zones.lifecycle import find_zone
 from tests.cli.manifest import record_set, zone
 from zonemodel.name import Fqdn, OwnerName
 

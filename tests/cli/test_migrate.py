@@ -16,7 +16,7 @@ import pytest
 import yaml
 
 from controllers.providers.shared.ownership import OWNER_PATTERN, OwnershipParameter
-from operations.migrate.plan import Affix, parse_txt_name, parse_txt_value, txt_names
+from operations.imports.external_dns import Affix, parse_txt_name, parse_txt_value, txt_names
 from tests.cli.command import ROOT, Cli, Result, spawn
 from zonemodel.records import RecordType
 

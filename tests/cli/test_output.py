@@ -14,9 +14,9 @@ from cli.run.logs import _escape_fields
 from controllers.api.group import SERVICES
 from kube import system
 from kube.config import connect
-from operations.api.conditions import ConditionGoal
-from operations.escaping import escape_line, escape_text
-from operations.table import TableWriter
+from operations.output.escaping import escape_line, escape_text
+from operations.output.table import TableWriter
+from operations.read.conditions import ConditionGoal
 from tests.cli.command import Cli
 from tests.cli.manifest import config_map, record_set, to_yaml
 from tests.product.product import Up

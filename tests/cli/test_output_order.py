@@ -14,7 +14,7 @@ from kube.discovery import ApiResource
 from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
 from kube.watch import ObjectChange
-from operations.api.conditions import DeletionGoal
+from operations.read.conditions import DeletionGoal
 from tests.cli.api import CONFIG_MAPS, ApiClient
 from tests.cli.command import Cli
 from tests.cli.manifest import config_map, record_set, to_yaml

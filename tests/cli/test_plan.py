@@ -14,7 +14,7 @@ import pytest
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.client import Client
 from kube.transport import ClientConfig
-from operations.apply import FIELD_MANAGER
+from operations.change.manifests import FIELD_MANAGER
 from standalone.up.install import install
 from standalone.up.kubeconfig import write_kubeconfig
 from tests.cli.api import ApiClient

@@ -9,7 +9,7 @@ import dns.rdataclass
 import dns.rdatatype
 import pytest
 
-from operations.dns_client import QuestionError, parse_question
+from operations.read.dns_client import QuestionError, parse_question
 from server.config import TlsConfig, ZoneFile
 from tests.cli.command import Cli
 from tests.server.async_server import ANY_PORT

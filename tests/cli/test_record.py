@@ -20,11 +20,11 @@ from kube import system
 from kube.client import Client
 from kube.config import connect
 from kube.errors import Conflict, Forbidden, KubeError, Unavailable
-from operations.errors import CommandError
-from operations.plan.dry_run import PARSERS
-from operations.record.changes import ZoneEditor, apply_changes, wait_for_changes
-from operations.record.store import Record, find_owner, get_zone, infer_zone, list_records
-from operations.record.values import InputError, parse_domain, parse_value
+from operations.change.predict.dry_run import PARSERS
+from operations.change.records import ZoneEditor, apply_changes, wait_for_changes
+from operations.output.errors import CommandError
+from operations.read.store import Record, find_owner, get_zone, infer_zone, list_records
+from operations.read.values import InputError, parse_domain, parse_value
 from tests.cli.command import TIMEOUT_S, Cli
 from tests.cli.manifest import manifest, record_set, to_yaml, zone_class
 from tests.product.product import Up

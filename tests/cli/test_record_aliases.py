@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from operations.record.changes import Change, ZoneEditor
-from operations.record.occlusion import ZoneAfterChanges
-from operations.record.store import Record
-from operations.record.values import InputError, parse_name, parse_value
+from operations.change.occlusion import ZoneAfterChanges
+from operations.change.records import Change, ZoneEditor
+from operations.read.store import Record
+from operations.read.values import InputError, parse_name, parse_value
 from tests.cli.command import Cli
 from tests.cli.test_record import resolve
 from tests.cli.test_zone_formats import CLOUDFLARE

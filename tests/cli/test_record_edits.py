@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from operations.record.renumber import Renumbering
-from operations.record.search import address_of_name, networks_in
-from operations.record.values import InputError
+from operations.read.search import address_of_name, networks_in
+from operations.read.values import InputError
+from operations.records.renumber import Renumbering
 from tests.cli.command import Cli
 from tests.cli.manifest import to_yaml, zone_class
 from tests.cli.test_record import resolve

@@ -9,9 +9,9 @@ import pytest
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import DNSSEC_LABEL, ZONE_CLASSES, ZONE_UNITS, ZONES
 from kube.objects import ObjectKey
-from operations.backup import RESOURCES, Objects
-from operations.errors import CommandError
-from operations.restore_scope import find_saved_zone, select_zone
+from operations.backup.archive import RESOURCES, Objects
+from operations.backup.restore_scope import find_saved_zone, select_zone
+from operations.output.errors import CommandError
 from tests.cli.manifest import manifest, record_set, zone, zone_class
 
 KEY = ObjectKey("n", "zone")

@@ -10,7 +10,7 @@ import typer
 
 from cli.flags import parse_address, parse_duration
 from cli.objects.events import event_row, sort_events
-from operations.table import Columns, TableWriter, as_table
+from operations.output.table import Columns, TableWriter, as_table
 
 NOW = datetime(2026, 1, 1, 0, 1, 40, tzinfo=UTC)
 

@@ -16,8 +16,8 @@ from controllers.probe.answer import Question
 from kube import system
 from kube.client import Client
 from kube.errors import Forbidden
-from operations.trace.run import TIME_LIMIT_S
-from operations.zone_servers import DiagnosticClient
+from operations.diagnose.trace.run import TIME_LIMIT_S
+from operations.diagnose.zone_servers import DiagnosticClient
 from tests.cli.command import Cli
 
 

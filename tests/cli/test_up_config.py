@@ -13,7 +13,7 @@ from cli.run.config_file import settings_of
 from controllers.api.switches import DYNDNS, HEALTH_CHECK_LIMIT, HEALTH_CHECKS, provider_switch, source_switch
 from controllers.apps.registry import SOURCES
 from controllers.registry import REGISTRATIONS
-from operations.switches import find_off_in_chart
+from operations.read.switches import find_off_in_chart
 from tests.cli.command import ROOT, Cli, load_command
 from tests.cli.manifest import manifest, to_yaml
 from tests.product.run import Products

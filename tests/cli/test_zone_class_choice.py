@@ -8,10 +8,10 @@ from unittest.mock import AsyncMock
 import pytest
 
 from kube.errors import Forbidden
-from operations.errors import CommandError
-from operations.zone.builder import DEDICATED_ANNOTATION
-from operations.zone.lifecycle import ZoneRequest, build_zone, parse_provider
-from operations.zone.manifests import Manifest, class_key
+from operations.change.builder import DEDICATED_ANNOTATION
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest, class_key
+from operations.zones.lifecycle import ZoneRequest, build_zone, parse_provider
 from tests.cli.manifest import zone_class
 from zonemodel.name import Fqdn
 

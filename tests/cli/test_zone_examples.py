@@ -12,10 +12,10 @@ from controllers.core.webhook.claims import validate_record_set, validate_zone, 
 from controllers.providers.hosted.config import PROVIDER_NAME, PROVIDER_VERSION
 from controllers.providers.hosted.contract import provider_manifest
 from controllers.providers.hosted.parameters import Parameters, parse_parameters
-from operations.zone.builder import ImportTarget
-from operations.zone.exporter import ExportOptions, export_zone
-from operations.zone.importer import import_zone
-from operations.zone.manifests import load_manifests
+from operations.change.builder import ImportTarget
+from operations.imports.exporter import ExportOptions, export_zone
+from operations.imports.importer import import_zone
+from operations.read.manifests import load_manifests
 from zonemodel.name import to_wire
 from zonemodel.records import CORE_TYPES
 from zonemodel.zonefile.codec import read_zone_file

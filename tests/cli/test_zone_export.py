@@ -22,11 +22,11 @@ from kube.client import Client
 from kube.errors import NotFound
 from kube.objects import ResourceRef
 from kube.transport import ClientConfig
-from operations.zone.builder import ImportTarget
-from operations.zone.exporter import ExportOptions, ZoneExportError, export_zone
-from operations.zone.gather import gather
-from operations.zone.importer import import_zone
-from operations.zone.manifests import Manifest, ManifestError
+from operations.change.builder import ImportTarget
+from operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
+from operations.imports.gather import gather
+from operations.imports.importer import import_zone
+from operations.read.manifests import Manifest, ManifestError
 from tests.cli.command import Cli, Result
 from tests.standalone.insecure import InsecureApiServer
 from zonemodel.hosted_zone import SOA, HostedZoneSpec, NameServer

@@ -12,9 +12,9 @@ import pytest
 import yaml
 
 from controllers.providers.cloudflare.importer import Settings, parse_comment
-from operations.record.store import Record
-from operations.zone.exporter import ExportOptions, export_zone
-from operations.zone.sources import origin_from_file_name
+from operations.imports.exporter import ExportOptions, export_zone
+from operations.imports.sources import origin_from_file_name
+from operations.read.store import Record
 from tests.cli.test_zone_import import HEAD, documents, run
 
 

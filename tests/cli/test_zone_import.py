@@ -15,8 +15,8 @@ from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.zone import ZoneSpec
 from controllers.providers.shared.source_zone import SkipReason
-from operations.zone.builder import ImportTarget
-from operations.zone.importer import ZoneImport, import_zone
+from operations.change.builder import ImportTarget
+from operations.imports.importer import ZoneImport, import_zone
 from tests.cli.command import Cli, Result
 from tests.ownership.primary import KINDS, ZONE, ZONE_TEXT, run_primary
 from tests.server.transfer.daemon import ALGORITHM, HOST, KEY_NAME, SECRET

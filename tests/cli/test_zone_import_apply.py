@@ -120,7 +120,7 @@ def test_zones_without_name_servers_converge(cli: Cli, up: Up, domain: str, tmp_
 def test_dead_alias_does_not_use_up_the_timeout(
     up: Up, domain: str, run_import: Import, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("operations.record.changes.ALIAS_GRACE_S", 2)
+    monkeypatch.setattr("operations.change.records.ALIAS_GRACE_S", 2)
     result = run_import("www A 192.0.2.1, @ ALIAS absent", "--timeout=1h")
     assert (result.code, f"apex-a.{domain}" in result.stderr) == (1, True), result
     assert resolve(up, f"www.{domain}", "A") == ["300 192.0.2.1"]

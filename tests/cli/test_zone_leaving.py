@@ -14,8 +14,8 @@ from controllers.api.group import PROVIDERS
 from controllers.registry import REGISTRATIONS
 from kube import system
 from kube.config import connect
-from operations.errors import CommandError
-from operations.zone.setting import RECORD_DELETION_POLICY, ZONE_DELETION_POLICY
+from operations.output.errors import CommandError
+from operations.read.setting import RECORD_DELETION_POLICY, ZONE_DELETION_POLICY
 from tests.cli.command import Cli
 from tests.cli.leaving import DOMAIN, ZONE_TEXT, import_from_server
 from tests.cli.manifest import record_set, to_yaml, zone, zone_class
@@ -160,7 +160,7 @@ def test_move_does_not_finish_while_the_places_differ_and_can_be_cancelled(site:
 def test_move_resumes_after_a_kill(site: Site, step: str, erase: bool) -> None:
     before = site.on_server
     move(site, "--name-server", f"ns7.{DOMAIN}=192.0.2.53")
-    with patch(f"operations.zone.move.{step}", side_effect=CommandError("killed")):
+    with patch(f"operations.move.steps.{step}", side_effect=CommandError("killed")):
         options = ["--delete-records"] if erase else []
         assert "killed" in site.cli.fails("zone", "move", DOMAIN, "--finish", "--yes", *options)
     site.up.kill()

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from operations.zone.builder import MAX_OBJECT_NAME, MAX_ZONE_NAME, record_set_object_name, zone_object_name
+from operations.change.builder import MAX_OBJECT_NAME, MAX_ZONE_NAME, record_set_object_name, zone_object_name
 from zonemodel.name import Fqdn, OwnerName
 from zonemodel.records import RecordType
 

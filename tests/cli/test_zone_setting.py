@@ -9,15 +9,15 @@ import pytest
 
 from cli.zone.settings_command import SettingFlags
 from kube.errors import Invalid, StatusCause
-from operations.record.apex import build_apex_records
-from operations.record.rejection import explain_rejection
-from operations.record.reverse import classless_name, reverse_zones
-from operations.record.store import Record, find_owner
-from operations.record.values import InputError
-from operations.zone.builder import head_from_parameters
-from operations.zone.delegation import build_delegation
-from operations.zone.setting import SETTINGS, ListMode, edit_spec, validate_hosted
-from operations.zone.settings import ZoneEffect, check_snapshot, plan_zone
+from operations.change.builder import head_from_parameters
+from operations.change.rejection import explain_rejection
+from operations.read.apex import build_apex_records
+from operations.read.classless import classless_name, reverse_zones
+from operations.read.registrar import build_delegation
+from operations.read.setting import SETTINGS, ListMode, edit_spec, validate_hosted
+from operations.read.store import Record, find_owner
+from operations.read.values import InputError
+from operations.zones.settings import ZoneEffect, check_snapshot, plan_zone
 from tests.cli.manifest import record_set, zone
 from zonemodel.name import Fqdn
 

@@ -6,7 +6,7 @@ import pytest
 import typer
 
 from cli.run.up_dns import _parse_server_groups
-from operations.zone.views import build_sources_patch, format_source_selector, parse_source_selector
+from operations.read.views import build_sources_patch, format_source_selector, parse_source_selector
 from server.config import Address
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from kube.config import connect
 from kube.errors import Forbidden
-from operations.api.identity import read_identity
+from operations.read.identity import read_identity
 from tests.cli.command import spawn
 from tests.cli.console.test_roles import SECRET, proxy_headers, submit
 from tests.cli.console.test_server import Session, form_value

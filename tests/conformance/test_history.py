@@ -24,8 +24,8 @@ from controllers.api.zone_history import (
 )
 from kube.errors import Forbidden, Unavailable
 from kube.objects import ObjectKey, ResourceRef
-from operations.errors import CommandError
-from operations.zone.history import History, RollbackPlan, apply_rollback, format_content, plan_rollback, read_history
+from operations.output.errors import CommandError
+from operations.zones.history import History, RollbackPlan, apply_rollback, format_content, plan_rollback, read_history
 from tests.conformance.harness import (
     EXISTING_ZONES,
     INTRUDER,
@@ -48,7 +48,7 @@ def harness(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Harness]:
     with pytest.MonkeyPatch.context() as patch, start_harness(tmp_path_factory.mktemp("history")) as harness:
         patch.setattr("controllers.core.history.controller.QUIET_S", 0.01)
         patch.setattr("controllers.core.history.controller.ARCHIVE_PAUSE_S", 0.01)
-        patch.setattr("operations.zone.history.CATCH_UP_DELAYS_S", (0, *[0.1] * 600))
+        patch.setattr("operations.zones.history.CATCH_UP_DELAYS_S", (0, *[0.1] * 600))
         harness.record_history = True
         harness.restart_manager()
         yield harness
@@ -209,7 +209,7 @@ def test_changes_wait_after_an_archive_is_written(harness: Harness, monkeypatch:
     harness.publish(record_set(OWNER, case.zone, "large", "TXT", secrets.token_urlsafe(2900)))
     assert case.history().latest == start + 1
     harness.publish(case.a("small"))
-    with mock.patch("operations.zone.history.CATCH_UP_DELAYS_S", (0, 0.5)):
+    with mock.patch("operations.zones.history.CATCH_UP_DELAYS_S", (0, 0.5)):
         assert not case.history().is_current
     harness.restart_manager()
     assert [name for name, *_ in case.changes_after(start)] == ["large", "small"]

@@ -18,8 +18,8 @@ from pathlib import Path
 from controllers.audit.findings import AuditFinding
 from kube import system
 from kube.config import connect
-from operations.audit import audit_zones
-from operations.record.access import Reader
+from operations.diagnose.audit import audit_zones
+from operations.read.reader import Reader
 from tests.cli.command import Cli
 from tests.interop.check_dnssec import answers, run
 from tests.product.product import ROOT, Product

@@ -30,7 +30,7 @@ import pytest
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONES
 from kube.config import connect
 from kube.errors import RetryableError
-from operations.backup import dnssec_status
+from operations.read.store import dnssec_status
 from tests.product.claim import PROVIDER, ZONE, claim, manifest, zone, zone_class
 from tests.product.dnssec.signed import transfer, until_phase, until_status
 from tests.product.harness import Harness, Object

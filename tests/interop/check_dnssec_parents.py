@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from operations.backup import dnssec_status
+from operations.read.store import dnssec_status
 from tests.conformance.drivers import rrset
 from tests.conformance.harness import CLOUDS, OWNER, record_set, start_harness, zone, zone_class
 from tests.product.claim import NAME_SERVERS

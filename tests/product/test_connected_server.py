@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from operations.zone.saved import SAVED_LABEL
+from operations.zones.saved import SAVED_LABEL
 from tests.cli.command import Cli
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, HOST, KEY_NAME, SECRET
 from tests.product.run import Products

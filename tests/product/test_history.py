@@ -22,7 +22,7 @@ MOVED = replace(WWW, values=("192.0.2.2",))
 async def test_rollback_needs_confirmation_and_obeys_the_guard(
     product: Up, harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("operations.zone.history.CATCH_UP_DELAYS_S", (0, *[0.2] * 300))
+    monkeypatch.setattr("operations.zones.history.CATCH_UP_DELAYS_S", (0, *[0.2] * 300))
     cli = Cli({"KUBECONFIG": str(product.kubeconfig)}, harness.namespace)
 
     async def run(command: str, *args: str, stdin: str = "", code: int = 0) -> Result:

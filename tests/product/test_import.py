@@ -13,7 +13,7 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from operations.dns_client import QueryError, Transport, resolve_server, transfer_zone
+from operations.read.dns_client import QueryError, Transport, resolve_server, transfer_zone
 from tests.cli.test_zone_import import documents, run
 from tests.effort import effort
 from tests.product.product import Up

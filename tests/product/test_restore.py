@@ -22,7 +22,7 @@ from controllers.runtime.writes import Patch, send_patch
 from kube.config import connect
 from kube.errors import Conflict
 from kube.objects import ObjectKey
-from operations.zone.history import read_history
+from operations.zones.history import read_history
 from standalone.store.database import FILE_NAME, Database
 from standalone.store.errors import DataDirUnusableError
 from tests.cli.command import Cli, Result

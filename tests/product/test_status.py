@@ -9,7 +9,7 @@ import pytest
 
 from controllers.api.group import RECORD_SETS, ZONES
 from kube.config import connect
-from operations.zone_servers import list_ready_servers
+from operations.diagnose.zone_servers import list_ready_servers
 from server.registration import NAMESPACE, expire_registrations, reachable_address
 from tests.product.claim import ZONE, claim
 from tests.product.conftest import new_harness

@@ -8,7 +8,7 @@ from controllers.api.group import RECONCILE_REQUEST, RECORD_SETS, ZONE_UNITS, ZO
 from controllers.runtime.recorder import EVENTS
 from kube.client import Client
 from kube.objects import ObjectKey
-from operations.zone.history import read_history
+from operations.zones.history import read_history
 from tests.product.claim import ZONE, claim, zone
 from tests.product.harness import ALL_RESOURCES, Harness
 from tests.product.write_counter import checkpoint, watchable_resources, writes_since

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from operations.doctor.finding import load_runbook
+from operations.diagnose.doctor.finding import load_runbook
 from tests.rules.source import PACKAGES, ROOT, sources
 
 FORBIDDEN = re.compile(
@@ -53,7 +53,14 @@ def test_runbook_and_templates_need_no_repository_markdown_or_kubectl() -> None:
 
 def test_errors_of_everyday_operations_keep_flags_out_of_the_console() -> None:
     """A flag belongs in `cli_fix`, which only the CLI prints."""
-    shared = ("operations.record.", "operations.update_keys", "operations.zone.lifecycle", "operations.zone.settings")
+    shared = (
+        "operations.records.",
+        "operations.change.",
+        "operations.read.",
+        "operations.access.update_keys",
+        "operations.zones.lifecycle",
+        "operations.zones.settings",
+    )
     found = [
         f"{source.module}:{call.lineno}"
         for source in sources("operations")

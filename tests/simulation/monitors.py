@@ -8,8 +8,8 @@ import dns.rdata
 
 from controllers.api.derived import DELEGATION_PREFIX
 from controllers.api.group import RECORD_SETS, ZONES
-from operations.backup import dnssec_status
-from operations.restore import PAUSED
+from operations.backup.restore import PAUSED
+from operations.read.store import dnssec_status
 from standalone.store.record import Event
 from tests.product.harness import is_programmed
 from tests.simulation import faults

@@ -15,7 +15,7 @@ from controllers.api.delegation import DELEGATION_FINALIZER
 from controllers.api.derived import DELEGATION
 from controllers.api.group import CONFIRM_CHANGE, HOSTED_ZONES, LEASES, RECORD_SETS
 from kube.errors import KubeError
-from operations.backup import dnssec_status
+from operations.read.store import dnssec_status
 from standalone.store.record import Event
 from tests.cli.manifest import to_yaml
 from tests.product.harness import condition

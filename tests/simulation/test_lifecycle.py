@@ -21,8 +21,8 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.group import CORE_FINALIZER, NAMESPACES, PROVIDER_FINALIZER, RECORD_SETS, ZONE_UNITS, ZONES
 from kube.errors import Forbidden
-from operations.record.store import guard_message
-from operations.uninstall import STOP_TIMEOUT_S
+from operations.backup.uninstall import STOP_TIMEOUT_S
+from operations.read.store import guard_message
 from tests.simulation.cluster import Cluster, Features, Object, run_cluster
 from tests.simulation.hostile import with_metadata
 from tests.simulation.neighbor import run_neighbor

@@ -15,11 +15,11 @@ from controllers.probe.answer import Question
 from controllers.probe.client import NetworkDnsClient
 from kube.errors import Forbidden
 from kube.objects import ResourceRef
-from operations.record.access import Reader
-from operations.trace.result import Status, Trace
-from operations.trace.run import TraceRequest, trace_name
-from operations.zone.manifests import Manifest
-from operations.zone_servers import published_names
+from operations.diagnose.trace.result import Status, Trace
+from operations.diagnose.trace.run import TraceRequest, trace_name
+from operations.diagnose.zone_servers import published_names
+from operations.read.manifests import Manifest
+from operations.read.reader import Reader
 from tests.controllers.probe.fake_network import RESOLVER, FakeNetwork
 from tests.simulation.cluster import ADDRESSES, NAME_SERVERS, Cluster, Features, run_cluster
 from tests.simulation.site import (
@@ -56,7 +56,7 @@ def network(monkeypatch: pytest.MonkeyPatch) -> FakeNetwork:
         return reply
 
     monkeypatch.setattr(NetworkDnsClient, "query", query)
-    monkeypatch.setattr("operations.trace.zones.find_tcp_error", AsyncMock(return_value=""))
+    monkeypatch.setattr("operations.diagnose.trace.zones.find_tcp_error", AsyncMock(return_value=""))
     return outside
 
 

@@ -33,7 +33,7 @@ from kube.errors import Forbidden
 from kube.objects import ObjectKey, ResourceRef
 from kube.timestamp import format_now
 from kube.transport import config_with_token
-from operations.tokens import parse_expiry, revoke_token
+from operations.access.tokens import parse_expiry, revoke_token
 from server.credential import digest_entry
 from standalone.apiserver.users import MAX_REQUESTS_PER_USER
 from standalone.resource import Resource

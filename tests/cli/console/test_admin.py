@@ -17,11 +17,11 @@ import dns.update
 import pytest
 
 from cli.console.cluster import Cluster, Problem, find_problems
-from operations.record.changes import Change
-from operations.record.retention import find_retention_warnings
-from operations.record.store import Record
-from operations.record.values import InputError
-from operations.zone.setting import edit_spec, settings_of
+from operations.change.records import Change
+from operations.change.retention import find_retention_warnings
+from operations.read.setting import edit_spec, settings_of
+from operations.read.store import Record
+from operations.read.values import InputError
 from tests.cli.command import TIMEOUT_S, Cli
 from tests.cli.console.test_server import Session, form_value, sign_in
 from tests.cli.manifest import record_set, to_yaml, zone, zone_class

@@ -26,8 +26,8 @@ from kube.client import Client
 from kube.config import connect
 from kube.http_server import HttpListener
 from kube.http_transport import HttpTransport
-from operations.api.identity import Identity
-from operations.tokens import TokenRequest, create_token, revoke_token
+from operations.access.tokens import TokenRequest, create_token, revoke_token
+from operations.read.identity import Identity
 from standalone.tokens import Role
 from tests.cli.command import Cli
 from tests.cli.console.test_server import Session, form_value

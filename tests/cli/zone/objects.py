@@ -11,9 +11,9 @@ from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.group import API_VERSION, CONFIRM_CHANGE, ENDPOINT_SLICES, HOSTED_ZONES, SECRETS
 from controllers.api.include import INCLUDE_MANAGER
 from controllers.api.zone_history import CONTENT_FIELDS
-from operations.record.store import Record, find_owner
-from operations.zone.builder import DEDICATED_ANNOTATION
-from operations.zone.manifests import Manifest
+from operations.change.builder import DEDICATED_ANNOTATION
+from operations.read.manifests import Manifest
+from operations.read.store import Record, find_owner
 from tests.kube.fake_api import FakeApi, Request, error_response
 from zonemodel.name import Fqdn
 

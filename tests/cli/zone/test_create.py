@@ -9,10 +9,17 @@ import pytest
 from controllers.api.meta import ProviderRef
 from kube.client import Client
 from kube.errors import Forbidden
-from operations.errors import CommandError
-from operations.zone.builder import DEDICATED_ANNOTATION, Apex
-from operations.zone.lifecycle import ZoneRequest, build_zone, create_zone, find_zone, is_requested_zone, parse_provider
-from operations.zone.manifests import Manifest
+from operations.change.builder import DEDICATED_ANNOTATION, Apex
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.zones.lifecycle import (
+    ZoneRequest,
+    build_zone,
+    create_zone,
+    find_zone,
+    is_requested_zone,
+    parse_provider,
+)
 from tests.cli.zone.objects import (
     DEDICATED,
     DELETING,

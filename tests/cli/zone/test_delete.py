@@ -13,15 +13,15 @@ from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
 from kube.client import Client
 from kube.objects import ObjectKey
 from kube.timestamp import format_now, utc_now
-from operations.errors import CommandError
-from operations.record.store import Record, find_owner
-from operations.zone import saved
-from operations.zone.approval import BlockedChange, read_blocked_change, wait_for_approval
-from operations.zone.deletion import Deletion
-from operations.zone.eviction import set_eviction
-from operations.zone.lifecycle import delete_dedicated_class
-from operations.zone.manifests import Manifest
-from operations.zone.undelete import find_undeletable
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.read.store import Record, find_owner
+from operations.zones import saved
+from operations.zones.approval import BlockedChange, read_blocked_change, wait_for_approval
+from operations.zones.deletion import Deletion
+from operations.zones.eviction import set_eviction
+from operations.zones.lifecycle import delete_dedicated_class
+from operations.zones.undelete import find_undeletable
 from tests.cli.zone.objects import (
     DEDICATED,
     DELETING,

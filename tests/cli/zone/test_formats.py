@@ -13,17 +13,17 @@ import pytest
 
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.providers.shared.source_zone import Alias, SkipReason, SourceZone
-from operations.zone import sources
-from operations.zone.builder import ImportTarget, ZoneImportError, record_set_object_name
-from operations.zone.delegation import Delegation
-from operations.zone.exporter import ExportOptions, ZoneExportError, export_zone
-from operations.zone.formats import octodns
-from operations.zone.formats.octodns_config import is_configuration
-from operations.zone.gather import missing_settings
-from operations.zone.importer import import_zone
-from operations.zone.setting import _canonical_address
-from operations.zone.sources import FoundZones, read_zones
-from operations.zone.views import build_sources_patch
+from operations.change.builder import ImportTarget, ZoneImportError, record_set_object_name
+from operations.imports import sources
+from operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
+from operations.imports.formats import octodns
+from operations.imports.formats.octodns_config import is_configuration
+from operations.imports.gather import missing_settings
+from operations.imports.importer import import_zone
+from operations.imports.sources import FoundZones, read_zones
+from operations.read.registrar import Delegation
+from operations.read.setting import _canonical_address
+from operations.read.views import build_sources_patch
 from ownership.naming import MARKER_LABEL
 from tests.cli.zone.objects import (
     DOMAIN,

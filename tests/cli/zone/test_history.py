@@ -14,10 +14,17 @@ from controllers.api.zone_history import RecordChange, Revision, ZoneHistorySpec
 from controllers.api.zone_unit import ZoneUnitSpec
 from kube.client import Client
 from kube.objects import ObjectKey
-from operations.errors import CommandError
-from operations.zone import history
-from operations.zone.history import History, RollbackPlan, format_content, plan_rollback, read_history, select_revisions
-from operations.zone.manifests import Manifest
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.zones import history
+from operations.zones.history import (
+    History,
+    RollbackPlan,
+    format_content,
+    plan_rollback,
+    read_history,
+    select_revisions,
+)
 from tests.cli.zone.objects import (
     DELETING,
     GENERATED,

@@ -12,13 +12,13 @@ import pytest
 from controllers.api.group import DESCRIPTION
 from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
-from operations.errors import CommandError
-from operations.verify import Comparison, VerifyRequest
-from operations.zone.apply import ImportOptions, ImportPlan, _is_accepted, plan_import
-from operations.zone.convergence import _breaks_routing, _merge_fields
-from operations.zone.formats.master_file import read_master_text
-from operations.zone.lifecycle import ZoneRequest, parse_provider
-from operations.zone.manifests import Manifest
+from operations.diagnose.verify import Comparison, VerifyRequest
+from operations.imports.apply import ImportOptions, ImportPlan, _is_accepted, plan_import
+from operations.imports.convergence import _breaks_routing, _merge_fields
+from operations.imports.formats.master_file import read_master_text
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.zones.lifecycle import ZoneRequest, parse_provider
 from tests.cli.zone.objects import (
     DEDICATED,
     DELETING,
@@ -69,7 +69,7 @@ async def plan(client: Client, text: str, *, prune: bool = False, **request: Any
 def verify(monkeypatch: pytest.MonkeyPatch) -> AsyncMock:
     """Replace the DNS queries that follow an import with a comparison of nothing."""
     mock = AsyncMock(return_value=Comparison(AsyncMock(servers=[]), []))
-    monkeypatch.setattr("operations.zone.apply.verify_zone", mock)
+    monkeypatch.setattr("operations.imports.apply.verify_zone", mock)
     return mock
 
 

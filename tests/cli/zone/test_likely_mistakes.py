@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from kube.objects import ObjectKey
-from operations.errors import CommandError
-from operations.key_formats import require_kea_reverse_zone
-from operations.update_keys import KeyRequest, _build_scope, _expand_network
-from operations.zone.formats.master_file import read_master_text
-from operations.zone.importer import import_zone
-from operations.zone.sources import read_zones
+from operations.access.key_formats import require_kea_reverse_zone
+from operations.access.update_keys import KeyRequest, _build_scope, _expand_network
+from operations.imports.formats.master_file import read_master_text
+from operations.imports.importer import import_zone
+from operations.imports.sources import read_zones
+from operations.output.errors import CommandError
 from tests.cli.zone.test_formats import TARGET
 
 

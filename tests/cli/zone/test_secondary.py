@@ -8,12 +8,12 @@ import pytest
 
 from kube.client import Client
 from kube.errors import Forbidden
-from operations.errors import CommandError
-from operations.zone import conversion
-from operations.zone.conversion import ConversionPlan, convert_zone, plan_conversion
-from operations.zone.formats.master_file import read_master_text
-from operations.zone.manifests import Manifest
-from operations.zone.secondary import (
+from operations.imports import conversion
+from operations.imports.conversion import ConversionPlan, convert_zone, plan_conversion
+from operations.imports.formats.master_file import read_master_text
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.zones.secondary import (
     create_with_key,
     has_tried_transfer,
     is_transferred,

@@ -11,12 +11,13 @@ from controllers.api.group import CORE_FINALIZER
 from controllers.providers.hosted.dnssec.keys import Role
 from controllers.providers.hosted.dnssec.secret import NO_DS_ANNOTATION, RETIRE_ANNOTATION
 from kube.client import Client
-from operations.errors import CommandError
-from operations.zone.builder import head_from_parameters
-from operations.zone.dnssec_keys import _format_keys, confirm_no_ds, start_rollover
-from operations.zone.manifests import Manifest
-from operations.zone.setting import ListMode
-from operations.zone.settings import (
+from operations.change.builder import head_from_parameters
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.read.setting import ListMode
+from operations.read.views import _check_included_records
+from operations.zones.dnssec_keys import _format_keys, confirm_no_ds, start_rollover
+from operations.zones.settings import (
     AppliedSettings,
     SettingsPlan,
     ZoneEffect,
@@ -25,7 +26,6 @@ from operations.zone.settings import (
     plan_settings,
     wait_for_settings,
 )
-from operations.zone.views import _check_included_records
 from tests.cli.zone.objects import (
     DELETING,
     DOMAIN,

@@ -9,8 +9,8 @@ import pytest
 
 from controllers.audit.findings import AuditedZone
 from kube.objects import ObjectKey
-from operations.audit import compare_change
-from operations.audit_selection import select_related
+from operations.change.audit import compare_change
+from operations.change.audit_selection import select_related
 
 ZONES = {
     ObjectKey("team", name): AuditedZone(ObjectKey("team", name), domain, view=view)

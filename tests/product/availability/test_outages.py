@@ -13,7 +13,7 @@ import pytest
 
 from controllers.api.group import DNSSEC_NAMESPACE, HOSTED_ZONES, RECORD_SETS, ZONES
 from kube.timestamp import utc_now
-from operations.doctor.zones import evaluate_dnssec
+from operations.diagnose.doctor.zones import evaluate_dnssec
 from tests.product.availability.cluster import Cluster, publish_server_endpoints
 from tests.product.availability.reports import scrape, until_reported
 from tests.product.availability.test_managers import api as api

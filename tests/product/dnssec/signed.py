@@ -11,7 +11,7 @@ import dns.rdatatype
 import dns.zone
 
 from controllers.api.group import ZONES
-from operations.backup import dnssec_status
+from operations.read.store import dnssec_status
 from tests.product.claim import ZONE, zone_class
 from tests.product.harness import Harness, Object
 

@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from controllers.api.group import RECORD_SETS, SECRETS, ZONES
 from controllers.providers.hosted.dnssec.keys import ds_record
-from operations.dnssec import read_bind_key
+from operations.zones.key_store import read_bind_key
 from tests.product.claim import NAME_SERVERS, ZONE, claim, zone, zone_class
 from tests.product.conftest import new_harness
 from tests.product.dnssec.signed import signed_class, until_phase, until_status, validate

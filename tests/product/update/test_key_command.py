@@ -11,7 +11,7 @@ import yaml
 from controllers.api.group import SECRETS
 from controllers.api.update_key import UPDATE_KEYS
 from kube.objects import ObjectKey
-from operations.backup import load_backup
+from operations.backup.archive import load_backup
 from tests.cli.command import Cli
 from tests.product.claim import claim
 from tests.product.harness import Harness

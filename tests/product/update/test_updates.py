@@ -18,7 +18,7 @@ from controllers.apps.update.future_signatures import REPLAY_LEASE_NAME
 from kube import system
 from kube.leader_election import LEASES
 from kube.objects import ObjectKey
-from operations.zone.history import read_history
+from operations.zones.history import read_history
 from standalone.up.config import SYSTEM_NAMESPACE
 from tests.product.claim import ZONE, ZONE_CLASS, claim, zone, zone_class
 from tests.product.conftest import new_harness

@@ -19,8 +19,9 @@ from controllers.probe.address import Address
 from kube.client import Client
 from kube.errors import Forbidden, KubeError
 from kube.objects import ObjectKey, has_condition
-from operations.errors import CommandError
-from operations.name_server import NewServer, find_credential, issue_credential, list_name_servers, revoke_credential
+from operations.access.name_server import NewServer, find_credential, issue_credential, revoke_credential
+from operations.output.errors import CommandError
+from operations.read.name_servers import list_name_servers
 from server.credential import JoinCode
 from server.registration import NAMESPACE, RENEWED_AT, build_endpoint_slice, registration_name, secret_key
 from standalone.apiserver.name_servers import ServerIdentity, is_own_registration

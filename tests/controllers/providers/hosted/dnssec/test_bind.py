@@ -11,7 +11,7 @@ import pytest
 
 from controllers.providers.hosted.dnssec.bind import format_key_files
 from controllers.providers.hosted.dnssec.keys import KeyState, Role, generate_key, load_private_key
-from operations.dnssec import read_bind_key
+from operations.zones.key_store import read_bind_key
 
 
 @pytest.mark.parametrize("algorithm", [8, 13, 14, 15, 16])

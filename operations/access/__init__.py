@@ -1,0 +1,1 @@
+"""Credentials for people, update clients and name servers."""

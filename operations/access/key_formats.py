@@ -1,0 +1,167 @@
+"""An update key as the configuration of each client."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from dataclasses import dataclass, field
+from enum import StrEnum
+from ipaddress import ip_address
+from typing import Any, Final, assert_never
+
+import yaml
+
+from controllers.api.update_key import DYNDNS_PATH, UpdateKey, tsig_name
+from operations.output.errors import CommandError
+from operations.read.classless import is_classless_zone
+
+Address = tuple[str, int]
+_KEA_TIMEOUT_MS: Final = 2000
+"""Kea's default of 100 ms leaves no room for a cluster or a busy machine."""
+
+
+class KeyFormat(StrEnum):
+    NSUPDATE = "nsupdate"
+    CERTBOT = "certbot"
+    LEGO = "lego"
+    CERT_MANAGER = "cert-manager"
+    KEA = "kea"
+    TERRAFORM = "terraform"
+    DYNDNS = "dyndns"
+    POWERDNS = "powerdns"
+
+    @property
+    def needs_server(self) -> bool:
+        """Whether the configuration contains the address that accepts dynamic updates."""
+        return self not in (KeyFormat.NSUPDATE, KeyFormat.DYNDNS, KeyFormat.POWERDNS)
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneKey:
+    """An UpdateKey and the domain of its zone."""
+
+    key: UpdateKey
+    domain: str
+
+    @property
+    def name(self) -> str:
+        return tsig_name(self.key.key)
+
+
+@dataclass(frozen=True, slots=True)
+class Credentials:
+    """A key, the keys for reverse zones that share its Secret, and what clients need to use them.
+
+    Attributes:
+        secret: The TSIG secret in base64.
+        password: The password for dyndns2, if the key has one.
+        api_password: The password for the PowerDNS API, if the key has one.
+        url: The URL for those two protocols, if it is known.
+    """
+
+    main: ZoneKey
+    reverse: tuple[ZoneKey, ...]
+    secret: str = field(repr=False)
+    password: str = field(default="", repr=False)
+    api_password: str = field(default="", repr=False)
+    url: str = ""
+
+
+def check_server(output: KeyFormat, server: Address | None) -> None:
+    """Raise CommandError if a client cannot use the address."""
+    if server is None or output not in (KeyFormat.KEA, KeyFormat.CERTBOT):
+        return
+    try:
+        ip_address(server[0])
+    except ValueError:
+        raise CommandError(f"{output} needs an IP address instead of {server[0]}; set --server IP:PORT") from None
+
+
+def format_key(output: KeyFormat, credentials: Credentials, server: Address | None) -> str:
+    """Return a client's configuration. `server` is required if `output.needs_server`. Raises CommandError."""
+    key, name, secret = credentials.main.key, credentials.main.name, credentials.secret
+    algorithm = key.spec.algorithm
+    host, port = server or ("", 0)
+    address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    values: dict[str, Any]
+    match output:
+        case KeyFormat.NSUPDATE:
+            statement = 'key "{}" {{\n\talgorithm {};\n\tsecret "{}";\n}};'
+            return "\n".join(
+                statement.format(each.name, algorithm, secret) for each in (credentials.main, *credentials.reverse)
+            )
+        case KeyFormat.CERTBOT:
+            values = {"server": host, "port": port, "name": name, "secret": secret, "algorithm": algorithm.upper()}
+            values["sign_query"] = "true"
+            return "\n".join(f"dns_rfc2136_{setting} = {value}" for setting, value in values.items())
+        case KeyFormat.LEGO:
+            values = {"NAMESERVER": address, "TSIG_KEY": name, "TSIG_SECRET": secret, "TSIG_ALGORITHM": f"{algorithm}."}
+            return "\n".join(f"export RFC2136_{setting}={value}" for setting, value in values.items())
+        case KeyFormat.CERT_MANAGER:
+            values = {"nameserver": address, "tsigKeyName": name, "tsigAlgorithm": algorithm.upper().replace("-", "")}
+            values["tsigSecretSecretRef"] = key.spec.secret_ref.dump()
+            solvers = yaml.safe_dump({"solvers": [{"dns01": {"rfc2136": values}}]}, sort_keys=False)
+            return f"# Add to spec.acme of an Issuer in namespace {key.meta.namespace}.\n{solvers.rstrip()}"
+        case KeyFormat.TERRAFORM:
+            values = {"SERVER": host, "PORT": port, "TRANSPORT": "tcp"}
+            values |= {"KEYNAME": f"{name}.", "KEYALGORITHM": algorithm, "KEYSECRET": secret}
+            return "\n".join(f"export DNS_UPDATE_{setting}={value}" for setting, value in values.items())
+        case KeyFormat.KEA:
+            return _format_kea(credentials, host, port)
+        case KeyFormat.DYNDNS:
+            return _format_dyndns(credentials, address if server else credentials.url.partition("https://")[2])
+        case KeyFormat.POWERDNS:
+            return _format_powerdns(credentials, f"https://{address}" if server else credentials.url)
+        case _:
+            assert_never(output)
+
+
+def require_kea_reverse_zone(domain: str) -> None:
+    """Raise CommandError for an RFC 2317 zone. Kea would find no zone for the PTR record and drop the whole request."""
+    if is_classless_zone(domain):
+        problem = f"Kea cannot update {domain}, the zone of a network smaller than a /24"
+        raise CommandError(problem, "use the whole /24 as the reverse zone if you host it, or else none")
+
+
+def _format_kea(credentials: Credentials, host: str, port: int) -> str:
+    """Return a complete kea-dhcp-ddns.conf (Kea Administrator Reference Manual, "The DHCP-DDNS Server")."""
+
+    for each in credentials.reverse:
+        require_kea_reverse_zone(each.domain)
+
+    def domains(*keys: ZoneKey) -> dict[str, Any]:
+        servers = [{"ip-address": host, "port": port}]
+        return {"ddns-domains": [{"name": f"{k.domain}.", "key-name": k.name, "dns-servers": servers} for k in keys]}
+
+    keys = [
+        {"name": each.name, "algorithm": each.key.spec.algorithm.upper(), "secret": credentials.secret}
+        for each in (credentials.main, *credentials.reverse)
+    ]
+    settings = {
+        "dns-server-timeout": _KEA_TIMEOUT_MS,
+        "tsig-keys": keys,
+        "forward-ddns": domains(credentials.main),
+        "reverse-ddns": domains(*credentials.reverse),
+    }
+    return json.dumps({"DhcpDdns": settings}, indent=2)
+
+
+def _format_powerdns(credentials: Credentials, url: str) -> str:
+    """Return shell variables with the names that lego and Traefik read."""
+    main = credentials.main
+    if not credentials.api_password:
+        raise CommandError(f"UpdateKey {main.key.key} has no API key", cli_fix="create a key with --output powerdns")
+    values = {"URL": url or "https://HOST", "KEY": f"{main.name}:{credentials.api_password}"}
+    lines = [f"export PDNS_API_{name}={shlex.quote(value)}" for name, value in values.items()]
+    if not url:
+        lines.insert(0, "# Replace HOST with the address of the listener for dyndns2 and the PowerDNS API.")
+    return "\n".join(lines)
+
+
+def _format_dyndns(credentials: Credentials, address: str) -> str:
+    """Return the values that a router's form asks for."""
+    if not credentials.password:
+        raise CommandError(f"UpdateKey {credentials.main.key.key} has no dyndns2 password; create a key with --dyndns")
+    values = {"Protocol": "dyndns2 over HTTPS", "Server": address, "Path": DYNDNS_PATH}
+    values |= {"Username": credentials.main.name, "Password": credentials.password}
+    return "\n".join(f"{label}: {value}" for label, value in values.items() if value)

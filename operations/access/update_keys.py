@@ -1,0 +1,283 @@
+"""Creating, reading and deleting UpdateKeys with their Secrets."""
+
+from __future__ import annotations
+
+from base64 import b64decode, b64encode
+from collections import defaultdict
+from collections.abc import Sequence
+from contextlib import AsyncExitStack, suppress
+from dataclasses import dataclass
+from typing import Any, Final
+
+from controllers.api.group import API_VERSION, GROUP, SECRETS, SERVICES
+from controllers.api.managed_by import find_adoption_obstacle
+from controllers.api.update_key import DYNAMIC_LABEL, UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name
+from kube import system
+from kube.client import Client
+from kube.errors import Forbidden, KubeError, NotFound
+from kube.objects import ObjectKey, ObjectMeta
+from operations.access.key_formats import Address, Credentials, ZoneKey, require_kea_reverse_zone
+from operations.output.errors import CommandError
+from operations.output.escaping import escape_line
+from operations.read.classless import reverse_zones
+from operations.read.installation import find_up_address
+from operations.read.manifests import Manifest
+from operations.read.reader import Reader
+from operations.read.store import Record, get_zone, is_gap_filler, list_records, require_writable
+from operations.read.switches import find_key_warnings, read_switches
+from operations.read.values import REVERSE_SUFFIXES, parse_name
+from operations.read.views import server_group_of
+from zonemodel.hostname import CHALLENGE_LABEL
+from zonemodel.name import APEX, validate_host_name
+
+REVERSE_OF_ANNOTATION: Final = f"{GROUP}/reverse-of"
+"""Marks the key for a reverse zone. The value is the name of the key that it was created with."""
+NEEDS_ADOPTION: Final = "the key may not take over existing records"
+_MAX_NAMED_RECORDS: Final = 5
+_HEADER: Final = {"apiVersion": API_VERSION, "kind": UPDATE_KEYS.kind}
+
+
+@dataclass(frozen=True, slots=True)
+class KeyRequest:
+    """The key to create. Zones are given as on the command line, and empty `names` or `types` allow all.
+
+    With `acme`, `names` are those of the certificates. Each of `reverse_zones` gets its own key, for PTR and DHCID.
+    `dyndns` and `dhcp` narrow the default types to those that such a client needs. `powerdns` adds an API key.
+    """
+
+    key: ObjectKey
+    zone: str
+    names: Sequence[str] = ()
+    types: Sequence[str] = ()
+    acme: bool = False
+    adopt: bool = False
+    dyndns: bool = False
+    powerdns: bool = False
+    dhcp: bool = False
+    respond_when: str | None = None
+    reverse_zones: Sequence[str] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class CreatedKey:
+    """A new key, and sentences about what may not work as the user expects."""
+
+    credentials: Credentials
+    warnings: list[str]
+
+
+async def create_key(client: Client, request: KeyRequest) -> CreatedKey:
+    """Create the UpdateKeys of a request and their Secret, or nothing. Raises CommandError or KubeError."""
+    if request.powerdns and request.reverse_zones:
+        raise CommandError("an API key is for one zone", "create another key for the reverse zone")
+    warnings: list[str] = []
+    zone, domain = await _find_zone(client, request.zone, request.key.namespace, warnings)
+    scope = _build_scope(request, domain)
+    if absolute := [each for each in scope["names"] if f".{each}".endswith(f".{domain}")]:
+        raise CommandError(f"the names must be relative to {domain}, with @ for the apex; got {absolute[0]}")
+    manifests, domains = [_build_manifest(request, request.key.name, zone, scope)], [domain]
+    texts = [each for text in request.reverse_zones for each in _expand_network(text)]
+    for number, text in enumerate(dict.fromkeys(texts), start=1):
+        zone, domain = await _find_zone(client, text, request.key.namespace, warnings)
+        if request.dhcp:
+            require_kea_reverse_zone(domain)
+        if not domain.endswith(REVERSE_SUFFIXES):
+            raise CommandError(
+                f"{domain} is not a reverse zone",
+                "give a network such as 192.0.2.0/24",
+                cli_fix="give --reverse-zone a network such as 192.0.2.0/24",
+            )
+        name = f"{request.key.name}-reverse" + (f"-{number}" if number > 1 else "")
+        manifest = _build_manifest(request, name, zone, {"names": ["*"], "types": ["PTR", "DHCID"]})
+        manifest["metadata"]["annotations"] = {REVERSE_OF_ANNOTATION: request.key.name}
+        manifests.append(manifest)
+        domains.append(domain)
+
+    entries = {"secret": b64encode(system.token_bytes(32)).decode()}
+    if request.dyndns:  # Many routers allow only 32 letters and digits.
+        entries["password"] = system.token_hex(16)
+    if request.powerdns:
+        entries["api-password"] = system.token_hex(32)
+    keys = await _create_objects(client, manifests, entries)
+    for key in keys:
+        warnings += await describe_locked_records(client, key)
+    warnings += await find_key_warnings(client, http=request.dyndns or request.powerdns)
+    main, *reverse = map(ZoneKey, keys, domains)
+    password, api_password = entries.get("password", ""), entries.get("api-password", "")
+    url = (await read_switches(client)).client_url
+    return CreatedKey(Credentials(main, tuple(reverse), entries["secret"], password, api_password, url), warnings)
+
+
+def _build_scope(request: KeyRequest, domain: str) -> dict[str, Any]:
+    if request.acme and domain.partition(".")[0] == CHALLENGE_LABEL:  # The challenge name is delegated to this zone.
+        if set(request.names) - {APEX}:
+            raise CommandError(f"{domain} holds only the challenges of its parent domain", "give no names")
+        return {"names": [APEX], "types": ["TXT"]}
+    if request.acme:
+        names = [f"{CHALLENGE_LABEL}.{each}".removesuffix(".@") for each in request.names or (APEX, "*")]
+        return {"names": names, "types": ["TXT"]}
+    types = [each.upper() for each in request.types]
+    if request.dyndns:
+        return {"names": list(request.names or ["*"]), "types": types or ["A", "AAAA"], "dyndns": {}}
+    default_types = ["A", "AAAA", "DHCID"] if request.dhcp else ["*"]
+    return {"names": list(request.names or ["*"]), "types": types or default_types}
+
+
+def _expand_network(text: str) -> list[str]:
+    """Return the zones of a network such as a /22, for which `zone create` makes several, or else `text`."""
+    zones = reverse_zones(text)
+    return zones if len(zones) > 1 else [text]
+
+
+def _build_manifest(request: KeyRequest, name: str, zone: ObjectKey, scope: dict[str, Any]) -> Manifest:
+    key = ObjectKey(request.key.namespace, name)
+    if error := validate_host_name(tsig_name(key)):
+        raise CommandError(f"the key name {tsig_name(key)} {error}")
+    spec = {"zoneRef": zone._asdict(), "secretRef": {"name": f"{request.key.name}-tsig"}, **scope}
+    if request.powerdns:
+        spec["powerdns"] = {}
+    if request.adopt:
+        spec["adopt"] = True
+    # Kea gives up on a response after a fraction of a second, and then skips the PTR record.
+    spec["respondWhen"] = request.respond_when or ("Stored" if request.dhcp else "Served")
+    return {**_HEADER, "metadata": key._asdict(), "spec": spec}
+
+
+async def _create_objects(client: Client, manifests: list[Manifest], entries: dict[str, str]) -> list[UpdateKey]:
+    """Create the Secret and then the keys, the first of which owns it."""
+    for manifest in manifests:
+        await client.create(UPDATE_KEYS, manifest, dry_run=True)
+    metadata = {"namespace": manifests[0]["metadata"]["namespace"], "name": manifests[0]["spec"]["secretRef"]["name"]}
+    data = {name: b64encode(text.encode()).decode() for name, text in entries.items()}
+    keys = []
+    async with AsyncExitStack() as on_failure:
+        await client.create(SECRETS, {"apiVersion": "v1", "kind": SECRETS.kind, "metadata": metadata, "data": data})
+        on_failure.push_async_callback(client.delete, SECRETS, **metadata)
+        for manifest in manifests:
+            keys.append(parse_update_key(await client.create(UPDATE_KEYS, manifest)))
+            on_failure.push_async_callback(client.delete, UPDATE_KEYS, **keys[-1].key._asdict())
+        on_failure.pop_all()
+    owner = {**_HEADER, "name": keys[0].meta.name, "uid": keys[0].meta.uid}
+    await client.patch_merge(SECRETS, {"metadata": {"ownerReferences": [owner]}}, **metadata)
+    return keys
+
+
+async def _find_zone(client: Client, text: str, namespace: str, warnings: list[str]) -> tuple[ObjectKey, str]:
+    """Return a Zone's key and domain. If the user cannot find out the domain, the Zone is assumed to be named after it."""
+    try:
+        zone = await get_zone(client, text, namespace, partial=True)
+    except Forbidden:
+        zone_namespace, _, name = parse_name(text).rpartition("/")
+        key = ObjectKey(zone_namespace or namespace, name)
+        warnings.append(f"no permission to check that a Zone is named {key}; see `dns-api key list`")
+        return key, name
+    key = ObjectKey.parse(zone)
+    if key.namespace not in (namespace, text.partition("/")[0]):
+        raise CommandError(f"no Zones match {text} in namespace {namespace}; did you mean {key}?")
+    require_writable(zone)
+    return key, zone["spec"]["domainName"]
+
+
+async def list_covered_records(client: Client, key: UpdateKey) -> list[Record]:
+    """Return the existing records within a key's names and types, as far as the user can read them."""
+    namespace = key.meta.namespace
+    try:
+        zone = await Reader(client, namespace).read_zone(key.spec.zone_ref.resolve_key(namespace))
+        records = await list_records(client, [zone], namespace)
+    except (Forbidden, NotFound):
+        return []
+    return [each for each in records if key.spec.allows(each.name, each.type) and each.status != "Deleting"]
+
+
+def is_dynamic(record: Record, key: UpdateKey) -> bool:
+    """Return whether the keys of this key's namespace already manage a record."""
+    labels = record.manifest["metadata"].get("labels") or {}
+    return record.key.namespace == key.meta.namespace and DYNAMIC_LABEL in labels
+
+
+async def describe_locked_records(client: Client, key: UpdateKey) -> list[str]:
+    """Return one sentence per reason for which a key cannot change existing records that it covers."""
+    by_reason: defaultdict[str, list[str]] = defaultdict(list)
+    for record in await list_covered_records(client, key):
+        if reason := _find_lock(record, key):
+            by_reason[reason].append(str(record))
+    sentences = []
+    for reason, records in by_reason.items():
+        omitted = len(records) - _MAX_NAMED_RECORDS
+        names = ", ".join(records[:_MAX_NAMED_RECORDS]) + (f" and {omitted} more" if omitted > 0 else "")
+        sentences.append(escape_line(f"the key {key.meta.name} cannot change {names}: {reason}"))
+    return sentences
+
+
+def _find_lock(record: Record, key: UpdateKey) -> str | None:
+    if is_dynamic(record, key) or is_gap_filler(record.manifest):
+        return None
+    if record.owner is not None and record.owner.is_source:
+        return f"it is managed by {record.owner.name}"
+    if record.key.namespace != key.meta.namespace:
+        return f"it belongs to namespace {record.key.namespace}"
+    if obstacle := find_adoption_obstacle(record.manifest):
+        return obstacle
+    return None if key.spec.adopt else NEEDS_ADOPTION
+
+
+async def read_key(client: Client, key: ObjectKey) -> UpdateKey:
+    return parse_update_key(await client.get(UPDATE_KEYS, namespace=key.namespace, name=key.name))
+
+
+async def list_reverse_keys(client: Client, key: UpdateKey) -> list[UpdateKey]:
+    """Return the keys for reverse zones that were created with a key."""
+    keys = map(parse_update_key, (await client.list(UPDATE_KEYS, namespace=key.meta.namespace)).items)
+    return [each for each in keys if each.meta.annotations.get(REVERSE_OF_ANNOTATION) == key.meta.name]
+
+
+async def read_credentials(client: Client, name: ObjectKey) -> Credentials:
+    """Read a key and its Secret. Raises CommandError or KubeError."""
+    key = await read_key(client, name)
+    ref = key.spec.secret_ref
+    data = (await client.get(SECRETS, namespace=name.namespace, name=ref.name)).get("data") or {}
+
+    def read_entry(entry: str) -> str:
+        if entry not in data:
+            raise CommandError(f'Secret {name.namespace}/{ref.name} has no entry "{entry}"; add it or replace the key')
+        return escape_line(b64decode(data[entry]).decode(errors="replace").strip())
+
+    zone_keys = []
+    for each in (key, *await list_reverse_keys(client, key)):
+        zone = each.spec.zone_ref.resolve_key(name.namespace)
+        zone_keys.append(ZoneKey(each, (await _find_zone(client, str(zone), name.namespace, []))[1]))
+    password = read_entry(key.spec.dyndns.password_key) if key.spec.dyndns else ""
+    api_password = read_entry(key.spec.powerdns.password_key) if key.spec.powerdns else ""
+    url = (await read_switches(client)).client_url
+    return Credentials(zone_keys[0], tuple(zone_keys[1:]), read_entry(ref.key), password, api_password, url)
+
+
+async def delete_key(client: Client, name: ObjectKey) -> list[ObjectKey]:
+    """Delete a key, those for its reverse zones and its Secret if it owns it. Return the deleted keys."""
+    key = await read_key(client, name)
+    keys = [*await list_reverse_keys(client, key), key]
+    for each in keys:
+        await client.delete(UPDATE_KEYS, namespace=name.namespace, name=each.meta.name, uid=each.meta.uid)
+    with suppress(NotFound, Forbidden):  # Garbage collection would be too late for an immediate `key create`.
+        secret = ObjectMeta.parse(await client.get(SECRETS, namespace=name.namespace, name=key.spec.secret_ref.name))
+        if key.meta.uid in secret.owner_uids:
+            await client.delete(SECRETS, namespace=name.namespace, name=secret.name, uid=secret.uid)
+    return [each.key for each in keys]
+
+
+async def find_server(client: Client, zone: str = "", namespace: str = "") -> Address:
+    """Return the DNS address of `dns-api up`, or the cluster IP of the chart's gateway. Raises CommandError.
+
+    `zone`, as written on a command line in `namespace`, selects the server group.
+    """
+    group = ""
+    with suppress(CommandError, KubeError):  # A key can be made for a Zone that is missing or unreadable.
+        group = server_group_of(await get_zone(client, zone, namespace)) if zone else ""
+    if address := await find_up_address(client, group):
+        return address
+    with suppress(Forbidden):
+        for found in (await client.list(SERVICES, label_selector="app.kubernetes.io/component=update-gateway")).items:
+            return found["spec"]["clusterIP"], found["spec"]["ports"][0]["port"]
+    raise CommandError(
+        "cannot find the address of a name server or the update gateway", cli_fix="set --server HOST:PORT"
+    )

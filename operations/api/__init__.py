@@ -1,1 +1,0 @@
-"""Helpers for reading from the Kubernetes API."""

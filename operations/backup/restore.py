@@ -1,0 +1,446 @@
+"""Restoring a backup while the controllers are paused."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any, Final
+
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from controllers.api.group import (
+    CORE_FINALIZER,
+    DNSSEC_LABEL,
+    GROUP,
+    HOSTED_ZONES,
+    LEASES,
+    RECORD_SETS,
+    SECRETS,
+    SERVICES,
+    ZONE_CLASSES,
+    ZONE_UNITS,
+    ZONES,
+)
+from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS
+from controllers.api.update_key import UPDATE_KEYS
+from controllers.providers.hosted.dnssec.secret import merge_keys
+from kube import system
+from kube.client import Client
+from kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFound, RetryableError
+from kube.objects import ObjectKey, ResourceRef
+from operations.backup.archive import IDENTITIES, RESOURCES, SOURCES, Object, Objects, read_objects
+from operations.backup.restore_scope import Scope, format_preview, is_generated, select_zone
+from operations.output.errors import CommandError
+from operations.output.notices import inform, warn
+from operations.read.store import dnssec_status
+from zonemodel.name import is_at_or_below
+from zonemodel.snapshot import next_serial
+
+LEASE_NAME: Final = "dns-api-manager"
+PAUSED: Final = {"holderIdentity": "dns-api-restore", "leaseDurationSeconds": 2**31 - 1}
+RESUMED: Final = {"holderIdentity": "", "leaseDurationSeconds": 1}
+STEP_DOWN_S: Final = 5.0
+"""The leader reads its Lease at least twice in this time."""
+PROGRESS_STEP: Final = 250
+RETRY_DELAYS_S: Final = (0.1, 0.5, 2.0, 5.0)
+REPLACED: Final = (
+    *IDENTITIES,
+    ZONE_CLASSES,
+    ENDPOINT_RECORD_SETS,
+    RECORD_SETS,
+    ZONES,
+    ZONE_UNITS,
+)
+"""Resources that are reset to the backup. The others are only created if they are missing."""
+
+
+@dataclass(frozen=True, slots=True)
+class RestoreRequest:
+    backup: Objects
+    zone: ObjectKey | None
+    prune: bool
+    sources: bool | None
+
+
+@dataclass(frozen=True, slots=True)
+class RestoreResult:
+    objects: int
+    pruned: Sequence[ObjectKey]
+
+
+async def preview_restore(client: Client, scope: Scope) -> list[str]:
+    """Return the lines that describe what a restore would change."""
+    secrets = {}
+    for key in scope.backup[SECRETS]:  # They are not listed with the other objects.
+        with suppress(NotFound):
+            secrets[key] = await client.get(SECRETS, **key._asdict())
+    backup = _without_live_ds(scope.backup, scope.live)
+    pruned = set(_added_record_sets(backup, scope.live))
+    return list(format_preview(Scope(backup, scope.live | {SECRETS: secrets}), REPLACED, pruned))
+
+
+async def restore_backup(client: Client, request: RestoreRequest) -> RestoreResult:
+    """Pause the controllers, write the saved objects, and resume them. Raises CommandError or KubeError."""
+    leases = [
+        ObjectKey.parse(obj) for obj in (await client.list(LEASES, field_selector=f"metadata.name={LEASE_NAME}")).items
+    ]
+    if not leases:
+        raise CommandError(f"Lease {LEASE_NAME} does not exist; start the manager before restoring")
+    await _patch_leases(client, leases, PAUSED)
+    try:
+        await asyncio.sleep(STEP_DOWN_S)
+        scope = await check_restore(client, request)
+        pruned = await _write_all(client, scope.backup, scope.live)
+        await _patch_leases(client, leases, RESUMED)
+    except BaseException:
+        warn(
+            "the restore is incomplete and the controllers remain paused; run it again, or resume them with "
+            f"`dns-api delete lease {LEASE_NAME} -n {leases[0].namespace}`"
+        )
+        raise
+    return RestoreResult(sum(map(len, scope.backup.values())), pruned)
+
+
+async def _patch_leases(client: Client, leases: Iterable[ObjectKey], spec: Object) -> None:
+    for key in leases:
+        await client.patch_merge(LEASES, {"spec": spec}, namespace=key.namespace, name=key.name)
+
+
+async def check_restore(client: Client, request: RestoreRequest) -> Scope:
+    """Return the saved and the live objects, or raise CommandError with everything that prevents the restore."""
+    scope = Scope(request.backup, await read_objects(client))
+    if request.zone:
+        scope = select_zone(scope.backup, scope.live, request.zone)
+    backup, live = scope.backup, scope.live
+    problems = list(_domain_conflicts(backup, live))
+    if not request.prune:
+        problems += (
+            f"RecordSet {key} is not in the backup; use --prune to delete it"
+            for key in _added_record_sets(backup, live)
+        )
+    if request.sources is None:
+        problems += (
+            f"{ref.kind} {key} is missing; use --sources to recreate it or --no-sources to drop its records"
+            for ref in SOURCES
+            for key in backup[ref]
+            if key not in live[ref]
+        )
+    for ref in RESOURCES:
+        for key, saved in backup[ref].items():
+            if key in live[ref] and (problem := await _check_existing(client, ref, live[ref][key], saved)):
+                problems.append(f"{ref.kind} {key} {problem}")
+    if problems:
+        raise CommandError("\n  ".join(["cannot restore:", *problems]))
+    return scope
+
+
+async def _check_existing(client: Client, ref: ResourceRef, current: Object, saved: Object) -> str | None:
+    """Return the reason why an existing object cannot be reset to the backup, if there is one."""
+    if _can_revive(ref, current, saved):
+        return None
+    if _is_terminating(current) and not _is_terminating(saved):
+        return "is terminating; wait until it is deleted, or fix what blocks its deletion"
+    if ref not in REPLACED or ref == ZONE_UNITS or current["spec"] == saved["spec"]:
+        return None
+    try:
+        with suppress(Conflict):
+            await client.update(ref, current | {"spec": saved["spec"]}, dry_run=True)
+    except Invalid as error:  # An immutable field differs.
+        return f"cannot be updated; delete it first: {error.message}"
+    return None
+
+
+def _domain_conflicts(backup: Objects, live: Objects) -> Iterator[str]:
+    """Report Zones that acquired a domain while its backed-up holder was absent. A ZoneUnit bypasses the authority rule."""
+    saved, current = (
+        {_zone_of(unit): unit["spec"]["zone"]["domainName"] for unit in each[ZONE_UNITS].values()}
+        for each in (backup, live)
+    )
+    missing = sorted(saved.items() - current.items())
+    for key, domain in sorted(current.items() - saved.items()):
+        for holder, held in missing:
+            if domain == held or (
+                key.namespace != holder.namespace and (is_at_or_below(domain, held) or is_at_or_below(held, domain))
+            ):
+                yield f"Zone {key} holds {domain}, which overlaps Zone {holder} in the backup; delete Zone {key} first"
+
+
+def _added_record_sets(backup: Objects, live: Objects) -> Iterator[ObjectKey]:
+    """Yield the RecordSets to prune. Generated ones follow their source instead."""
+    for key, obj in live[RECORD_SETS].items():
+        ref = obj["spec"]["zoneRef"]
+        zone = ObjectKey(ref.get("namespace") or key.namespace, ref["name"])
+        if key not in backup[RECORD_SETS] and zone in backup[ZONES] and not is_generated(obj):
+            yield key
+
+
+def _is_dnssec(obj: Object) -> bool:
+    return DNSSEC_LABEL in obj["metadata"].get("labels", ())
+
+
+def _without_live_ds(backup: Objects, live: Objects) -> Objects:
+    """Omit generated DS records. Keys are not rolled back, so an earlier DS record could make a zone fail validation.
+
+    They are restored only together with the zone that holds them and the snapshot that they refer to.
+    """
+    stale = set()
+    for key, obj in backup[RECORD_SETS].items():
+        if _is_dnssec(obj):
+            children = (ObjectKey(key.namespace, each["name"]) for each in obj["metadata"].get("ownerReferences", ()))
+            if not live[ZONE_UNITS].keys().isdisjoint([ObjectKey(**obj["spec"]["zoneRef"]), *children]):
+                stale.add(key)
+    units = {}
+    for key, unit in backup[ZONE_UNITS].items():
+        items = [item for item in unit["spec"].get("recordSets", ()) if _owner_of(item) not in stale]
+        units[key] = unit | {"spec": unit["spec"] | {"recordSets": items}}
+    return backup | {
+        ZONE_UNITS: units,
+        RECORD_SETS: {key: obj for key, obj in backup[RECORD_SETS].items() if key not in stale},
+    }
+
+
+async def _write_all(client: Client, backup: Objects, live: Objects) -> list[ObjectKey]:
+    """Write the saved objects, and return the RecordSets that were pruned."""
+    backup = _without_live_ds(backup, live)
+    pruned = set(_added_record_sets(backup, live))
+    backup = backup | {ZONE_UNITS: dict(_merge_units(backup, live, pruned))}
+    uids: dict[str, str] = {}
+    errors = []
+    for ref in RESOURCES:
+        oldest_first = sorted(backup[ref].items(), key=lambda item: item[1]["metadata"]["creationTimestamp"])
+        for number, (key, saved) in enumerate(oldest_first, 1):
+            if number % PROGRESS_STEP == 0:
+                inform(f"restoring {ref.kind} {number:,} of {len(oldest_first):,}")
+            try:
+                await _write_with_retry(client, ref, saved, uids)
+            except RetryableError:
+                raise
+            except KubeError as error:
+                errors.append(f"{ref.kind} {key}: {error.message}")
+    if errors:
+        raise CommandError("\n  ".join(["the API server rejected these objects:", *errors]))
+    for key in sorted(pruned):
+        with suppress(NotFound):
+            await client.delete(RECORD_SETS, namespace=key.namespace, name=key.name)
+    for key in sorted(backup[UPDATE_KEYS].keys() - live[UPDATE_KEYS].keys()):
+        warn(f"UpdateKey {key} is valid again; delete it if it was revoked")
+    for key, zone in sorted(backup[ZONES].items()):
+        if dnssec_status(zone) and key not in live[ZONES]:
+            warn(
+                f"Zone {key} can fail DNSSEC validation if its keys changed after the backup; "
+                "run `dns-api doctor` to check its DS records"
+            )
+    for ref in (ZONES, ENDPOINT_RECORD_SETS):
+        for key in sorted(live[ref].keys() - backup[ref].keys()):
+            warn(f"{ref.kind} {key} is not in the backup and was kept")
+    return sorted(pruned)
+
+
+async def _write_with_retry(client: Client, ref: ResourceRef, saved: Object, uids: dict[str, str]) -> None:
+    for delay_s in RETRY_DELAYS_S:
+        with suppress(RetryableError, Conflict, AlreadyExists):
+            return await _write(client, ref, saved, uids)
+        await asyncio.sleep(delay_s)
+    return await _write(client, ref, saved, uids)
+
+
+async def _write(client: Client, ref: ResourceRef, saved: Object, uids: dict[str, str]) -> None:
+    """Restore one object, and add its old and new UID to `uids`."""
+    obj, was_reset = await _create_or_reset(client, ref, saved, _build_manifest(ref, saved, uids))
+    uids[saved["metadata"]["uid"]] = obj["metadata"]["uid"]
+    if not was_reset:
+        return
+    key = ObjectKey.parse(saved)._asdict()
+    if ref == ZONE_UNITS:
+        await client.update(ref, obj | {"status": saved["status"]}, subresource="status")
+    elif status := _saved_status(ref, saved):
+        patch = {"status": _with_generation(status, obj["metadata"].get("generation", 0))}
+        await client.patch_merge(ref, patch, **key, subresource="status")
+    managers = saved["metadata"].get("managedFields", ())
+    if any(each["operation"] == "Apply" for each in managers):
+        # The writes above took over the changed fields, so server-side apply could no longer change or remove them.
+        await client.patch_merge(ref, {"metadata": {"managedFields": managers}}, **key)
+    if _is_terminating(saved):
+        await client.delete(ref, **key)
+
+
+async def _create_or_reset(client: Client, ref: ResourceRef, saved: Object, desired: Object) -> tuple[Object, bool]:
+    """Return the stored object, and whether it now is the one from the backup."""
+    try:
+        obj = await client.get(ref, **ObjectKey.parse(saved)._asdict())
+    except NotFound:
+        return await client.create(ref, desired), True
+    if _can_revive(ref, obj, saved):
+        await client.update(ref, obj | {"metadata": obj["metadata"] | {"finalizers": []}})
+        return await client.create(ref, desired), True
+    if ref in REPLACED:
+        reset = {field: desired["metadata"].get(field) for field in ("labels", "annotations", "managedFields")}
+        return await client.update(ref, obj | {"metadata": obj["metadata"] | reset, "spec": desired["spec"]}), True
+    if ref == SECRETS and _is_dnssec(saved):
+        obj = await client.update(ref, obj | {"data": merge_keys(obj.get("data", {}), saved.get("data", {}))})
+    return obj, False
+
+
+def _build_manifest(ref: ResourceRef, saved: Object, uids: dict[str, str]) -> Object:
+    metadata = _build_metadata(saved["metadata"], uids)
+    obj: Object = _without(saved, "status") | {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata}
+    spec = obj.get("spec", {})
+    # Only the manager can sign a serial, and that of a secondary zone is its primary's.
+    if ref == HOSTED_ZONES and "serial" in spec and spec.keys().isdisjoint(("soaSignatures", "secondary")):
+        obj["spec"] = spec | {"serial": next_serial(spec["serial"], int(system.time()) + spec.get("serialOffset", 0))}
+    elif ref == RECORD_WITHDRAWAL_WAIVERS and spec["claimRef"]["uid"] in uids:
+        obj["spec"] = spec | {"claimRef": spec["claimRef"] | {"uid": uids[spec["claimRef"]["uid"]]}}
+    elif ref == SERVICES and spec.get("clusterIP") != "None":
+        obj["spec"] = _without(spec, "clusterIP", "clusterIPs")
+    return obj
+
+
+def _build_metadata(saved: Object, uids: dict[str, str]) -> Object:
+    kept = ("namespace", "name", "labels", "annotations", "managedFields")
+    metadata = {field: saved[field] for field in kept if field in saved}
+    if finalizers := [name for name in saved.get("finalizers", ()) if GROUP in name]:
+        metadata["finalizers"] = finalizers
+    # The garbage collector would delete an object whose owner has an unknown UID.
+    if owners := [owner for owner in saved.get("ownerReferences", ()) if owner["uid"] in uids]:
+        metadata["ownerReferences"] = [owner | {"uid": uids[owner["uid"]]} for owner in owners]
+    return metadata
+
+
+def _saved_status(ref: ResourceRef, saved: Object) -> Object:
+    """Return the part of a status that the controllers cannot compute again."""
+    status: Object = saved.get("status", {})
+    if ref == ZONES:  # A denied Zone must not acquire a domain whose holder was deleted.
+        denials = [
+            each for each in status.get("conditions", ()) if (each["type"], each["status"]) == ("Accepted", "False")
+        ]
+        return {"conditions": denials} if denials else {}
+    return status if ref in SOURCES else {}
+
+
+def _with_generation(value: Any, generation: int) -> Any:
+    """Replace every observedGeneration, because a recreated object starts at generation 1."""
+    if isinstance(value, dict):
+        return {
+            key: generation if key == "observedGeneration" else _with_generation(item, generation)
+            for key, item in value.items()
+        }
+    return [_with_generation(item, generation) for item in value] if isinstance(value, list) else value
+
+
+def _merge_units(backup: Objects, live: Objects, pruned: set[ObjectKey]) -> Iterator[tuple[ObjectKey, Object]]:
+    """Yield the ZoneUnits of the restored zones, with the backed-up owners and the newest provider state."""
+    live_by_zone = _group_by_zone(live[ZONE_UNITS])
+    for zone, saved_parts in _group_by_zone(backup[ZONE_UNITS]).items():
+        live_parts = live_by_zone.get(zone, {})
+        saved_items = _SavedItems(saved_parts.values())
+        states = _provider_states([*saved_parts.values(), *live_parts.values()])
+        for key, unit in (live_parts | saved_parts).items():
+            current = live_parts.get(key, {"spec": {}})
+            items = _items_of(saved_parts[key]) if key in saved_parts else []
+            items += saved_items.select_later(_items_of(current), pruned)
+            spec = unit["spec"] | {"recordSets": items, "withdrawals": current["spec"].get("withdrawals")}
+            newest = current.get("status") or _without(unit.get("status", {}), "withdrawals")
+            status = _without_conditions(newest) | {"recordSets": _take_states(states, items)}
+            yield key, unit | {"spec": spec, "status": status}
+
+
+def _group_by_zone(units: dict[ObjectKey, Object]) -> dict[ObjectKey, dict[ObjectKey, Object]]:
+    groups: dict[ObjectKey, dict[ObjectKey, Object]] = {}
+    for key, unit in units.items():
+        groups.setdefault(_zone_of(unit), {})[key] = unit
+    return groups
+
+
+class _SavedItems:
+    """The items of one zone in the backup."""
+
+    def __init__(self, parts: Iterable[Object]) -> None:
+        self._owners: set[ObjectKey] = set()
+        self._types_by_name: dict[str, set[str]] = {}
+        for part in parts:
+            for item in _items_of(part):
+                self._owners.add(_owner_of(item))
+                self._types_by_name.setdefault(item["name"], set()).add(item["type"])
+
+    def select_later(self, live_items: Iterable[Object], pruned: set[ObjectKey]) -> Iterator[Object]:
+        """Yield the items that were added after the backup and stay, so that the provider can still delete them."""
+        for item in live_items:
+            saved_types = self._types_by_name.get(item["name"], set())
+            if _owner_of(item) in self._owners or item["type"] in saved_types:
+                continue  # A restored item takes its place.
+            conflicts_with_cname = bool(saved_types) and "CNAME" in {item["type"], *saved_types}
+            if _owner_of(item) in pruned:
+                yield item | {"deletionRequested": True}
+            elif not conflicts_with_cname:
+                yield item
+
+
+def _provider_states(parts: Iterable[Object]) -> dict[tuple[str, str], Object]:
+    """Return the last status entry with provider state for each name and type.
+
+    The key is not the owner, so that a restored RecordSet takes over the record IDs of the one that replaced it.
+    """
+    states = {}
+    for part in parts:
+        results = {_owner_of(result): result for result in part.get("status", {}).get("recordSets", ())}
+        for item in sorted(_items_of(part), key=_is_being_deleted):
+            result = results.get(_owner_of(item), {})
+            if result.get("provider") and not result.get("deletionCompleted"):
+                states[item["name"], item["type"]] = _without(result, "conditions")
+    return states
+
+
+def _take_states(states: dict[tuple[str, str], Object], items: Iterable[Object]) -> list[Object]:
+    """Return status entries for `items`, and remove them from `states` so that each has one owner."""
+    entries = []
+    # During a replacement, two items have the same record. The one that is being deleted keeps its state.
+    for item in sorted(items, key=_is_being_deleted, reverse=True):
+        state = states.pop((item["name"], item["type"]), None)
+        if state:
+            owner = {field: item[field] for field in ("recordSetNamespace", "recordSetName")}
+            entries.append(state | owner)
+    return entries
+
+
+def _without_conditions(status: Object) -> Object:
+    """Remove what describes the earlier spec, so that nothing counts as programmed until the provider has run."""
+    status = _without(status, "conditions", "observedGeneration")
+    if "zone" in status:
+        status["zone"] = _without(status["zone"], "conditions")
+    return status
+
+
+def _items_of(unit: Object) -> list[Object]:
+    return list(unit["spec"].get("recordSets", ()))
+
+
+def _is_being_deleted(item: Object) -> bool:
+    return bool(item.get("deletionRequested"))
+
+
+def _zone_of(unit: Object) -> ObjectKey:
+    return ObjectKey(**unit["spec"]["zone"]["ref"])
+
+
+def _owner_of(item: Object) -> ObjectKey:
+    return ObjectKey(item["recordSetNamespace"], item["recordSetName"])
+
+
+def _can_revive(ref: ResourceRef, current: Object, saved: Object) -> bool:
+    """Return whether a terminating RecordSet can be recreated at once. Its records stay, because its item does."""
+    return (
+        ref == RECORD_SETS
+        and _is_terminating(current)
+        and not _is_terminating(saved)
+        and current["metadata"].get("finalizers") == [CORE_FINALIZER]
+        and all(current["spec"][field] == saved["spec"][field] for field in ("zoneRef", "name", "type"))
+    )
+
+
+def _is_terminating(obj: Object) -> bool:
+    return "deletionTimestamp" in obj["metadata"]
+
+
+def _without(obj: Object, *fields: str) -> Object:
+    return {field: value for field, value in obj.items() if field not in fields}

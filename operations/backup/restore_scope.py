@@ -1,0 +1,159 @@
+"""The part of a backup that belongs to one zone, and the preview of a restore. Nothing here does I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import dataclass
+from typing import Final
+
+from controllers.api.endpoint_group import ENDPOINT_MANAGER, ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL
+from controllers.api.group import (
+    HOSTED_ZONES,
+    NAMESPACES,
+    RECORD_SETS,
+    SECRETS,
+    ZONE_CLASSES,
+    ZONE_UNITS,
+    ZONES,
+)
+from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
+from controllers.api.update_key import UPDATE_KEYS
+from controllers.api.zone_history import ZONE_HISTORIES, archive_name
+from kube.objects import ObjectKey, ResourceRef
+from operations.backup.archive import IDENTITIES, RESOURCES, Object, Objects, referenced_secrets
+from operations.change.records import format_diff
+from operations.output.errors import CommandError
+from operations.read.manifests import class_key, zone_ref_key
+from operations.read.store import Record, choose_zone, derivation_in, dnssec_status
+from zonemodel.name import Fqdn
+
+_DERIVED: Final = (ZONE_HISTORIES, ZONE_UNITS, HOSTED_ZONES)
+"""Kinds that follow from the others, so a preview omits them."""
+
+
+def is_generated(record_set: Object) -> bool:
+    """Return whether a RecordSet follows a source or a signed child zone."""
+    labels = record_set["metadata"].get("labels", {})
+    return labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER or derivation_in(record_set) is not None
+
+
+def find_saved_zone(backup: Objects, text: str, *, destructive: bool = False) -> ObjectKey:
+    """Find a Zone by NAMESPACE/NAME, name, domain or network. Raises CommandError."""
+    zone = choose_zone(list(backup[ZONES].values()), text, "", destructive=destructive)
+    if zone is None:
+        choices = ", ".join(map(str, sorted(backup[ZONES]))) or "none"
+        raise CommandError(f"no Zone in the backup matches {text}; choose one of: {choices}")
+    return ObjectKey.parse(zone)
+
+
+@dataclass(frozen=True, slots=True)
+class Scope:
+    """What to restore, and the live objects to compare it with."""
+
+    backup: Objects
+    live: Objects
+    warnings: tuple[str, ...] = ()
+
+
+def select_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Scope:
+    """Narrow a restore to one zone, so that it changes no other.
+
+    Sources can publish in several zones. They are left as they are, and so are the records that they generate.
+    """
+    selected = _objects_of_zone(backup, zone)
+    settings, warnings = class_key(backup[ZONES][zone]), list[str]()
+    if saved_class := backup[ZONE_CLASSES].get(settings):
+        is_shared = any(class_key(each) == settings for key, each in live[ZONES].items() if key != zone)
+        live_class = live[ZONE_CLASSES].get(settings)
+        if live_class is None or not is_shared:
+            selected[ZONE_CLASSES] = {settings: saved_class}
+        elif live_class["spec"] != saved_class["spec"]:
+            warnings.append(f"ZoneClass {settings} keeps its current settings, because other zones use it")
+        identity = ObjectKey(settings.namespace, saved_class["spec"].get("identityRef", {}).get("name", ""))
+        for ref in IDENTITIES:  # Other classes may use an existing one.
+            selected[ref] = _only(backup[ref], {identity} - live[ref].keys())
+
+    signing_keys = ObjectKey(*dnssec_status(backup[ZONES][zone]).get("secret", "").rpartition("/")[::2])
+    selected[SECRETS] = _only(backup[SECRETS], {*referenced_secrets(selected), signing_keys})
+    used = {key.namespace for found in selected.values() for key in found}
+    selected[NAMESPACES] = {key: each for key, each in backup[NAMESPACES].items() if key.name in used}
+
+    # The zones that existed together with this one do not compete for its domain, and need no warning.
+    neighbors = backup[ZONES].keys() - {zone}
+    narrowed = {
+        ZONES: _only(live[ZONES], {zone}),
+        ZONE_UNITS: {key: each for key, each in live[ZONE_UNITS].items() if _zone_of_unit(each) not in neighbors},
+        ENDPOINT_RECORD_SETS: {},
+    }
+    return Scope(selected, live | narrowed, tuple(warnings))
+
+
+def _objects_of_zone(backup: Objects, zone: ObjectKey) -> Objects:
+    def where(ref: ResourceRef, belongs: Callable[[Object], bool]) -> dict[ObjectKey, Object]:
+        return {key: each for key, each in backup[ref].items() if belongs(each)}
+
+    selected: Objects = {ref: {} for ref in RESOURCES}
+    selected[ZONES] = _only(backup[ZONES], {zone})
+    selected[ZONE_HISTORIES] = _only(backup[ZONE_HISTORIES], {zone, zone._replace(name=archive_name(zone.name))})
+    for ref in (UPDATE_KEYS, RECORD_WITHDRAWALS):
+        selected[ref] = where(ref, lambda each: zone_ref_key(each) == zone)
+    selected[RECORD_SETS] = where(RECORD_SETS, lambda each: zone_ref_key(each) == zone and not is_generated(each))
+    selected[HOSTED_ZONES] = where(HOSTED_ZONES, lambda each: _zone_of_snapshot(each) == zone)
+    claims = {each["metadata"]["uid"] for each in selected[RECORD_WITHDRAWALS].values()}
+    selected[RECORD_WITHDRAWAL_WAIVERS] = where(
+        RECORD_WITHDRAWAL_WAIVERS, lambda each: each["spec"]["claimRef"]["uid"] in claims
+    )
+    generated = where(RECORD_SETS, is_generated)
+    for key, unit in where(ZONE_UNITS, lambda each: _zone_of_unit(each) == zone).items():
+        items = unit["spec"].get("recordSets", ())
+        kept = [each for each in items if (each["recordSetNamespace"], each["recordSetName"]) not in generated]
+        selected[ZONE_UNITS][key] = unit | {"spec": unit["spec"] | {"recordSets": kept}}
+    return selected
+
+
+def _only(objects: dict[ObjectKey, Object], keys: Collection[ObjectKey]) -> dict[ObjectKey, Object]:
+    return {key: each for key, each in objects.items() if key in keys}
+
+
+def _zone_of_unit(unit: Object) -> ObjectKey:
+    return ObjectKey(**unit["spec"]["zone"]["ref"])
+
+
+def _zone_of_snapshot(hosted: Object) -> ObjectKey:
+    key = ObjectKey.parse(hosted)
+    return key._replace(name=hosted["spec"].get("page", {}).get("zone", key.name))
+
+
+def format_preview(scope: Scope, replaced: Collection[ResourceRef], pruned: Collection[ObjectKey]) -> Iterator[str]:
+    """Yield the objects and records that a restore changes. Objects of the kinds `replaced` are reset to the backup."""
+    counts = {"create": 0, "reset": 0}
+    before = [scope.live[RECORD_SETS][key] for key in pruned]
+    after = []
+    for ref in (each for each in RESOURCES if each not in _DERIVED):
+        for key, saved in sorted(scope.backup[ref].items()):
+            current = scope.live[ref].get(key)
+            if current and not (ref in replaced and _differs(current, saved)):
+                continue
+            verb = "reset" if current else "create"
+            counts[verb] += 1
+            if ref == RECORD_SETS:
+                before += [current] if current else []
+                after.append(saved)
+            else:
+                yield f"{verb} {ref.kind} {key}"
+    yield from format_diff(_record_lines(before, scope), _record_lines(after, scope))
+    yield f"Plan: {counts['create']:,} to create, {counts['reset']:,} to reset, {len(pruned):,} to delete"
+
+
+def _differs(current: Object, saved: Object) -> bool:
+    is_deleted = ["deletionTimestamp" in each["metadata"] for each in (current, saved)]
+    return bool(current["spec"] != saved["spec"]) or is_deleted[0] != is_deleted[1]
+
+
+def _record_lines(record_sets: list[Object], scope: Scope) -> list[str]:
+    zones, lines = scope.live[ZONES] | scope.backup[ZONES], list[str]()
+    for each in record_sets:
+        key = ObjectKey(*zone_ref_key(each))
+        if "deletionTimestamp" not in each["metadata"]:
+            lines += Record(each, zones[key]["spec"]["domainName"] if key in zones else Fqdn(key.name)).format_lines()
+    return lines

@@ -1,0 +1,110 @@
+"""The removal of dns-api's finalizers after its controllers are gone. Nothing here prints or contacts a DNS provider."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from contextlib import suppress
+from functools import partial
+from typing import Any, Final
+
+from controllers.api.delegation import DELEGATION_FINALIZER
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from controllers.api.group import (
+    CORE_FINALIZERS,
+    GO_ENDPOINT_FINALIZER,
+    LEASES,
+    PROVIDER_FINALIZERS,
+    RECORD_SETS,
+    ZONE_UNITS,
+    ZONES,
+)
+from controllers.manager import LEASE_NAME
+from kube import system
+from kube.client import Client
+from kube.errors import Conflict, NotFound, ResourceNotServed
+from kube.objects import ObjectKey, ResourceRef
+from kube.ratelimit import map_concurrently
+from operations.diagnose.doctor.installation import WEBHOOK_CONFIGURATIONS
+from operations.output.errors import CommandError
+from operations.read.installation import find_up_address
+
+FINALIZERS: Final = CORE_FINALIZERS | PROVIDER_FINALIZERS | {DELEGATION_FINALIZER, GO_ENDPOINT_FINALIZER}
+FINALIZED_KINDS: Final = (ENDPOINT_RECORD_SETS, RECORD_SETS, ZONES, ZONE_UNITS)
+STOP_TIMEOUT_S: Final = 60.0
+"""How long to wait for the managers, whose pods are still terminating when `helm uninstall` returns."""
+POLL_INTERVAL_S: Final = 1.0
+CONCURRENT_PATCHES: Final = 8
+_REMOVE_FIRST: Final = "remove the installation first, for example with `helm uninstall dns-api -n dns-api-system`"
+
+Object = Mapping[str, Any]
+
+
+async def require_stopped(client: Client) -> None:
+    """Raise CommandError unless the installation is gone. A manager would add the finalizers again."""
+    if await find_up_address(client):
+        raise CommandError(
+            "this is the API server of `dns-api up`; to remove it, stop it and delete its data directory"
+        )
+    # A Deployment that is only scaled down leaves its webhooks, and they would reject every patch.
+    if name := await _find_webhook_configuration(client):
+        raise CommandError(f"ValidatingWebhookConfiguration {name} still exists", _REMOVE_FIRST)
+    for lease in (await client.list(LEASES, field_selector=f"metadata.name={LEASE_NAME}")).items:
+        await _wait_until_abandoned(client, ObjectKey.parse(lease))
+
+
+async def _find_webhook_configuration(client: Client) -> str | None:
+    with suppress(ResourceNotServed):
+        for each in (await client.list(WEBHOOK_CONFIGURATIONS)).items:
+            if any(hook["name"].endswith(f".validate.{ZONES.group}") for hook in each.get("webhooks") or ()):
+                return str(each["metadata"]["name"])
+    return None
+
+
+async def _wait_until_abandoned(client: Client, key: ObjectKey) -> None:
+    """Wait until a Lease is released, or is not renewed for its duration. That needs no agreement between clocks."""
+    started = changed_at = system.monotonic()
+    previous = await _read_lease(client, key)
+    while holder := previous.get("holderIdentity"):
+        if system.monotonic() - changed_at > previous.get("leaseDurationSeconds", 0):
+            return
+        if changed_at - started > STOP_TIMEOUT_S:
+            raise CommandError(f"the manager {holder} is still running, and renews Lease {key}", _REMOVE_FIRST)
+        await asyncio.sleep(POLL_INTERVAL_S)
+        current = await _read_lease(client, key)
+        if current != previous:
+            previous, changed_at = current, system.monotonic()
+
+
+async def _read_lease(client: Client, key: ObjectKey) -> Object:
+    with suppress(NotFound):
+        return dict((await client.get(LEASES, **key._asdict())).get("spec") or {})
+    return {}
+
+
+async def remove_finalizers(client: Client, ref: ResourceRef, *, dry_run: bool) -> int:
+    """Remove dns-api's finalizers from all objects of a kind, and return how many had one. Raises KubeError."""
+    try:
+        objects = (await client.list(ref)).items
+    except ResourceNotServed:
+        return 0
+    held = [each for each in objects if not FINALIZERS.isdisjoint(_finalizers_of(each))]
+    await map_concurrently(partial(_release, client, ref, dry_run=dry_run), held, CONCURRENT_PATCHES)
+    return len(held)
+
+
+async def _release(client: Client, ref: ResourceRef, obj: Object, *, dry_run: bool) -> None:
+    key = ObjectKey.parse(obj)._asdict()
+    with suppress(NotFound):
+        while True:
+            # The patch replaces the whole list, so the version protects the finalizers of other controllers.
+            others = [each for each in _finalizers_of(obj) if each not in FINALIZERS]
+            patch = {"metadata": {"resourceVersion": obj["metadata"]["resourceVersion"], "finalizers": others}}
+            with suppress(Conflict):
+                await client.patch_merge(ref, patch, **key, dry_run=dry_run)
+                return
+            obj = await client.get(ref, **key)
+
+
+def _finalizers_of(obj: Object) -> list[str]:
+    return list(obj["metadata"].get("finalizers") or ())

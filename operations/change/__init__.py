@@ -1,0 +1,1 @@
+"""The one way to change DNS: propose, review, apply and wait."""

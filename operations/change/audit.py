@@ -1,0 +1,140 @@
+"""The audit of a change before it is made: which records would stop working."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Final
+
+from controllers.api.group import RECORD_SETS, ZONES
+from controllers.audit.findings import AuditedZone, AuditFinding, audit_change
+from controllers.audit.records import check_alone, describe_failure, read_manifest
+from kube.errors import Forbidden, KubeError
+from kube.objects import ObjectKey
+from operations.change.audit_selection import select_related
+from operations.change.records import Change
+from operations.diagnose.audit import (
+    RecordsByZone,
+    read_audited_record,
+    read_audited_zones,
+    read_audited_zones_as_tenant,
+)
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.reader import Reader
+from operations.read.store import is_for_child_zone
+
+MAX_WARNINGS: Final = 10
+
+
+async def find_change_warnings(
+    reader: Reader, changes: Sequence[Change], *, after_admission: bool = False
+) -> list[str]:
+    """Return what would be wrong with the changed records, and with those that depend on them.
+
+    `after_admission` leaves out what the API server returns as warnings. This never fails, and makes no lookups.
+    """
+    relevant = [each for each in changes if _is_relevant(each)]
+    if not relevant:
+        return []
+    written = {each.record.key: _as_pending(each.new.manifest) if each.new else None for each in relevant}
+    return await _preview(reader, written, (), after_admission=after_admission)
+
+
+def _is_relevant(change: Change) -> bool:
+    """Return whether a change is more than a new address, TTL or comment."""
+    if change.old is None or change.new is None or change.old.disabled != change.new.disabled:
+        return True
+    with suppress(Exception):  # The preview meets the same error, and reports it.
+        return read_manifest(change.old.manifest, change.old.domain) != read_manifest(
+            change.new.manifest, change.new.domain
+        )
+    return True
+
+
+def _as_pending(manifest: Manifest) -> Manifest:
+    return {name: value for name, value in manifest.items() if name != "status"}
+
+
+async def find_deletion_warnings(
+    reader: Reader, *, record_sets: Collection[ObjectKey] = (), zones: Collection[ObjectKey] = ()
+) -> list[str]:
+    """Return the other records that would stop working if these objects were deleted. This never fails."""
+    return await _preview(reader, dict.fromkeys(record_sets), zones, after_admission=False)
+
+
+async def _preview(
+    reader: Reader,
+    written: Mapping[ObjectKey, Manifest | None],
+    deleted_zones: Collection[ObjectKey],
+    *,
+    after_admission: bool,
+) -> list[str]:
+    try:
+        zones, listed = await _read_all(reader)
+        if not deleted_zones:
+            listed = select_related(zones, listed, written)
+        own, others = compare_change(zones, listed, written, deleted_zones)
+        if after_admission:
+            own = [each for each in own if not _is_found_by_admission(each, zones[each.zone].domain)]
+    except KubeError:  # The change itself reports an outage, and needs no permission to read other objects.
+        return []
+    except Exception as error:  # noqa: BLE001 - a defect in the audit must not block an edit
+        return [describe_failure(error)]
+    return _format_warnings(own, others)
+
+
+def compare_change(
+    zones: Mapping[ObjectKey, AuditedZone],
+    listed: Iterable[Manifest],
+    written: Mapping[ObjectKey, Manifest | None],
+    deleted_zones: Collection[ObjectKey],
+) -> tuple[list[AuditFinding], list[AuditFinding]]:
+    """Return the result of `audit_change` for the state that `listed` describes."""
+    deleted_domains = {zones[key].domain for key in deleted_zones if key in zones}
+    before: RecordsByZone = {key: [] for key in zones}
+    after: RecordsByZone = {key: [] for key in zones}
+    for obj in listed:
+        if (record := read_audited_record(obj, zones)) is not None:
+            zone = ObjectKey(*zone_ref_key(obj))
+            before[zone].append(record)
+            goes_with_zone = zone in deleted_zones or (record.name in deleted_domains and is_for_child_zone(obj))
+            if record.owner not in written and not goes_with_zone:
+                after[zone].append(record)
+    for obj in filter(None, written.values()):
+        if (record := read_audited_record(obj, zones)) is not None:
+            after[ObjectKey(*zone_ref_key(obj))].append(record)
+    _restore_overridden(zones.values(), before, after, deleted_zones)
+
+    old, new = ([replace(zone, records=each[key]) for key, zone in zones.items()] for each in (before, after))
+    return audit_change(old, new, deleted_zones)
+
+
+def _restore_overridden(
+    zones: Iterable[AuditedZone], before: RecordsByZone, after: RecordsByZone, deleted_zones: Collection[ObjectKey]
+) -> None:
+    """Keep the deleted records in `after` whose names an included Zone takes over."""
+    for zone in zones:
+        if zone.included is not None and zone.key not in deleted_zones:
+            vacated = {each.name for each in after.get(zone.included, ())} - {each.name for each in after[zone.key]}
+            after[zone.key] += (each for each in before[zone.key] if each.name in vacated)
+
+
+async def _read_all(reader: Reader) -> tuple[dict[ObjectKey, AuditedZone], list[Manifest]]:
+    with suppress(Forbidden):
+        return read_audited_zones(await reader.list_objects(ZONES)), await reader.list_objects(RECORD_SETS)
+    zones = await read_audited_zones_as_tenant(reader, await reader.list_zones())
+    return zones, await reader.list_record_sets(list(zones))
+
+
+def _is_found_by_admission(finding: AuditFinding, domain: str) -> bool:
+    return any(each.message == finding.problem.message for each in check_alone(finding.record, domain))
+
+
+def _format_warnings(own: Sequence[AuditFinding], others: Sequence[AuditFinding]) -> list[str]:
+    """Format the result of `audit_change`."""
+    lines = [f"this change breaks {each}" for each in others]
+    lines += map(str, own)
+    if len(lines) > MAX_WARNINGS:
+        return [*lines[:MAX_WARNINGS], f"and {len(lines) - MAX_WARNINGS} more; `dns-api doctor` lists them afterwards"]
+    return lines

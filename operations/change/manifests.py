@@ -1,0 +1,224 @@
+"""Server-side apply of manifests, in the order of their dependencies."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Mapping, Sequence, Set
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import groupby
+from operator import attrgetter
+from typing import Any, Final
+
+from kube.client import Client
+from kube.discovery import Discovery
+from kube.documents import Document, DocumentError
+from kube.errors import (
+    BadRequest,
+    ConfigError,
+    Invalid,
+    KubeError,
+    NotFound,
+    ResourceNotServed,
+    TooManyRequests,
+    Unauthorized,
+    Unavailable,
+)
+from kube.objects import ObjectKey, ResourceRef
+from operations.output.errors import format_api_error, parse_causes
+from operations.read.warning_headers import defer_warnings, report_warnings
+
+FIELD_MANAGER: Final = "dns-api-apply"
+MAX_CONCURRENT_APPLIES: Final = 16
+MAX_THROTTLED_ATTEMPTS: Final = 6
+ESTABLISHED_ATTEMPTS: Final = 50
+ESTABLISHED_POLL_S: Final = 0.1
+TIMESTAMP_RESOLUTION_S: Final = 1.0
+_CRD_KIND: Final = "CustomResourceDefinition"
+_COMPARED_METADATA: Final = frozenset({"finalizers", "ownerReferences"})
+
+
+@dataclass(frozen=True, slots=True)
+class ApplyOptions:
+    """Apply settings. `namespace` is the default; `enforce_namespace` rejects manifests that set a different one."""
+
+    namespace: str
+    enforce_namespace: bool = False
+    dry_run: bool = False
+    force: bool = False
+
+    def resolve_namespace(self, ref: ResourceRef, metadata: dict[str, Any]) -> str | None:
+        """Default the namespace in place. Return an error message if the manifest's own is not allowed."""
+        if not ref.namespaced:
+            found = metadata.pop("namespace", None)
+            return f"metadata.namespace: must not be set, because {ref.kind} is cluster-scoped" if found else None
+        found = metadata["namespace"] = metadata.get("namespace") or self.namespace
+        if self.enforce_namespace and found != self.namespace:
+            return f"metadata.namespace: must match --namespace {self.namespace!r}, got {found!r}"
+        return None
+
+
+@dataclass(frozen=True, slots=True)
+class ApplyResult:
+    """A successful apply. `verb` is created, configured or unchanged."""
+
+    display_name: str
+    verb: str
+
+
+def format_object_name(ref: ResourceRef, name: str) -> str:
+    """Format a name as kubectl does: `zone.dns.appthrust.io/example`."""
+    kind = ref.kind.lower()
+    return f"{kind}.{ref.group}/{name}" if ref.group else f"{kind}/{name}"
+
+
+async def apply_documents(
+    client: Client, documents: Sequence[Document], settings: ApplyOptions
+) -> AsyncGenerator[ApplyResult | DocumentError]:
+    """Apply manifests in dependency order, concurrently within each stage, and yield each result.
+
+    Raises KubeError if the server is unreachable or authentication fails.
+    """
+    applier = _Applier(client, settings)
+    semaphore = asyncio.Semaphore(MAX_CONCURRENT_APPLIES)
+
+    async def apply_one(document: Document) -> ApplyResult | DocumentError:
+        async with semaphore:
+            return await applier.apply(document)
+
+    order = attrgetter("stage", "was_rejected")
+    for (_, was_rejected), stage in groupby(sorted(documents, key=order), key=order):
+        if was_rejected and not settings.dry_run:
+            # The oldest object wins a conflict, so the previous winners must have earlier creation timestamps.
+            await asyncio.sleep(TIMESTAMP_RESOLUTION_S)
+
+        with defer_warnings() as warnings:
+            tasks = [asyncio.create_task(apply_one(document)) for document in stage]
+        try:
+            for task in tasks:
+                yield await task
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+            report_warnings(warnings)
+
+
+class _Applier:
+    def __init__(self, client: Client, settings: ApplyOptions) -> None:
+        self._client = client
+        self._settings = settings
+        self._discovery = Discovery(client)
+        self._discovery_lock = asyncio.Lock()
+        self._locations: dict[tuple[ResourceRef, ObjectKey], str] = {}
+        self._defined: set[tuple[str, str]] = set()
+
+    async def apply(self, document: Document) -> ApplyResult | DocumentError:
+        try:
+            async with self._discovery_lock:  # The lock is fair, so the first of two duplicates always wins.
+                ref = await self._resolve_resource(document)
+            if message := self._settings.resolve_namespace(ref, document.content["metadata"]) or self._check_duplicate(
+                ref, document
+            ):
+                return DocumentError(document.location, (message,), document.display_name)
+            return await self._apply(ref, document)
+        except KubeError as error:
+            _raise_if_fatal(error)
+            return DocumentError(document.location, tuple(format_api_error(error)), document.display_name)
+
+    def _check_duplicate(self, ref: ResourceRef, document: Document) -> str | None:
+        first = self._locations.setdefault((ref, ObjectKey.parse(document.content)), document.location)
+        return None if first == document.location else f"defines the same object as {first}; remove one of them"
+
+    async def _resolve_resource(self, document: Document) -> ResourceRef:
+        """Resolve the kind, waiting for its CRD to be established if this run applied it."""
+        kind = (document.api_version.partition("/")[0], document.kind)
+        for _ in range(ESTABLISHED_ATTEMPTS - 1 if kind in self._defined else 0):
+            with suppress(ResourceNotServed):
+                return await self._discovery.resolve_kind(document.api_version, document.kind)
+            await asyncio.sleep(ESTABLISHED_POLL_S)
+        return await self._discovery.resolve_kind(document.api_version, document.kind)
+
+    async def _apply(self, ref: ResourceRef, document: Document) -> ApplyResult | DocumentError:
+        content, key = document.content, ObjectKey.parse(document.content)
+        name, before = format_object_name(ref, key.name), None
+        with suppress(NotFound):
+            before = await self._client.get(ref, namespace=key.namespace, name=key.name)
+        if before is not None and before.get("kind") == "RecordSet":
+            content = _keep_core_finalizer(before, content)
+        try:
+            after = await self._apply_with_retry(ref, content)
+        except KubeError as error:
+            _raise_if_fatal(error)
+            return DocumentError(document.location, tuple(await self._collect_errors(ref, content, error)), name)
+        if ref.kind == _CRD_KIND and not self._settings.dry_run:
+            self._defined.add((content["spec"]["group"], content["spec"]["names"]["kind"]))
+        return ApplyResult(name, _verb(before, after, content))
+
+    async def _apply_with_retry(self, ref: ResourceRef, content: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Apply, retrying on 429 Too Many Requests."""
+        for attempt in range(1, MAX_THROTTLED_ATTEMPTS + 1):
+            try:
+                return await self._client.apply(
+                    ref,
+                    content,
+                    manager=FIELD_MANAGER,
+                    force=self._settings.force,
+                    dry_run=self._settings.dry_run,
+                    field_validation="Strict",
+                )
+            except TooManyRequests as error:
+                if attempt == MAX_THROTTLED_ATTEMPTS:
+                    raise
+                await asyncio.sleep(error.retry_after_s or 1.0)
+        raise AssertionError("unreachable: the last attempt returns or raises")
+
+    async def _collect_errors(self, ref: ResourceRef, content: Mapping[str, Any], error: KubeError) -> list[str]:
+        """Return all errors for a rejected manifest.
+
+        The server rejects unknown fields before it validates values, so a lenient dry run finds the remaining
+        errors.
+        """
+        found = list(format_api_error(error))
+        if not (isinstance(error, BadRequest | Unavailable) and parse_causes(error)):
+            return found
+        try:
+            await self._client.create(ref, content, dry_run=True, field_validation="Ignore")
+        except Invalid as further:
+            known = {cause.field for cause in parse_causes(error)}
+            values = [cause for cause in parse_causes(further) if cause.field and cause.field not in known]
+            found += [f"{cause.field}: {cause.message}" for cause in values]
+        except KubeError:
+            pass  # Report only the original error.
+        return found
+
+
+def _keep_core_finalizer(live: Mapping[str, Any], content: dict[str, Any]) -> dict[str, Any]:
+    """Add the core finalizer if this field manager owns it, as after an import. Applying would otherwise remove it."""
+    from controllers.api.group import CORE_FINALIZER, with_core_finalizer  # Imported lazily to keep CLI startup fast.
+
+    listed = content["metadata"].get("finalizers") or []
+    is_well_formed = isinstance(listed, list) and all(isinstance(each, str) for each in listed)
+    own = (each for each in live["metadata"].get("managedFields") or () if each.get("manager") == FIELD_MANAGER)
+    owned = (each.get("fieldsV1", {}).get("f:metadata", {}).get("f:finalizers", {}) for each in own)
+    owns_finalizer = any(f'v:"{CORE_FINALIZER}"' in finalizers for finalizers in owned)
+    return with_core_finalizer(content) if is_well_formed and owns_finalizer else content
+
+
+def _raise_if_fatal(error: KubeError) -> None:
+    """Re-raise connection and authentication errors, which affect every manifest."""
+    if isinstance(error, ConfigError | Unauthorized) or (isinstance(error, Unavailable) and not error.code):
+        raise error
+
+
+def _verb(before: Mapping[str, Any] | None, after: Mapping[str, Any], content: Mapping[str, Any]) -> str:
+    if before is None:
+        return "created"
+    named = _COMPARED_METADATA & content["metadata"].keys() | {"labels", "annotations"}
+    return "unchanged" if _comparable_content(before, named) == _comparable_content(after, named) else "configured"
+
+
+def _comparable_content(obj: Mapping[str, Any], named: Set[str]) -> dict[str, Any]:
+    """Return the fields that a manifest can change, excluding those that controllers may update concurrently."""
+    metadata = {name: value for name, value in obj["metadata"].items() if name in named}
+    return {name: value for name, value in obj.items() if name != "status"} | {"metadata": metadata}

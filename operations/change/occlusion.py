@@ -1,0 +1,88 @@
+"""Records that are never answered, because a delegation or DNAME hides them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from kube.text import format_list
+from operations.change.records import Change
+from operations.read.store import Record, is_unpublished
+from zonemodel.name import WireName, to_wire
+from zonemodel.records import RecordType
+from zonemodel.records.model import name_text
+from zonemodel.rrset import RRset, ZoneData
+
+_DNAME: Final = 39
+_DS: Final = 43
+_ADDRESS_TYPES: Final = frozenset({RecordType.A.code, RecordType.AAAA.code})
+_PARENT_SIDE_TYPES: Final = frozenset({RecordType.NS.code, _DS})
+_HIDING_TYPES: Final = (RecordType.NS, RecordType.DNAME)
+_MAX_LISTED: Final = 5
+
+
+class OcclusionIndex:
+    """An index of the zone cuts and DNAMEs that occlude other records (RFC 1034 section 4.2.1, RFC 6672)."""
+
+    def __init__(self, zone: ZoneData) -> None:
+        delegations = [each for each in zone.rrsets if each.rdtype == RecordType.NS.code]
+        self._apex = zone.origin
+        self._cuts = {each.owner for each in delegations} - {zone.origin}
+        self._dnames = {each.owner for each in zone.rrsets if each.rdtype == _DNAME}
+        self._servers = {rdata.lower() for each in delegations for rdata in each.rdatas}
+
+    def find_occlusion(self, rrset: RRset) -> str | None:
+        """Describe what occludes an RRset, or return None if it is visible or is glue."""
+        glue = rrset.rdtype in _ADDRESS_TYPES and rrset.owner in self._servers
+        for ancestor in _ancestors(rrset.owner, self._apex):
+            if ancestor in self._dnames:
+                return f"below the DNAME of {name_text(ancestor)}"
+            if ancestor in self._cuts and not glue:
+                return f"below the delegation of {name_text(ancestor)}"
+        if rrset.owner in self._cuts and rrset.rdtype not in _PARENT_SIDE_TYPES and not glue:
+            return f"at the delegation of {name_text(rrset.owner)}"
+        return None
+
+
+def _ancestors(owner: WireName, apex: WireName) -> list[WireName]:
+    """Return the names above `owner` up to the apex, the nearest first."""
+    names = []
+    name = owner
+    while name != apex:
+        name = WireName(name[1 + name[0] :])
+        names.append(name)
+    return names
+
+
+class ZoneAfterChanges:
+    """What a zone answers once changes to its `records` are served."""
+
+    def __init__(self, records: Sequence[Record], changes: Sequence[Change]) -> None:
+        self._written = [each.new for each in changes if each.new and not each.new.disabled]
+        replaced = {each.record.key for each in changes}
+        self._kept = [each for each in records if each.key not in replaced and not is_unpublished(each.manifest)]
+        after = [*self._kept, *self._written]
+        self._before, self._after = _index(records), _index(after)
+
+    def find_occlusion(self, record: Record) -> str | None:
+        """Describe what hides a record, such as "below the delegation of sub.example.com"."""
+        return _find(self._after, record)
+
+    def warnings(self) -> Iterator[str]:
+        for record in self._written:
+            if occlusion := self.find_occlusion(record):
+                yield f"{record} is not served, because it is {occlusion}; add it to the zone that answers for it"
+        if any(each.type in _HIDING_TYPES for each in self._written):
+            hidden = [str(each) for each in self._kept if self.find_occlusion(each) and not _find(self._before, each)]
+            if hidden:
+                yield f"this change hides {format_list(hidden, _MAX_LISTED)}"
+
+
+def _index(records: Sequence[Record]) -> OcclusionIndex | None:
+    hiding = [each for each in records if each.type in _HIDING_TYPES and not is_unpublished(each.manifest)]
+    rrsets = tuple(RRset(to_wire(each.fqdn), each.type.code, 0, each.rdatas) for each in hiding)
+    return OcclusionIndex(ZoneData(to_wire(hiding[0].domain), rrsets)) if hiding else None
+
+
+def _find(index: OcclusionIndex | None, record: Record) -> str | None:
+    return index.find_occlusion(RRset(to_wire(record.fqdn), record.type.code, 0, ())) if index else None

@@ -1,0 +1,295 @@
+"""A local simulation of `dns-api apply` on a copy of the cluster's objects.
+
+Checks run in the API server's order: field ownership, schema, admission. Unlike in a server-side dry run, each
+manifest sees the effects of the previous ones.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from typing import Any, Final
+
+from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.meta import ApiObject
+from controllers.api.provider import Provider, parse_provider
+from controllers.api.record_set import parse_record_set
+from controllers.api.record_withdrawal import (
+    RECORD_WITHDRAWAL_WAIVERS,
+    RECORD_WITHDRAWALS,
+    parse_record_withdrawal,
+    parse_record_withdrawal_waiver,
+)
+from controllers.api.zone import Zone, parse_zone
+from controllers.api.zone_class import parse_zone_class
+from controllers.api.zone_unit import parse_zone_unit
+from controllers.core.webhook.handler import API_VERSION, KIND, AdmissionHandlers, AdmissionHook, Operation
+from controllers.core.zoneunit.dry_run import ClusterState, FieldChange, diff_fields
+from controllers.manifests import definitions
+from kube import system
+from kube.documents import Document, DocumentError
+from kube.errors import Conflict, StatusCause
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from operations.change.manifests import FIELD_MANAGER, ApplyOptions, format_object_name
+from operations.output.errors import format_api_error
+from standalone.apiserver.metadata.object_meta import update_generation
+from standalone.apiserver.metadata.validation import validate_object_meta
+from standalone.fields.apply import ApplyConflictError, server_side_apply, validate_types
+from standalone.fields.merge_schema import derive_merge_schema
+from standalone.openapi.builtin import get_builtin_schema
+from standalone.schema.structural import StructuralSchema, parse_node
+from standalone.status import ApiError
+
+Manifest = dict[str, Any]
+
+
+def _load_schema(ref: ResourceRef) -> StructuralSchema:
+    """Return the schema of a bundled CRD or of a built-in kind."""
+    for crd in definitions():
+        if crd["metadata"]["name"] == f"{ref.plural}.{ref.group}":
+            return StructuralSchema.parse(crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
+    return StructuralSchema(parse_node(get_builtin_schema(ref.group, ref.version, ref.kind)))
+
+
+def _validate_object(ref: ResourceRef, schema: StructuralSchema, obj: Manifest, live: Manifest | None) -> list[str]:
+    """Prune and default `obj` in place, and return its unknown fields and its metadata and schema errors."""
+    unknown = [f"{path}: unknown field" for path in schema.prune(obj, live)]
+    schema.default(obj, live)
+    errors = validate_object_meta(ref.group, ref.plural, obj, live) + schema.validate(obj, live)
+    return merge_errors(unknown, (error.message for error in errors))
+
+
+async def run_admission(hook: AdmissionHook | None, obj: Manifest, live: Manifest | None) -> list[str]:
+    """Call the admission hook, if any, and return its errors."""
+    if hook is None:
+        return []
+    operation = Operation.CREATE if live is None else Operation.UPDATE
+    metadata, ref = obj["metadata"], hook.resource
+    request = {
+        "uid": system.new_uid(),
+        "kind": {"group": ref.group, "version": ref.version, "kind": ref.kind},
+        "operation": operation.value,
+        "namespace": metadata.get("namespace", ""),
+        "name": metadata["name"],
+        "object": obj,
+        "oldObject": live,
+        "dryRun": True,
+    }
+    response = (await hook.handler({"apiVersion": API_VERSION, "kind": KIND, "request": request}))["response"]
+    if response["allowed"]:
+        return []
+    causes = response["status"].get("details", {}).get("causes", ())
+    return [f"{cause['field']}: {cause['message']}" for cause in causes] or [response["status"]["message"]]
+
+
+def merge_errors(first: Iterable[str], second: Iterable[str]) -> list[str]:
+    """Merge `field: message` errors, dropping those in `second` for fields already reported in `first`."""
+    errors = list(dict.fromkeys(first))
+    fields = {error.partition(": ")[0] for error in errors}
+    return errors + [error for error in dict.fromkeys(second) if error.partition(": ")[0] not in fields]
+
+
+Objects = dict[ResourceRef, dict[ObjectKey, Manifest]]
+
+PARSERS: Final[Mapping[ResourceRef, Callable[[Mapping[str, Any]], Any]]] = {
+    NAMESPACES: ObjectMeta.parse,
+    PROVIDERS: parse_provider,
+    ZONE_CLASSES: parse_zone_class,
+    ZONES: parse_zone,
+    RECORD_SETS: parse_record_set,
+    RECORD_WITHDRAWALS: parse_record_withdrawal,
+    RECORD_WITHDRAWAL_WAIVERS: parse_record_withdrawal_waiver,
+    ZONE_UNITS: parse_zone_unit,
+}
+"""Parsers for the kinds that affect a plan, in apply order."""
+
+_REFS: Final = {(ref.api_version.rpartition("/")[0], ref.kind): ref for ref in PARSERS}
+
+
+@dataclass(frozen=True, slots=True)
+class AdmittedManifest:
+    """A manifest that passed validation. `changes` is empty if the object is up to date."""
+
+    document: Document
+    ref: ResourceRef
+    key: ObjectKey
+    created: bool
+    changes: tuple[FieldChange, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class IgnoredManifest:
+    """A manifest whose kind does not affect zones."""
+
+    document: Document
+
+
+@dataclass(slots=True)
+class _ParsedObjects:
+    by_resource: dict[ResourceRef, dict[ObjectKey, Any]] = field(default_factory=lambda: {ref: {} for ref in PARSERS})
+
+    def snapshot(self) -> ClusterState:
+        objects = self.by_resource
+        return ClusterState(
+            providers=dict(objects[PROVIDERS]),
+            zone_classes=dict(objects[ZONE_CLASSES]),
+            zones=dict(objects[ZONES]),
+            record_sets=dict(objects[RECORD_SETS]),
+            zone_units=dict(objects[ZONE_UNITS]),
+            namespaces=dict(objects[NAMESPACES]),
+            withdrawals=dict(objects[RECORD_WITHDRAWALS]),
+            waivers=dict(objects[RECORD_WITHDRAWAL_WAIVERS]),
+        )
+
+
+def parse_state(objects: Mapping[ResourceRef, Iterable[Manifest]]) -> ClusterState:
+    """Parse listed objects. Malformed ones are ignored, as they are by the controllers."""
+    parsed = _ParsedObjects()
+    for ref, listed in objects.items():
+        for obj in listed:
+            with suppress(ValueError):
+                parsed.by_resource[ref][ObjectKey.parse(obj)] = PARSERS[ref](obj)
+    return parsed.snapshot()
+
+
+class DryRun:
+    """One simulated apply, with the cluster state `before` and `after` it.
+
+    `unreadable` lists existing objects that could not be parsed and were ignored.
+    """
+
+    def __init__(self, objects: Objects, settings: ApplyOptions, now: str, *, is_filtered: bool = False) -> None:
+        """Start from the listed objects. `now` is the RFC 3339 creation timestamp for new objects.
+
+        `is_filtered` means that the objects are only those within the user's scope.
+        """
+        self.is_filtered = is_filtered
+        self._objects = {ref: dict(objects.get(ref, {})) for ref in PARSERS}
+        self._settings = settings
+        self._now = now
+        self._parsed = _ParsedObjects()
+        self.unreadable: list[tuple[ResourceRef, str]] = []
+        for ref, found in self._objects.items():
+            for key, obj in found.items():
+                self._parse(ref, key, obj)
+        self.before = self._parsed.snapshot()
+        self._schemas = {ref: _load_schema(ref) for ref in PARSERS}
+        self._hooks = {hook.resource: hook for hook in AdmissionHandlers(self).hooks() if hook.subresource is None}
+        self._locations: dict[tuple[ResourceRef, ObjectKey], str] = {}
+
+    @property
+    def after(self) -> ClusterState:
+        """The cluster state including all admitted manifests."""
+        return self._parsed.snapshot()
+
+    async def run(self, documents: Sequence[Document]) -> list[AdmittedManifest | IgnoredManifest | DocumentError]:
+        """Return the result for each manifest, in apply order."""
+        return [await self._admit(document) for document in sorted(documents, key=lambda each: each.stage)]
+
+    async def provider(self, name: str) -> Provider | None:
+        """Look up a Provider for the admission handlers."""
+        found: Provider | None = self._parsed.by_resource[PROVIDERS].get(ObjectKey("", name))
+        return found
+
+    async def zone(self, key: ObjectKey) -> Zone | None:
+        """Look up a Zone for the admission handlers."""
+        found: Zone | None = self._parsed.by_resource[ZONES].get(key)
+        return found
+
+    async def _admit(self, document: Document) -> AdmittedManifest | IgnoredManifest | DocumentError:
+        ref = _REFS.get((document.api_version.rpartition("/")[0], document.kind))
+        if ref is None:
+            return IgnoredManifest(document)
+        content = copy.deepcopy(document.content)
+        name = format_object_name(ref, content["metadata"]["name"])
+        errors = self._resolve_namespace(ref, content["metadata"])
+        if errors:
+            return DocumentError(document.location, tuple(errors), name)
+        key = ObjectKey.parse(content)
+        first = self._locations.setdefault((ref, key), document.location)
+        if first != document.location:
+            return DocumentError(document.location, (f"defines the same object as {first}; remove one of them",), name)
+        live = self._objects[ref].get(key)
+        errors, obj = await self._validate(ref, content, live)
+        if errors or obj is None:
+            return DocumentError(document.location, tuple(errors), name)
+        changes = tuple(_diff(live or {}, obj))
+        if changes or live is None:
+            self._objects[ref][key] = obj
+            if not self._parse(ref, key, obj):
+                return DocumentError(document.location, (self.unreadable.pop()[1],), name)
+        return AdmittedManifest(document, ref, key, live is None, changes)
+
+    def _resolve_namespace(self, ref: ResourceRef, metadata: Manifest) -> list[str]:
+        """Default the namespace in place and return any errors."""
+        if error := self._settings.resolve_namespace(ref, metadata):
+            return [error]
+        if not (namespace := metadata.get("namespace")):
+            return []
+        meta: ObjectMeta | None = self._parsed.by_resource[NAMESPACES].get(ObjectKey("", namespace))
+        if meta is None:
+            problem = "is not one in which you have a role" if self.is_filtered else "does not exist"
+            return [f"metadata.namespace: namespace {namespace!r} {problem}"]
+        if meta.deleting and ObjectKey(namespace, metadata["name"]) not in self._objects[ref]:
+            return [f"metadata.namespace: namespace {namespace!r} is being deleted"]
+        return []
+
+    async def _validate(
+        self, ref: ResourceRef, content: Manifest, live: Manifest | None
+    ) -> tuple[list[str], Manifest | None]:
+        """Return all errors in a manifest, and the merged object."""
+        schema, hook = self._schemas[ref], self._hooks.get(ref)
+        try:
+            obj = self._apply(ref, content, live, schema)
+        except ApplyConflictError as conflict:
+            causes = tuple(StatusCause(cause["field"], cause["reason"], cause["message"]) for cause in conflict.causes)
+            return list(format_api_error(Conflict(conflict.message, causes=causes))), None
+        except ApiError as error:
+            # The API server would stop here. Run admission anyway to report all errors at once.
+            undeclared = [each.removeprefix(".") for each in validate_types(derive_merge_schema(schema), content)]
+            return merge_errors(undeclared or [error.message], await run_admission(hook, content, live)), None
+        found = _validate_object(ref, schema, obj, live)
+        return merge_errors(found, await run_admission(hook, obj, live)), obj
+
+    def _apply(self, ref: ResourceRef, content: Manifest, live: Manifest | None, schema: StructuralSchema) -> Manifest:
+        obj = copy.deepcopy(
+            server_side_apply(
+                live,
+                content,
+                manager=FIELD_MANAGER,
+                force=self._settings.force,
+                schema=schema,
+                api_version=ref.api_version,
+                kind=ref.kind,
+                subresource="",
+                now=self._now,
+            )
+        )
+        obj.pop("status", None)
+        if live is None:
+            obj["metadata"] |= {"creationTimestamp": self._now, "generation": 1}
+        else:
+            update_generation(live, obj, has_status=True)
+            obj |= {"status": live["status"]} if "status" in live else {}
+        return obj
+
+    def _parse(self, ref: ResourceRef, key: ObjectKey, obj: Manifest) -> bool:
+        try:
+            parsed = PARSERS[ref](obj)
+        except ValueError as error:
+            self.unreadable.append((ref, f"cannot parse {ref.kind} {key}: {' '.join(str(error).split())}"))
+            return False
+        if isinstance(parsed, ApiObject):
+            # Controllers ignore the annotations of other tools, but a plan shows changes to them.
+            parsed = replace(parsed, meta=ObjectMeta.parse(obj, all_annotations=True))
+        self._parsed.by_resource[ref][key] = parsed
+        return True
+
+
+def _diff(live: Manifest, obj: Manifest) -> Iterator[FieldChange]:
+    yield from diff_fields(live.get("spec"), obj.get("spec"), "spec")
+    for name in ("labels", "annotations"):
+        before, after = (each.get("metadata", {}).get(name) for each in (live, obj))
+        yield from diff_fields(before, after, f"metadata.{name}")

@@ -1,0 +1,152 @@
+"""Building the report for a set of manifests."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Mapping
+from dataclasses import replace
+from typing import Any
+
+from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
+from controllers.core.zoneunit.dry_run import ClusterState, DryRunPlan, PlanAction, make_plan
+from kube.client import Client
+from kube.discovery import Discovery
+from kube.documents import Document, DocumentError
+from kube.errors import ResourceNotServed
+from kube.objects import ObjectKey, ResourceRef
+from kube.ratelimit import map_concurrently
+from operations.change.predict.audit import audit_plan
+from operations.change.predict.derived import predict_derived
+from operations.change.predict.dry_run import PARSERS, AdmittedManifest, DryRun, IgnoredManifest, Objects
+from operations.change.predict.name_servers import reject_name_server_redirects
+from operations.change.predict.report import PlanReport, Rejection
+from operations.read.glue import glue_of
+from operations.read.store import Record
+from zonemodel.name import Fqdn
+
+
+async def list_objects(client: Client, *, allow_filtered: bool = False) -> Objects:
+    """List every kind that affects zone composition, in all namespaces or, with `allow_filtered`, in the user's."""
+
+    async def one(ref: ResourceRef) -> dict[ObjectKey, dict[str, Any]]:
+        return {ObjectKey.parse(obj): obj for obj in (await client.list(ref, allow_filtered=allow_filtered)).items}
+
+    found = await map_concurrently(one, list(PARSERS), len(PARSERS))
+    return dict(zip(PARSERS, found, strict=True))
+
+
+async def find_unserved(client: Client, documents: list[Document]) -> AsyncIterator[DocumentError]:
+    """Yield an error for each manifest whose kind is neither served nor defined by a CRD in `documents`."""
+    discovery = Discovery(client)
+    known: dict[tuple[str, str], ResourceNotServed | None] = {(ref.api_version, ref.kind): None for ref in PARSERS}
+    known |= {kind: None for document in documents for kind in _crd_kinds(document)}
+    for document in documents:
+        kind = document.api_version, document.kind
+        if kind not in known:
+            known[kind] = await _check_served(discovery, *kind)
+        if (rejection := known[kind]) is not None:
+            yield DocumentError(document.location, (rejection.message,), document.display_name)
+
+
+async def _check_served(discovery: Discovery, api_version: str, kind: str) -> ResourceNotServed | None:
+    try:
+        await discovery.resolve_kind(api_version, kind)
+    except ResourceNotServed as error:
+        return error
+    return None
+
+
+def _crd_kinds(document: Document) -> list[tuple[str, str]]:
+    """Return the (apiVersion, kind) pairs that a document defines, if it is a well-formed CRD."""
+    spec = document.content.get("spec")
+    if document.kind != "CustomResourceDefinition" or not isinstance(spec, Mapping):
+        return []
+    try:
+        return [(f"{spec['group']}/{each['name']}", str(spec["names"]["kind"])) for each in spec["versions"]]
+    except (LookupError, TypeError):
+        return []
+
+
+async def build_report(
+    dry_run: DryRun,
+    documents: list[Document],
+    load_errors: list[DocumentError],
+    unserved: list[DocumentError],
+    namespace: str,
+) -> PlanReport:
+    before = dry_run.before
+    rejected = {each.location for each in unserved}
+    outcomes = await dry_run.run([each for each in documents if each.location not in rejected])
+    admitted = [each for each in outcomes if isinstance(each, AdmittedManifest)]
+
+    def keys_of(ref: ResourceRef) -> list[ObjectKey]:
+        return [each.key for each in admitted if each.ref is ref]
+
+    plan = make_plan(
+        before,
+        dry_run.after,
+        named=keys_of(RECORD_SETS),
+        named_zones=keys_of(ZONES),
+        named_withdrawals=keys_of(RECORD_WITHDRAWALS),
+    )
+    unchecked = _find_unchecked(dry_run.after, admitted) if dry_run.is_filtered else {}
+    plan = replace(plan, zones=tuple(each for each in plan.zones if each.key not in unchecked.values()))
+    plan = reject_name_server_redirects(plan, dry_run.after)
+    ignored = [each for each in outcomes if isinstance(each, IgnoredManifest)]
+    errors = [*unserved, *(each for each in outcomes if isinstance(each, DocumentError))]
+    rejections = [*map(Rejection, load_errors), *_assign_to_zones(errors, documents, namespace)]
+    derived = predict_derived(before, dry_run.after, plan)
+    # The records of other namespaces would seem to be missing.
+    lacks_records = dry_run.is_filtered and any(each.spec.allowed_record_sets for each in before.zones.values())
+    findings = () if lacks_records else audit_plan(before, dry_run.after, plan)
+    return PlanReport(
+        plan, admitted, ignored, rejections, _find_replaced_glue(plan, before), derived, findings, unchecked
+    )
+
+
+def _find_unchecked(state: ClusterState, admitted: list[AdmittedManifest]) -> dict[str, ObjectKey]:
+    """Return the Zone of each manifest, by location, whose Zone or ZoneClass is in a namespace that is not visible."""
+    unchecked = {}
+    for each in admitted:
+        key = _zone_key(each.document, each.key.namespace)
+        if key is None:
+            continue
+        zone = state.zones.get(key)
+        needed = key if zone is None else zone.spec.zone_class_ref.resolve_key(key.namespace)
+        if ObjectKey("", needed.namespace) not in state.namespaces:
+            unchecked[each.document.location] = key
+    return unchecked
+
+
+def _find_replaced_glue(plan: DryRunPlan, state: ClusterState) -> dict[ObjectKey, Record]:
+    replaced = {}
+    for diff in plan.zones:
+        zone = state.zones.get(diff.key)
+        if zone is None:
+            continue
+        zone_class = state.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.key.namespace))
+        glue = glue_of(zone_class, Fqdn(zone.spec.domain_name))
+        for each in diff.record_sets:
+            if each.action is PlanAction.CREATE and (each.owner, each.type) in glue:
+                replaced[each.key] = glue[each.owner, each.type]
+    return replaced
+
+
+def _assign_to_zones(errors: list[DocumentError], documents: list[Document], namespace: str) -> list[Rejection]:
+    by_location = {document.location: document for document in documents}
+    return [Rejection(each, _zone_key(by_location[each.location], namespace)) for each in errors]
+
+
+def _zone_key(document: Document, namespace: str) -> ObjectKey | None:
+    """Return the Zone that a rejected manifest refers to, if that can be determined."""
+    metadata, spec = document.content["metadata"], document.content.get("spec")
+    own = metadata.get("namespace") or namespace
+    if document.kind == ZONES.kind:
+        return ObjectKey(own, metadata["name"])
+    ref = spec.get("zoneRef") if isinstance(spec, Mapping) else None
+    if document.kind not in (RECORD_SETS.kind, RECORD_WITHDRAWALS.kind) or not isinstance(ref, Mapping):
+        return None
+    name, other = ref.get("name"), ref.get("namespace")
+    if not isinstance(name, str) or not isinstance(other, str | None):
+        return None
+    return ObjectKey(other or own, name)

@@ -1,0 +1,695 @@
+"""Building, previewing, applying and awaiting record changes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from itertools import count
+from typing import TYPE_CHECKING, Any, Final
+
+from controllers.api.condition import Reason
+from controllers.api.group import DELETED_BY_ANNOTATION, RECORD_SETS, with_core_finalizer
+from controllers.api.include import COPY_PREFIX, overrides
+from controllers.api.meta import ProviderRef
+from controllers.api.reverse import PtrChoice
+from controllers.api.routing import ROUTING
+from controllers.api.ttl import DEFAULT_TTL_S
+from kube.client import Client
+from kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound
+from kube.objects import ObjectKey
+from kube.ratelimit import map_concurrently
+from kube.timestamp import format_now
+from operations.change.builder import build_record_set
+from operations.change.manifests import FIELD_MANAGER as APPLY_MANAGER
+from operations.change.rejection import explain_rejection
+from operations.output.errors import CommandError
+from operations.output.progress import ProgressCallback, counted, ignore_progress
+from operations.read.conditions import (
+    ConditionGoal,
+    DeletionGoal,
+    WaitState,
+    pending_reasons,
+)
+from operations.read.glue import Glue
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.reader import Reader, is_partial
+from operations.read.routing import NO_EDIT, RoutingEdit, edit_routing
+from operations.read.store import (
+    DISABLED,
+    LIVE,
+    Record,
+    derivation_in,
+    is_gap_filler,
+    is_included,
+    is_overridable,
+    is_rejected,
+    require_writable,
+    summarize_status,
+)
+from operations.read.values import InputError, parse_value
+from operations.read.waiting import wait_for
+from zonemodel.hostname import hostnames_of
+from zonemodel.name import APEX, OwnerName, owner_fqdn
+from zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
+from zonemodel.records.model import name_text
+from zonemodel.records.rdata import canonical_rdata
+
+if TYPE_CHECKING:
+    from operations.change.predict.report import PlanReport
+
+REPLACEMENT_TIMEOUT_S: Final = 60
+ALIAS_GRACE_S: Final = 15
+MAX_CONCURRENT_WRITES: Final = 16
+ADDRESSES: Final = (RecordType.A, RecordType.AAAA)
+_INTERCHANGEABLE: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME})
+
+
+@dataclass(frozen=True, slots=True)
+class Change:
+    """The creation (no `old`), update or deletion (no `new`) of one RecordSet.
+
+    `glue` is what the ZoneClass or an included Zone serves at this name and type while there is no RecordSet.
+    """
+
+    old: Record | None
+    new: Record | None
+    glue: Record | None = None
+
+    @property
+    def record(self) -> Record:
+        return next(each for each in (self.new, self.old) if each)
+
+    @property
+    def served_before(self) -> Record | None:
+        return self.old or self.glue
+
+    @property
+    def served_after(self) -> Record | None:
+        return self.new or self.glue
+
+    def format_lines(self) -> list[str]:
+        """Return the records that stop and start being served."""
+        return (
+            format_diff(self._lines_of(self.old), self._lines_of(self.new))
+            + self.format_comment()
+            + self.format_ptr_choice()
+        )
+
+    def _lines_of(self, record: Record | None) -> list[str]:
+        shown = [record, self.glue] if record is None or record.disabled else [record]
+        return [line for each in shown if each for line in each.format_lines()]
+
+    @property
+    def removes_records(self) -> bool:
+        """Whether the change deletes or disables a RecordSet."""
+        return self.new is None or (self.new.disabled and self.old is not None and not self.old.disabled)
+
+    def format_comment(self) -> list[str]:
+        """Return a line if the record gets another comment."""
+        if self.new is None or self.new.comment == (self.old.comment if self.old else ""):
+            return []
+        return [f"~ {self.new} ; {self.new.comment}" if self.new.comment else f"~ {self.new} has no comment"]
+
+    def format_ptr_choice(self) -> list[str]:
+        """Return a line if the record opts in to or out of automatic PTR records."""
+        if self.new is None or self.new.ptr_choice == (self.old.ptr_choice if self.old else PtrChoice.AUTO):
+            return []
+        return [f"~ {self.new} automatic PTR: {self.new.ptr_choice}"]
+
+    def with_ptr_choice(self, choice: PtrChoice | None) -> Change:
+        """Also set whether PTR records should point to the new record. None keeps that. Raises InputError."""
+        if choice is None or self.new is None:
+            return self
+        if choice is not PtrChoice.AUTO and (self.new.type not in ADDRESSES or self.new.alias):
+            raise InputError("ptr", "only A and AAAA records with addresses get automatic PTR records")
+        return replace(self, new=self.new.with_ptr_choice(choice))
+
+    def with_comment(self, text: str | None) -> Change:
+        """Also set the comment of the new record. None keeps it, and empty text removes it."""
+        return self if text is None or self.new is None else replace(self, new=self.new.with_comment(text))
+
+
+def format_diff(before: Sequence[str], after: Sequence[str]) -> list[str]:
+    """Mark the removed lines with - and the added ones with +. Lines that start with the same name are adjacent."""
+    old, new = set(before), set(after)
+    lines = [f"- {each}" for each in before if each not in new] + [f"+ {each}" for each in after if each not in old]
+    return sorted(lines, key=lambda line: line.split(" ", 2)[1].split(".")[::-1])
+
+
+class ZoneEditor:
+    """A builder of changes to one zone. Its methods raise CommandError, and change nothing themselves.
+
+    New RecordSets go into `namespace`. `force` allows changes to records that a GitOps tool or update key manages.
+    """
+
+    def __init__(
+        self,
+        zone: Manifest,
+        records: Sequence[Record],
+        namespace: str,
+        *,
+        glue: Glue | None = None,
+        force: bool = False,
+        default_ttl_s: int = DEFAULT_TTL_S,
+    ) -> None:
+        self.default_ttl_s = default_ttl_s
+        self._zone, self._namespace, self._force = zone, namespace, force
+        self._domain, self._glue = zone["spec"]["domainName"], glue or {}
+        self._keys = {each.key for each in records}
+        self._by_name: dict[str, list[Record]] = {}
+        # A new RecordSet overrides an included or automatic one, so those are not in the way.
+        self._derived: Glue = {(each.name, each.type): each for each in records if is_overridable(each.manifest)}
+        for each in sorted(records, key=lambda each: (each.disabled, is_rejected(each.manifest))):
+            if is_overridable(each.manifest):
+                continue
+            if each.status != "Deleting" and (each.key.namespace == namespace or not is_rejected(each.manifest)):
+                self._by_name.setdefault(each.name, []).append(each)
+
+    @property
+    def records(self) -> list[Record]:
+        """The RecordSets, except those that are being deleted and the rejected ones of other namespaces."""
+        return [each for records in self._by_name.values() for each in records]
+
+    def is_own(self, record: Record) -> bool:
+        """Return whether a record is in the editor's namespace, and nothing else manages it."""
+        return record.key.namespace == self._namespace and record.owner is None
+
+    def derives(self, record: Record) -> bool:
+        """Return whether the manager maintains a record in this zone, or would if its source existed."""
+        served, spec = self.find_served(record.name, record.type), self._zone["spec"]
+        if served is not None and derivation_in(served.manifest) is not None:
+            return True
+        return "include" in spec or ("reverse" in spec and record.type is RecordType.PTR)
+
+    def find_served(self, name: str, kind: RecordType) -> Record | None:
+        """Return the RecordSet, or else the name server addresses from the ZoneClass or the derived records."""
+        return self.find(name, kind) or self._glue.get((name, kind)) or self._derived.get((name, kind))
+
+    def find(self, name: str, kind: RecordType) -> Record | None:
+        """Return the RecordSet to edit. A disabled one does not hold its name against another namespace."""
+        candidates = (each for each in self._by_name.get(name, ()) if each.type is kind)
+        return next((each for each in candidates if not each.disabled or each.key.namespace == self._namespace), None)
+
+    def find_published(self, name: str, kind: RecordType) -> Record | None:
+        """Like `find_served`, but look past a disabled RecordSet."""
+        found = self.find_served(name, kind)
+        if found and found.disabled:
+            return self._glue.get((name, kind)) or self._derived.get((name, kind))
+        return found
+
+    def set_disabled(self, name: OwnerName, kinds: Sequence[RecordType], disabled: bool) -> list[Change]:
+        """Disable or enable the RecordSets of these types at a name, and keep their values."""
+        changes = []
+        for kind in kinds:
+            self._refuse_setting(name, kind)
+            same = [each for each in self._by_name.get(name, ()) if each.type is kind]
+            same.sort(key=lambda each: (each.disabled == disabled, each.key.namespace != self._namespace))
+            if record := same[0] if same else self.find_served(name, kind):
+                changes.append(self.switch(record, disabled))
+        if not changes:
+            raise InputError(
+                "name", f"{self._domain} has no such record at {name}", cli_fix="see `dns-api record list`"
+            )
+        return changes
+
+    def switch(self, record: Record, disabled: bool) -> Change:
+        """Disable or enable one RecordSet."""
+        if record.disabled and not disabled:
+            for other in (self.find(record.name, record.type), *self.excluded_by(record.name, record.type)):
+                if other and not other.disabled and not is_rejected(other.manifest):
+                    raise InputError("name", f"{record} cannot be enabled while {other} is; disable or delete that")
+        return self._change(record, record.with_disabled(disabled))
+
+    def add(
+        self,
+        name: OwnerName,
+        kind: RecordType,
+        values: Sequence[str],
+        ttl: int | None = None,
+        routing: RoutingEdit = NO_EDIT,
+    ) -> list[Change]:
+        """Add values and keep the existing ones."""
+        old = self.find_served(name, kind)
+        kept = old.values if old and not is_gap_filler(old.manifest) else ()
+        changes = self.set(name, kind, [*values, *kept], ttl, routing)
+        if replaced := next((each.old for each in changes if each.old and (not each.new or each.old.alias)), None):
+            raise InputError(
+                "type",
+                f"{replaced} exists and excludes this record",
+                "edit or delete the existing record",
+                cli_fix="replace it with `record set`",
+            )
+        return changes
+
+    def set(
+        self,
+        name: OwnerName,
+        kind: RecordType,
+        values: Sequence[str],
+        ttl: int | None = None,
+        routing: RoutingEdit = NO_EDIT,
+    ) -> list[Change]:
+        """Replace all values. A CNAME also replaces the addresses at its name, and an address replaces a CNAME."""
+        require_writable(self._zone)
+        self._refuse_setting(name, kind)
+        old = self.find(name, kind)
+        body = self._build_body(name, kind, values, old)
+        replaced = [] if old else self.excluded_by(name, kind)
+        if kind is RecordType.CNAME and not old and self._glue_at(name):
+            raise InputError(
+                "type", f"{self._glue_at(name)[0].fqdn} is a name server of the zone, so it cannot be a CNAME"
+            )
+        for other in replaced:
+            if not _are_interchangeable(kind, other.type):
+                raise InputError("type", f"a CNAME cannot share its name with other records; delete {other} first")
+
+        options = options_without_alias(old)
+        if ttl:
+            options = options_for_numeric_ttl(old)
+        elif old and not old.alias:
+            ttl = old.ttl  # None keeps an automatic TTL.
+        else:
+            ttl = _inherited_ttl([self.find_served(name, kind), *replaced]) or self.default_ttl_s
+        options.pop(ROUTING, None)
+        if edited := edit_routing(kind, old.manifest["spec"] if old else None, body, routing):
+            options[ROUTING] = edited
+        change = self.put(name, kind, {"ttl": ttl, **body, "options": options or None})
+        if replaced and not old:  # The comment usually describes the name rather than the type.
+            change = change.with_comment(replaced[0].comment)
+        return [change, *map(self.remove, replaced)]
+
+    def set_alias(
+        self, name: OwnerName, target: str, ttl: int | None = None, kinds: Sequence[RecordType] = ADDRESSES
+    ) -> list[Change]:
+        """Make a name answer with the addresses of `target`, replacing its own addresses or CNAME."""
+        target = name_text(parse_value(RecordType.CNAME, target, self._domain))
+        if target == owner_fqdn(name, self._domain):
+            raise InputError("values", f"{target} cannot be an alias of itself")
+        predecessors = [each for kind in (*kinds, RecordType.CNAME) if (each := self.find(name, kind))]
+        wanted = {}
+        for kind in kinds:
+            fields = self._build_alias(name, kind, target, ttl or _inherited_ttl(predecessors) or self.default_ttl_s)
+            if ttl and fields["ttl"] is None:
+                raise InputError("ttl", "the provider gives an alias the TTL of its target; omit the TTL")
+            wanted[RecordType(fields.pop("type"))] = fields
+
+        # A provider that flattens CNAMEs needs no other kind of alias.
+        if RecordType.CNAME in wanted:
+            return self.set(name, RecordType.CNAME, [f"{target}."], ttl)
+        changes = []
+        for kind, fields in wanted.items():
+            old = self.find(name, kind)
+            options = options_without_alias(old) | fields["options"]
+            if old and not old.alias:  # Its weights and health check are about the values that the alias replaces.
+                options.pop(ROUTING, None)
+            changes.append(self.put(name, kind, fields | {"options": options}))
+        return changes + [
+            self.remove(each) for each in predecessors if each.type is RecordType.CNAME and not each.disabled
+        ]
+
+    def _build_alias(self, name: OwnerName, kind: RecordType, target: str, ttl: int) -> dict[str, Any]:
+        """Return the spec fields of an alias in the provider's style. An unchanged target keeps its settings."""
+        from controllers.providers.shared.record_style import AliasRequest, UnsupportedAliasError
+        from operations.read.providers import record_style  # The registry is slow to import.
+
+        old = self.find(name, kind)
+        settings = {}
+        if old and old.alias.removesuffix(".") == target:
+            settings = old.manifest["spec"]["options"]["alias"]
+        style = record_style(self._zone["spec"]["provider"]["name"])
+        try:
+            return style.build_alias(AliasRequest(kind, target, ttl, self._zone, settings))
+        except UnsupportedAliasError as error:
+            raise InputError("values", str(error)) from error
+
+    def add_alias(self, name: OwnerName, target: str, ttl: int | None = None) -> list[Change]:
+        """Create an alias without replacing any other records."""
+        changes = self.set_alias(name, target, ttl)
+        for each in changes:
+            old = each.served_before
+            if old and (each.new is None or (old.alias, old.rdatas) != (each.new.alias, each.new.rdatas)):
+                raise InputError(
+                    "type",
+                    f"{old} exists and excludes this alias",
+                    "edit or delete the existing record",
+                    cli_fix="replace it with `record set`",
+                )
+        return changes
+
+    def find_aliases(self, name: OwnerName) -> list[Record]:
+        return [each for each in self._by_name.get(name, ()) if each.alias]
+
+    def delete_alias(self, name: OwnerName, targets: Sequence[str] = ()) -> list[Change]:
+        """Delete the aliases at a name, or only those to one of `targets`."""
+        wanted = {name_text(parse_value(RecordType.CNAME, each, self._domain)) for each in targets}
+        aliases = [each for each in self.find_aliases(name) if not wanted or each.alias.removesuffix(".") in wanted]
+        if not aliases:
+            raise InputError("name", f"{self._domain} has no such alias at {name}", cli_fix="see `dns-api record list`")
+        return list(map(self.remove, aliases))
+
+    def _refuse_setting(self, name: OwnerName, kind: RecordType) -> None:
+        if (name, kind) == (APEX, RecordType.NS):
+            command = f"dns-api zone set {self._domain} --name-server NAME"
+            raise InputError(
+                "name",
+                "the zone's own NS records are a setting",
+                "change its name servers",
+                cli_fix=f"change them with `{command}`",
+            )
+
+    def excluded_by(self, name: OwnerName, kind: RecordType) -> list[Record]:
+        """Return the records of other types that cannot exist together with a record of this name and type."""
+        others = [each for each in (*self._by_name.get(name, ()), *self._glue_at(name)) if each.type is not kind]
+        excluded = [each for each in others if RecordType.CNAME in (kind, each.type) and not each.disabled]
+        if name == APEX:  # Providers either reject a CNAME here, or flatten it so that only addresses conflict.
+            return [each for each in excluded if _are_interchangeable(kind, each.type)]
+        return excluded
+
+    def _glue_at(self, name: str) -> list[Record]:
+        return [each for each in self._glue.values() if each.name == name]
+
+    def _build_body(
+        self, name: OwnerName, kind: RecordType, values: Sequence[str], old: Record | None
+    ) -> Mapping[str, Any]:
+        """Return the spec fields that hold `values`."""
+        rdatas = self._parse(kind, values, old)
+        if not rdatas or "" in values:
+            raise InputError("values", f"the {kind} record needs a value")
+        if kind in ("CNAME", "DNAME") and len(rdatas) > 1:
+            raise InputError(
+                "values",
+                f"a name can have only one {kind}",
+                "edit or delete the existing record",
+                cli_fix="replace it with `record set`",
+            )
+        if kind is RecordType.CNAME and name_text(*rdatas) == (fqdn := owner_fqdn(name, self._domain)):
+            raise InputError("values", f"{fqdn} cannot be a CNAME to itself; give the name that it should lead to")
+        if old and set(old.rdatas) == set(rdatas.values()):
+            # Keep the order and the form that the author chose.
+            return {field: old.manifest["spec"].get(field) for field in BODY_FIELDS}
+        try:
+            return decode_rrset(kind, rdatas.values())
+        except ValueError as error:
+            raise InputError("values", f"invalid {kind} value: {error}") from error
+
+    def delete(self, name: OwnerName, kind: RecordType, values: Sequence[str] = ()) -> list[Change]:
+        """Delete some values, or the whole record set."""
+        self._refuse_setting(name, kind)
+        if (old := self.find_served(name, kind)) is None:
+            scope = " that you can read" if is_partial(self._zone) else ""
+            raise InputError(
+                "name", f"{self._domain} has no {kind} record at {name}{scope}", cli_fix="see `dns-api record list`"
+            )
+        present = {canonical_rdata(kind.code, wire): text for wire, text in zip(old.rdatas, old.values, strict=True)}
+        removed = self._parse(kind, values, old)
+        if not removed.keys() <= present.keys():
+            raise InputError("values", f"{old} has no such value; its values are {', '.join(old.values)}")
+        kept = [text for wire, text in present.items() if values and wire not in removed]
+        return self.set(name, kind, kept) if kept else [self.remove(old)]
+
+    def put(self, name: OwnerName, kind: RecordType, fields: Mapping[str, Any]) -> Change:
+        """Replace the TTL and body with the spec `fields`, ignoring other types. A value of None removes a field."""
+        if old := self.find(name, kind):
+            spec = {**old.manifest["spec"], **dict.fromkeys(("ttl", *BODY_FIELDS)), **fields}
+            manifest = {**old.manifest, "spec": {key: value for key, value in spec.items() if value is not None}}
+            return self._change(old, replace(old, manifest=manifest))
+        zone, spec = ObjectKey.parse(self._zone), self._zone["spec"]
+        manifest = build_record_set(name, kind, fields, zone.name, self._namespace, ProviderRef(**spec["provider"]))
+        if zone.namespace != self._namespace:
+            manifest["spec"]["zoneRef"]["namespace"] = zone.namespace
+        usual, numbers = manifest["metadata"]["name"], count(2)
+        while ObjectKey.parse(manifest) in self._keys:  # Its predecessor may still be terminating.
+            manifest["metadata"]["name"] = f"{usual}-{next(numbers)}"
+        return Change(None, Record(manifest, self._domain), self.find_served(name, kind))
+
+    def set_ttl(self, record: Record, ttl: int) -> Change:
+        """Change only the TTL, also of an alias."""
+        spec = record.manifest["spec"] | {"ttl": ttl}
+        options = spec.pop("options", {})
+        if kept := {name: value for name, value in options.items() if name != "ttl"}:  # Cloudflare's automatic TTL.
+            spec["options"] = kept
+        return self._change(record, replace(record, manifest=record.manifest | {"spec": spec}))
+
+    def remove(self, record: Record) -> Change:
+        return self._change(record, None)
+
+    def _change(self, old: Record, new: Record | None) -> Change:
+        if old.owner:
+            old.owner.require_editable(str(old), self._force)
+        return Change(old, new, self._glue.get((old.name, old.type)))
+
+    def _parse(self, kind: RecordType, values: Sequence[str], old: Record | None) -> dict[bytes, bytes]:
+        stored = dict(zip(old.values, old.rdatas, strict=True)) if old else {}  # Parsing would change their case.
+        wires = [stored.get(each) or parse_value(kind, each, self._domain) for each in values]
+        return {canonical_rdata(kind.code, wire): wire for wire in wires}
+
+
+def _are_interchangeable(one: RecordType, other: RecordType) -> bool:
+    return {one, other} <= _INTERCHANGEABLE
+
+
+def _inherited_ttl(predecessors: Sequence[Record | None]) -> int | None:
+    """Return the TTL of the first record that has one."""
+    for record in predecessors:
+        if record and record.ttl:
+            return record.ttl
+    return None
+
+
+def options_without_alias(record: Record | None) -> dict[str, Any]:
+    """Return the provider options that still apply when a record gets new values."""
+    options = record.manifest["spec"].get("options", {}) if record else {}
+    return {name: value for name, value in options.items() if name != "alias"}
+
+
+def options_for_numeric_ttl(record: Record | None) -> dict[str, Any]:
+    """Return the provider options that still apply when a record gets new values and a TTL in seconds."""
+    options = options_without_alias(record)
+    if record is None or not options:
+        return options
+    from operations.read.providers import record_style  # The registry is slow to import, and few records have options.
+
+    return record_style(record.manifest["spec"]["provider"]["name"]).without_automatic_ttl(options)
+
+
+async def _write(client: Client, change: Change, manager: str | None = None, *, dry_run: bool = False) -> Change:
+    """Write one change, provided that only the status has changed since `change.old` was read."""
+    record, key = change.record, change.record.key._asdict()
+    manifest = record.manifest
+    while True:
+        try:
+            if change.new is None:
+                version = manifest["metadata"]["resourceVersion"]
+                if manager and not dry_run:
+                    patch = {"metadata": {"resourceVersion": version, "annotations": {DELETED_BY_ANNOTATION: manager}}}
+                    with suppress(Forbidden, Invalid, NotFound):  # The history must not block a change.
+                        version = (await client.patch_merge(RECORD_SETS, patch, **key))["metadata"]["resourceVersion"]
+                with suppress(NotFound):
+                    await client.delete(RECORD_SETS, **key, resource_version=version, dry_run=dry_run)
+                return change
+            if change.old:
+                stored = await client.update(RECORD_SETS, manifest, dry_run=dry_run, field_manager=manager)
+            else:
+                stored = await _create(client, manifest, manager, dry_run=dry_run)
+            return replace(change, new=replace(record, manifest=stored))
+        except Invalid as error:
+            raise explain_rejection(error, record) from error
+        except Conflict:
+            if "uid" not in manifest["metadata"]:
+                raise
+            read, live = manifest["metadata"], (await client.get(RECORD_SETS, **key))["metadata"]
+            if read == live or any(read.get(each) != live.get(each) for each in ("uid", "generation", "labels")):
+                raise
+            manifest = {**manifest, "metadata": live}
+            if change.old and change.old.comment != record.comment:
+                manifest = replace(record, manifest=manifest).with_comment(record.comment).manifest
+            if change.old and change.old.ptr_choice != record.ptr_choice:
+                manifest = replace(record, manifest=manifest).with_ptr_choice(record.ptr_choice).manifest
+
+
+async def _create(client: Client, manifest: Manifest, manager: str | None, *, dry_run: bool) -> Manifest:
+    if manager == APPLY_MANAGER:  # `dns-api apply` can change only the fields that it applied without --force.
+        return await client.apply(RECORD_SETS, with_core_finalizer(manifest), manager=manager, dry_run=dry_run)
+    return await client.create(RECORD_SETS, manifest, dry_run=dry_run, field_manager=manager)
+
+
+async def plan_changes(reader: Reader, changes: Sequence[Change]) -> PlanReport | None:
+    """Validate changes on the API server, which raises KubeError, and predict their effect as `dns-api plan` does.
+
+    Returns None if the user cannot read the objects that the prediction needs.
+    """
+    # These are slow to import, and most commands do not plan.
+    from controllers.api.record_set import parse_record_set
+    from controllers.core.zoneunit.dry_run import make_plan
+    from operations.change.predict.derived import has_followers, predict_derived
+    from operations.change.predict.dry_run import PARSERS, parse_state
+    from operations.change.predict.name_servers import reject_name_server_redirects
+    from operations.change.predict.report import PlanReport
+
+    checked, now = [await _write(reader.client, each, dry_run=True) for each in changes], format_now()
+    try:
+        objects = {ref: await reader.list_objects(ref) for ref in PARSERS}
+    except Forbidden:
+        return None
+    # ZoneUnit items stay as they are without their RecordSets, so programmed ones at other names need no evaluation.
+    # Only a delegation can affect another zone.
+    zones, names = {zone_ref_key(each.record.manifest) for each in changes}, {each.record.name for each in changes}
+    delegates = any(each.record.type is RecordType.NS for each in changes)
+
+    def is_related(obj: Manifest) -> bool:
+        if zone_ref_key(obj) not in zones:
+            return delegates
+        return obj["spec"]["name"] in names or summarize_status(obj) != LIVE
+
+    before = parse_state(objects | {RECORD_SETS: list(filter(is_related, objects[RECORD_SETS]))})
+    claims = dict(before.record_sets)
+    for each in checked:
+        metadata = each.record.manifest["metadata"] | ({} if each.new else {"deletionTimestamp": now})
+        claims[each.record.key] = parse_record_set({**each.record.manifest, "metadata": metadata})
+    for copy in find_overridden_copies(objects[RECORD_SETS], [each.new for each in checked if each.new]):
+        claims[ObjectKey.parse(copy)] = parse_record_set(
+            {**copy, "metadata": copy["metadata"] | {"deletionTimestamp": now}}
+        )
+    named = [each.new.key for each in checked if each.new]
+    plan = make_plan(before, replace(before, record_sets=claims), named)
+    derived = []
+    if has_followers(before, plan):
+        everything = parse_state({RECORD_SETS: objects[RECORD_SETS]}).record_sets
+        old, new = (replace(before, record_sets=each) for each in (everything, {**everything, **claims}))
+        derived = predict_derived(old, new, plan)
+    return PlanReport(reject_name_server_redirects(plan, before), (), (), (), derived=derived)
+
+
+def find_overridden_copies(record_sets: Sequence[Manifest], new: Sequence[Record]) -> list[Manifest]:
+    """Return the copies of included records that the manager deletes once the `new` records exist."""
+    types: dict[object, list[RecordType]] = {}
+    for each in (each for each in new if not each.disabled):
+        types.setdefault((zone_ref_key(each.manifest), each.name), []).append(each.type)
+    return [
+        copy
+        for copy in filter(is_included, record_sets)
+        for own in types.get((zone_ref_key(copy), copy["spec"]["name"]), ())
+        if overrides(own, RecordType(copy["spec"]["type"]))
+    ]
+
+
+async def apply_changes(
+    client: Client,
+    changes: Sequence[Change],
+    manager: str | None = None,
+    *,
+    is_checked: bool = False,
+    on_progress: ProgressCallback = ignore_progress,
+) -> list[Change]:
+    """Write changes and return them as stored. Raises Conflict or AlreadyExists after a concurrent edit.
+
+    Deletions come last, so that providers swap a record and its replacement atomically.
+    Set `is_checked` if `check_changes` has already passed.
+    """
+    if len(changes) > 1 and not is_checked:  # Do not stop halfway because of an invalid or forbidden change.
+        await check_changes(client, changes, manager)
+    writes = [each for each in changes if each.new]
+    write = counted(partial(_write, client, manager=manager), "record sets saved", len(writes), on_progress)
+    written = await map_concurrently(write, writes, MAX_CONCURRENT_WRITES)
+    deletions = [each for each in changes if not each.new]
+    await _delete_predecessors(client, deletions, [each.record for each in written if not each.old], manager)
+    return written + deletions
+
+
+async def check_changes(
+    client: Client,
+    changes: Sequence[Change],
+    manager: str | None = None,
+    on_progress: ProgressCallback = ignore_progress,
+) -> None:
+    """Validate and authorize changes on the API server without making them. Raises KubeError."""
+    check = partial(_write, client, manager=manager, dry_run=True)
+    await map_concurrently(
+        counted(check, "record sets checked", len(changes), on_progress), changes, MAX_CONCURRENT_WRITES
+    )
+
+
+async def _delete_predecessors(
+    client: Client, deletions: Sequence[Change], created: Sequence[Record], manager: str | None
+) -> None:
+    """Delete RecordSets once those that were `created` at the same names can replace them."""
+    vacated = {each.record.fqdn for each in deletions}
+    waiting = [each for each in created if each.fqdn in vacated]
+    try:
+        manifests = [each.manifest for each in waiting]
+        if unmet := await wait_for(client, RECORD_SETS, manifests, _can_take_over, REPLACEMENT_TIMEOUT_S):
+            raise CommandError(f"the existing records are kept because of {unmet[0]}")
+        for deletion in deletions:
+            await _write(client, deletion, manager)
+            waiting = [each for each in waiting if each.fqdn != deletion.record.fqdn]
+    except (CommandError, KubeError):
+        # A RecordSet that is left waiting would take over its name at some later time.
+        for record in waiting:
+            await _write(client, Change(record, None))
+        raise
+
+
+async def discard_rejected(client: Client, changes: Sequence[Change]) -> list[Record]:
+    """Delete and return the RecordSets that `changes` created in vain, so that they cannot take effect later."""
+    created = [each.record for each in changes if not each.old]
+    rejected = [each for each in created if is_rejected(await client.get(RECORD_SETS, **each.key._asdict()))]
+    return [(await _write(client, Change(each, None))).record for each in rejected]
+
+
+def _can_take_over(obj: Manifest | None) -> WaitState:
+    ready = ConditionGoal("Accepted").evaluate(obj).reached
+    return WaitState(True) if ready or (obj and summarize_status(obj) == Reason.RECORD_SET_CONFLICT) else is_served(obj)
+
+
+def is_served(obj: Manifest | None) -> WaitState:
+    """Check that a Zone or RecordSet is programmed. A rejection ends the wait."""
+    if obj is None:
+        return WaitState(False, "it was deleted", terminal=True)
+    status = summarize_status(obj)
+    if status == DISABLED:
+        return WaitState(True)
+    reason = next(iter(pending_reasons(obj, plain=True)), status)
+    if status == Reason.NOT_ALLOWED_BY_ZONE:  # A tenant cannot read the Zone's grants.
+        reason += " Ask the Zone's owner which names and types your namespace can use."
+    # An override is in conflict until the manager has deleted the included record's copy.
+    is_overriding = status == Reason.RECORD_SET_CONFLICT and f"/{COPY_PREFIX}" in reason
+    return WaitState(status == LIVE, reason, is_rejected(obj) and not is_overriding)
+
+
+async def wait_for_changes(
+    client: Client, changes: Sequence[Change], timeout_s: float, on_progress: ProgressCallback = ignore_progress
+) -> list[str]:
+    """Wait until the result of `apply_changes` is served. Returns a message for each RecordSet that is not."""
+    deleted = [each.record.manifest for each in changes if not each.new]
+    vacated = {name for each in changes if each.removes_records for name in _claimed_names(each.record.manifest)}
+
+    unresolved: list[Manifest] = []
+
+    def check(obj: Manifest | None) -> WaitState:
+        if obj and _is_unresolved_alias(obj):
+            unresolved.append(obj)
+            return WaitState(True)
+        # A replacement is in conflict until its predecessor is deleted.
+        waiting = (
+            obj and not vacated.isdisjoint(_claimed_names(obj)) and summarize_status(obj) == Reason.RECORD_SET_CONFLICT
+        )
+        return replace(is_served(obj), terminal=False) if waiting else is_served(obj)
+
+    unserved = await wait_for(
+        client, RECORD_SETS, [each.new.manifest for each in changes if each.new], check, timeout_s, on_progress
+    )
+    # The target of an alias may have been among the changes. Otherwise it is probably dead, and waiting does not help.
+    unserved += await wait_for(client, RECORD_SETS, unresolved, is_served, min(timeout_s, ALIAS_GRACE_S))
+    return unserved or await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
+
+
+def _is_unresolved_alias(obj: Manifest) -> bool:
+    is_alias = "alias" in obj["spec"].get("options", {})
+    return is_alias and summarize_status(obj) == Reason.PROVIDER_UNAVAILABLE
+
+
+def _claimed_names(obj: Manifest) -> tuple[str, ...]:
+    spec = obj["spec"]
+    return spec["name"], *hostnames_of(spec["name"], spec["type"])

@@ -1,0 +1,50 @@
+"""The API server's reasons for rejecting a RecordSet, for people who did not write its manifest."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from kube.errors import Invalid
+from operations.output.errors import parse_causes
+from operations.read.store import Record
+from operations.read.values import InputError
+from zonemodel.name import APEX
+from zonemodel.records import BODY_FIELDS
+
+_SUBJECTS: Final = {
+    "name": ("name", "the name"),
+    "type": ("type", "the type"),
+    "ttl": ("ttl", "the TTL"),
+    **dict.fromkeys(BODY_FIELDS, ("values", "the value")),
+}
+"""The form field and the everyday term for each field of the spec."""
+_AT_APEX: Final = {
+    "CNAME": "the zone's own name cannot be a CNAME; add A and AAAA records, or use the type ALIAS",
+    "DS": "a zone's DS records belong in its parent; enter them at your registrar, or add them to the parent zone",
+}
+
+
+def explain_rejection(error: Invalid, record: Record) -> InputError:
+    """Return an error that names the record and, if possible, the next step."""
+    reasons = [_explain_cause(each.field, each.message, record) for each in parse_causes(error)]
+    field = reasons[0][0] if reasons else ""
+    text = "; ".join(dict.fromkeys(text for _, text in reasons)) or error.message
+    return InputError(field, f"cannot save {record}: {text}")
+
+
+def _explain_cause(path: str, message: str, record: Record) -> tuple[str, str]:
+    if path == "spec.name" and record.name == APEX and record.type in _AT_APEX:
+        return "name", _AT_APEX[record.type]
+    step = re.match(r"spec\.(\w+)", path)
+    if step is None or step[1] not in _SUBJECTS:
+        return "", f"{path}: {message}" if path else message
+    field, subject = _SUBJECTS[step[1]]
+    return field, rephrase(subject, message)
+
+
+def rephrase(subject: str, message: str) -> str:
+    """Turn the admission message `found X, expected Y` into a sentence about `subject` that says what to do."""
+    if found := re.fullmatch(r"(?:[\w ]+: )?found (.*?), expected (.*)", message, re.DOTALL):
+        return f"{subject} {found[1]} is not allowed; use {found[2]}"
+    return f"{subject} {message}"

@@ -1,0 +1,87 @@
+"""Waiting until a change to records takes effect."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Sequence
+from contextlib import suppress
+from typing import Final
+
+from controllers.api.group import ZONES
+from kube.client import Client
+from kube.errors import Forbidden
+from kube.objects import ObjectKey
+from operations.change.records import Change, discard_rejected, wait_for_changes
+from operations.output.errors import CommandError
+from operations.output.notices import inform
+from operations.output.progress import ProgressCallback
+from operations.read.conditions import WaitState
+from operations.read.manifests import Manifest
+from operations.read.reader import is_partial
+from operations.read.store import (
+    guard_message,
+)
+from operations.read.waiting import wait_for
+
+PROGRESS_DELAY_S: Final = 3
+
+
+async def with_progress(waiting: Awaitable[list[str]]) -> list[str]:
+    notice = "waiting for the provider; Ctrl-C stops waiting but keeps the change"
+    timer = asyncio.get_running_loop().call_later(PROGRESS_DELAY_S, inform, notice)
+    try:
+        return await waiting
+    finally:
+        timer.cancel()
+
+
+def wait_error(problems: Sequence[str], *, discarded: bool = False) -> CommandError:
+    outcome = "was rejected" if discarded else "is saved but has not taken effect; see `dns-api doctor`"
+    return CommandError("\n  ".join([f"the change {outcome}", *problems]))
+
+
+async def wait_unless_blocked(
+    client: Client,
+    zone: Manifest,
+    written: Sequence[Change],
+    operation: str,
+    timeout_s: float,
+    *,
+    discard: bool = False,
+    on_progress: ProgressCallback | None = None,
+) -> None:
+    """Wait until changes are served. Raises CommandError on timeout, or as soon as the change guard blocks them.
+
+    With `discard`, new RecordSets that are rejected are deleted again.
+    """
+
+    def is_blocked(obj: Manifest | None) -> WaitState:
+        return WaitState(obj is not None and guard_message(obj) not in ("", guard_message(zone)))
+
+    async def find_block() -> str:
+        """Return the guard's message, or an empty string if there is none or the user cannot watch the Zone."""
+        with suppress(Forbidden):
+            if not is_partial(zone):
+                await wait_for(client, ZONES, [zone], is_blocked, timeout_s)
+                return guard_message(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()))
+        return ""
+
+    if on_progress:
+        served = asyncio.create_task(wait_for_changes(client, written, timeout_s, on_progress))
+    else:
+        served = asyncio.create_task(with_progress(wait_for_changes(client, written, timeout_s)))
+    blocked = asyncio.create_task(find_block())
+    try:
+        await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)
+        if not served.done() and (message := blocked.result()):
+            command = f"dns-api zone confirm {ObjectKey.parse(zone)}"
+            raise CommandError(f"the {operation} is saved but needs confirmation; run `{command}`\n  {message}")
+        if problems := await served:
+            discarded = await discard_rejected(client, written) if discard else []
+            if discarded and len(written) > len(discarded):
+                raise CommandError("\n  ".join([f"the {operation} is saved, except for these records:", *problems]))
+            raise wait_error(problems, discarded=bool(discarded))
+    finally:
+        served.cancel()
+        blocked.cancel()
+        await asyncio.gather(served, blocked, return_exceptions=True)

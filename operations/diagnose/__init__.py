@@ -1,0 +1,1 @@
+"""Finding out why a name does not work: doctor, trace, verify and the audit."""

@@ -1,0 +1,193 @@
+"""The audit of the zones that a user can read, and the dismissal of findings."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import aclosing, suppress
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABEL
+from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.zone import parse_zone
+from controllers.audit.findings import (
+    AuditedRecord,
+    AuditedZone,
+    AuditFinding,
+    Lookup,
+    audit,
+)
+from controllers.audit.records import (
+    DISMISS_ANNOTATION,
+    is_audited,
+    parse_dismissed,
+    read_manifest,
+    read_zone,
+)
+from kube.client import Client
+from kube.errors import Forbidden, ResourceNotServed
+from kube.objects import ObjectKey
+from kube.ratelimit import map_concurrently
+from operations.output.notices import warn
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.reader import Reader, is_partial
+from operations.read.scan import scan
+from operations.read.store import find_owner, is_unpublished
+from operations.read.values import InputError
+from zonemodel.audit import Cause
+from zonemodel.chain import ChainEnd
+
+if TYPE_CHECKING:
+    from controllers.audit.resolver import AuditConfig
+
+NOT_DETECTED: Final = "A name that resolves is not reported, even if the account behind it is unclaimed."
+DISMISSIBLE: Final = tuple(each for each in Cause if each is not Cause.LIKELY_TYPO)
+LOOKUP_DEADLINE_S: Final = 15.0
+
+RecordsByZone = dict[ObjectKey, list[AuditedRecord]]
+
+
+async def audit_zones(reader: Reader) -> list[AuditFinding]:
+    """Return the findings that the user can see and that are not dismissed. Raises KubeError or LowMemoryError."""
+    return [each for each in await list_findings(reader) if not each.is_dismissed]
+
+
+async def list_findings(reader: Reader) -> list[AuditFinding]:
+    """Like `audit_zones`, but include the dismissed findings."""
+    from operations.read.switches import read_audit_config  # Slow to import, and the record commands do not need it.
+
+    sees_all = await _can_list_everything(reader)
+    listed = [each async for each in scan(reader, ZONES)] if sees_all else await reader.list_zones()
+    zones = read_audited_zones(listed) if sees_all else await read_audited_zones_as_tenant(reader, listed)
+    records: RecordsByZone = {key: [] for key in zones}
+    async for obj in scan(reader, RECORD_SETS):
+        if (record := read_audited_record(obj, zones)) is not None:
+            records[ObjectKey(*zone_ref_key(obj))].append(record)
+    audited = [replace(zone, records=records[key]) for key, zone in zones.items()]
+    config = await read_audit_config(reader.client)
+    findings = await _audit_with_resolver(audited, config) if config.resolver else audit(audited)
+    return sorted(findings, key=lambda each: (each.zone, each.record.name.split(".")[::-1], each.record.type))
+
+
+async def _can_list_everything(reader: Reader) -> bool:
+    try:
+        for ref in (ZONES, RECORD_SETS):
+            async with aclosing(reader.client.list_pages(ref, namespace="", limit=1)) as pages:
+                await anext(pages, None)
+    except Forbidden:
+        return False
+    return True
+
+
+async def _audit_with_resolver(zones: Sequence[AuditedZone], config: AuditConfig) -> list[AuditFinding]:
+    """Repeat the audit until it asks nothing new. An answer, such as an SPF policy, can lead to more lookups."""
+    from controllers.audit.resolver import CONCURRENT_LOOKUPS, build_client, look_up, may_look_up
+    from controllers.probe.client import BoundedDnsClient
+
+    client = BoundedDnsClient(build_client(), budget_s=LOOKUP_DEADLINE_S)
+    answers: dict[Lookup, ChainEnd | None] = {}
+    asked: dict[str, set[Lookup]] = {}
+    skipped: set[Lookup] = set()
+
+    def find_answer(namespace: str, lookup: Lookup) -> ChainEnd | None:
+        own = asked.setdefault(namespace, set())
+        if lookup not in own and len(own) >= config.lookup_limit:
+            skipped.add(lookup)
+            return None
+        if may_look_up(lookup):
+            own.add(lookup)
+        return answers.get(lookup)
+
+    async def ask(lookup: Lookup) -> None:
+        assert config.resolver is not None
+        answers[lookup] = await look_up(client, config.resolver, lookup)
+
+    while True:
+        findings = audit(zones, find_answer)
+        pending = sorted({each for own in asked.values() for each in own} - answers.keys())
+        if not pending:
+            break
+        await map_concurrently(ask, pending, CONCURRENT_LOOKUPS)
+    if unknown := len(skipped) + sum(each is None for each in answers.values()):
+        warn(f"outside lookups that {config.resolver} did not answer, or that exceed the limit: {unknown}")
+    return findings
+
+
+def read_audited_zones(listed: Iterable[Mapping[str, Any]]) -> dict[ObjectKey, AuditedZone]:
+    """Read Zones for a user who can read all RecordSets."""
+    zones = {}
+    for obj in listed:
+        key = ObjectKey.parse(obj)
+        if is_partial(obj):  # Its view is unknown, so it has one of its own.
+            known = AuditedZone(key, obj["spec"]["domainName"], view=f"of {key}")
+            zones[key] = replace(known, is_hosted=False, is_complete=False, uses_resolver=False)
+            continue
+        with suppress(ValueError):
+            if is_audited(parsed := parse_zone(obj)):
+                zones[key] = read_zone(parsed)
+    return zones
+
+
+async def read_audited_zones_as_tenant(
+    reader: Reader, listed: Sequence[Mapping[str, Any]]
+) -> dict[ObjectKey, AuditedZone]:
+    """Read Zones for a user who can perhaps read only the RecordSets of their own namespace."""
+    shared = {ObjectKey.parse(each) for each in listed if each["spec"].get("allowedRecordSets")}
+    has_distant_records = await _are_source_records_elsewhere(reader)
+    zones = read_audited_zones(listed)
+    for key, zone in zones.items():
+        is_readable = key.namespace == reader.namespace and key not in shared and not has_distant_records
+        zones[key] = replace(zone, is_complete=zone.is_complete and is_readable, are_children_known=False)
+    return zones
+
+
+async def _are_source_records_elsewhere(reader: Reader) -> bool:
+    """Return whether the namespace has sources, but none of their RecordSets. The manager can keep those in another."""
+    with suppress(Forbidden, ResourceNotServed):
+        if await reader.list_objects(ENDPOINT_RECORD_SETS, reader.namespace):
+            generated = await reader.client.list(
+                RECORD_SETS, namespace=reader.namespace, label_selector=OWNER_NAME_LABEL
+            )
+            return not generated.items
+    return False
+
+
+def read_audited_record(obj: Mapping[str, Any], zones: Mapping[ObjectKey, AuditedZone]) -> AuditedRecord | None:
+    """Return None for a RecordSet that is not published in one of `zones`."""
+    zone = zones.get(ObjectKey(*zone_ref_key(obj)))
+    if zone is None or is_unpublished(obj) or "deletionTimestamp" in obj["metadata"]:
+        return None
+    owner = find_owner(obj)
+    with suppress(ValueError, KeyError):  # It has bypassed admission.
+        return read_manifest(obj, zone.domain, owner.name if owner else "")
+    return None
+
+
+def parse_causes(texts: Iterable[str]) -> frozenset[str]:
+    """Return the causes that a user has typed. The word `off` stands for none. Raises InputError."""
+    known = {each.lower(): str(each) for each in DISMISSIBLE}
+    words = {word.lower() for text in texts for word in text.replace(",", " ").split()}
+    if words == {"off"}:
+        return frozenset()
+    if not words or not words <= known.keys():
+        raise InputError("cause", f"the cause must be one of {', '.join(DISMISSIBLE)}, or off by itself")
+    return frozenset(known[each] for each in words)
+
+
+async def set_dismissed(
+    client: Client,
+    key: ObjectKey,
+    manager: str,
+    *,
+    add: Collection[str] = (),
+    remove: Collection[str] = (),
+    dry_run: bool = False,
+) -> Manifest:
+    """Dismiss or restore a RecordSet's findings by cause, and return it. Raises KubeError.
+
+    This also works for a generated RecordSet, because its controller leaves the annotation alone.
+    """
+    stored = await client.get(RECORD_SETS, **key._asdict())
+    causes = parse_dismissed(stored["metadata"].get("annotations") or {}).union(add).difference(remove)
+    patch = {"metadata": {"annotations": {DISMISS_ANNOTATION: ",".join(sorted(causes)) or None}}}
+    return await client.patch_merge(RECORD_SETS, patch, **key._asdict(), field_manager=manager, dry_run=dry_run)

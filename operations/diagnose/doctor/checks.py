@@ -1,0 +1,81 @@
+"""The list of checks, and running one of them."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Awaitable, Callable
+from typing import Final
+
+from kube.client import Client
+from kube.errors import KubeError
+from operations.diagnose.doctor.audit import check_records
+from operations.diagnose.doctor.features import check_features
+from operations.diagnose.doctor.finding import Finding, from_api_error, skipped
+from operations.diagnose.doctor.hostnames import check_hostnames
+from operations.diagnose.doctor.installation import (
+    check_admission,
+    check_crds,
+    check_lease,
+    check_providers,
+    check_webhook,
+)
+from operations.diagnose.doctor.published import check_published_servers
+from operations.diagnose.doctor.rbac import check_rbac
+from operations.diagnose.doctor.rebuild import check_rebuild
+from operations.diagnose.doctor.storage import check_storage
+from operations.diagnose.doctor.zones import check_delegations, check_dnssec, check_objects, check_servers
+from operations.read.identity import has_role
+from operations.read.reader import Reader
+
+Check = Callable[[], AsyncIterator[Finding]]
+_INSTALLATION_CHECKS: Final = ("definitions", "providers", "admission", "webhook", "rights", "manager", "servers")
+
+
+async def build_checks(client: Client, namespace: str, system: str) -> dict[str, Check]:
+    """Return the checks that apply to the user, by name."""
+    checks = _build_all_checks(client, namespace, system)
+    if not await has_role(client):
+        return checks
+    own = {name: check for name, check in checks.items() if name not in _INSTALLATION_CHECKS}
+    return {"installation": _skip_installation} | own
+
+
+async def _skip_installation() -> AsyncIterator[Finding]:
+    message = "your role covers only zones and records"
+    yield skipped("installation", "dns-api up", message, "ask the server's owner to run `dns-api doctor`")
+
+
+def _build_all_checks(client: Client, namespace: str, system: str) -> dict[str, Check]:
+    reader = Reader(client, namespace)
+    return {
+        "storage": lambda: check_storage(client),
+        "definitions": lambda: check_crds(client),
+        "providers": lambda: check_providers(client),
+        "admission": lambda: _as_iterator(check_admission(client, namespace)),
+        "webhook": lambda: check_webhook(client, system),
+        "rights": lambda: check_rbac(client, system),
+        "manager": lambda: _as_iterator(check_lease(client, system)),
+        "features": lambda: check_features(reader, system),
+        "objects": lambda: check_objects(reader),
+        "rebuild": lambda: check_rebuild(reader),
+        "hostnames": lambda: check_hostnames(reader),
+        "audit": lambda: check_records(reader),
+        "servers": lambda: check_servers(client, system),
+        "published servers": lambda: check_published_servers(reader, system),
+        "delegation": lambda: check_delegations(reader),
+        "dnssec": lambda: check_dnssec(reader),
+    }
+
+
+async def _as_iterator(finding: Awaitable[Finding]) -> AsyncIterator[Finding]:
+    yield await finding
+
+
+async def run_check(name: str, check: Check) -> list[Finding]:
+    """Run one check. An API error becomes a finding, so the remaining checks still run."""
+    findings: list[Finding] = []
+    try:
+        async for each in check():
+            findings.append(each)  # Keep the findings that precede an error.
+    except KubeError as error:
+        findings.append(from_api_error(name, "the API", error))
+    return findings

@@ -1,0 +1,45 @@
+"""The check for requested hostnames that are not live."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import AsyncIterator
+from typing import Final
+
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from kube.text import pluralize
+from operations.diagnose.doctor.finding import Finding, failed, ok, warning
+from operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS
+from operations.read.hostnames import requested_hostnames
+from operations.read.reader import Reader
+from operations.read.scan import scan
+
+MAX_REPORTED_PER_NAMESPACE: Final = 10
+"""Keeps one tenant's hostnames from crowding out the others."""
+_PAGE_ITEMS: Final = 25
+"""An EndpointRecordSet can have hundreds of hostnames."""
+
+
+async def check_hostnames(reader: Reader) -> AsyncIterator[Finding]:
+    """Report each hostname inside a Zone that is waiting, refused or frozen."""
+    total = 0
+    reported = Counter[str]()
+    omitted, omitted_needs_action = 0, False
+    async for endpoint in scan(reader, ENDPOINT_RECORD_SETS, _PAGE_ITEMS):
+        namespace = endpoint["metadata"]["namespace"]
+        for each in requested_hostnames(endpoint):
+            total += 1
+            if each.is_live:
+                continue
+            if reported[namespace] >= MAX_REPORTED_PER_NAMESPACE or reported.total() >= MAX_REPORTED_OBJECTS:
+                omitted += 1
+                omitted_needs_action |= each.needs_action
+                continue
+            reported[namespace] += 1
+            report = failed if each.needs_action else warning
+            yield report("hostnames", f"{each.hostname} ({each.source})", each.summary, each.fix)
+    if omitted:
+        report = failed if omitted_needs_action else warning
+        yield report("hostnames", "sources", f"{omitted} more not live", "dns-api get endpointrecordsets -A")
+    if not reported:
+        yield ok("hostnames", "sources", f"{pluralize(total, 'hostname')} live" if total else "none")

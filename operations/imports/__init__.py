@@ -1,0 +1,1 @@
+"""Bringing zones in from other tools, and exporting them."""

@@ -1,0 +1,474 @@
+"""Planning and writing an import: create the zone if necessary, and make it equal to the source."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Final
+
+from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
+from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.api.zone_class import ZoneClass, parse_zone_class
+from controllers.probe.address import parse_server
+from controllers.providers.shared.source_zone import SkipReason, SourceZone
+from kube.client import Client
+from kube.errors import AlreadyExists, Conflict, Forbidden, NotFound
+from kube.objects import ObjectKey
+from kube.text import pluralize
+from operations.change.audit import find_change_warnings
+from operations.change.builder import Apex, ImportTarget, ZoneImportError, read_apex, source_header
+from operations.change.manifests import FIELD_MANAGER
+from operations.change.records import (
+    Change,
+    ZoneEditor,
+    apply_changes,
+    check_changes,
+    find_overridden_copies,
+    format_diff,
+    is_served,
+)
+from operations.change.waiting import wait_error, wait_unless_blocked
+from operations.diagnose.verify import Comparison, VerifyRequest, relies_on_delegation, verify_zone
+from operations.diagnose.zone_servers import list_ready_servers
+from operations.imports.convergence import RecordsPlan, format_glue, format_header, plan_records
+from operations.imports.importer import ZoneImport, import_zone
+from operations.output.errors import CommandError
+from operations.output.notices import warn
+from operations.output.progress import ProgressCallback
+from operations.read.apex import is_hosted
+from operations.read.conditions import ConditionGoal, WaitState
+from operations.read.connection import RFC2136
+from operations.read.glue import Glue, build_glue, glue_of, header_of, read_zone_class
+from operations.read.manifests import Manifest, class_key
+from operations.read.providers import find_registration
+from operations.read.reader import CachingReader
+from operations.read.store import Record, find_owner, format_keys, list_records, require_writable
+from operations.read.views import server_group_of
+from operations.read.waiting import wait_for
+from operations.zones.connection import ServerConnection, uses_own_server
+from operations.zones.lifecycle import (
+    NoZoneClassError,
+    ZoneRequest,
+    build_zone,
+    create_zone,
+    find_zone,
+    is_dedicated,
+    parse_name_server,
+    warn_about_public_reverse_zones,
+    zones_of_class,
+)
+from operations.zones.waiting import wait_for_new_zone
+from zonemodel.rrset import ZoneData
+
+_SERIAL_RANGE: Final = 2**32
+
+
+@dataclass(frozen=True, slots=True)
+class ImportOptions:
+    """The flags of `zone import --apply`. `verify` is completed with the Zone's name once that is known."""
+
+    limit: int | None
+    strict: bool
+    prune: bool
+    dry_run: bool
+    timeout_s: float
+    verify: VerifyRequest
+    adopted_id: str | None = None
+    source_server: ServerConnection | None = None
+    """The server that the zone was transferred from. A new RFC 2136 zone is connected to it if no class fits."""
+
+
+@dataclass(frozen=True, slots=True)
+class ImportPlan:
+    """Everything that an import writes.
+
+    Attributes:
+        zone: The existing Zone, or the manifest of the new one.
+        new_objects: The result of `build_zone`, or nothing if the Zone exists.
+        parameters: A merge patch for the parameters of the existing ZoneClass. Empty if it stays as it is.
+        lines: The served records that are removed and added.
+        deferred: The number of aliases that can be planned only after the provider has created the zone.
+        connection: The server that the new Zone is connected to, if any.
+        findings: The records that would not work after the import into an existing Zone.
+    """
+
+    zone: Manifest
+    new_objects: Sequence[Manifest]
+    parameters: Manifest
+    result: ZoneImport
+    records: RecordsPlan
+    lines: Sequence[str]
+    deferred: int
+    connection: ServerConnection | None = None
+    findings: Sequence[str] = ()
+
+
+async def carry_out_import(
+    client: Client, plan: ImportPlan, options: ImportOptions, on_progress: ProgressCallback
+) -> Comparison | None:
+    """Check and write a plan, and compare the answers. Returns None if there is nothing to compare, or no way to."""
+    await _check(client, plan, on_progress, is_thorough=options.dry_run)
+    if options.dry_run:
+        return None
+    zone = await _write(client, plan, options.timeout_s, on_progress)
+    return None if plan.deferred else await _compare(client, zone, options.verify, on_progress)
+
+
+async def plan_import(client: Client, source: SourceZone, request: ZoneRequest, options: ImportOptions) -> ImportPlan:
+    """Plan the writes that make a zone equal to `source`. Nothing is written.
+
+    Raises:
+        CommandError: The Zone exists, and the request contradicts its settings.
+        ZoneImportError: The source cannot be expressed as a zone.
+        KubeError: A request failed.
+    """
+    request = replace(request, apex=_requested_apex(source, request))
+    if source.is_fragment:
+        await _require_existing(client, request)
+    destination = await _find_destination(client, request, options)
+    zone, zone_class = destination.zone, destination.zone_class
+
+    target = replace(import_target(zone), adopted_id=options.adopted_id, zone=zone)
+    result = import_zone(source, target, options.limit)
+    adoption = result.zone_manifests[-1]["spec"].get("adoption")
+    if adoption:
+        _adopt(zone, adoption, is_new=destination.is_new)
+
+    if request.with_class:
+        request = replace(request, apex=_complete_apex(request.apex, zone_class))
+    if destination.is_new:
+        # In a new Zone, the name servers' addresses become RecordSets too, as they do in printed manifests.
+        header = _HeaderPlan({}, [], [], None)
+        old_glue: Glue = {}
+    else:
+        header = await _plan_header(client, zone, zone_class, request)
+        old_glue = glue_of(zone_class, request.domain)
+
+    reader = CachingReader(client, request.namespace)
+    listed = await reader.list_record_sets([ObjectKey.parse(zone)])
+    records = await list_records(client, [zone], request.namespace, listed)
+    new_glue = old_glue if header.glue is None else header.glue
+    editor = ZoneEditor(zone, records, request.namespace, glue=new_glue)
+    planned = plan_records(result, editor, prune=options.prune)
+    overridden = _find_overridden(records, planned.changes)
+    lines = _format_changes(editor.records, planned.changes, old_glue, header, overridden)
+
+    # An alias within the zone needs the zone's ID, which the provider has yet to assign.
+    deferred = [each for each in result.skipped if each.reason is SkipReason.ZONE_ID] if destination.is_new else []
+    warnings = _header_warnings(zone_class, request, is_new=destination.creates_class)
+    result = replace(
+        result,
+        record_sets=_without_skipped(result.record_sets, planned),
+        skipped=(*(each for each in result.skipped if each not in deferred), *planned.skipped),
+        warnings=(*result.warnings, *warnings),
+    )
+    new_objects, connection = destination.new_objects, destination.connection
+    # The importer has already given the warnings that admission would.
+    findings = [] if destination.is_new else await find_change_warnings(reader, planned.changes, after_admission=True)
+    return ImportPlan(zone, new_objects, header.parameters, result, planned, lines, len(deferred), connection, findings)
+
+
+@dataclass(frozen=True, slots=True)
+class _Destination:
+    """The Zone that receives an import. `zone_class` is None if the user cannot read it."""
+
+    zone: Manifest
+    zone_class: ZoneClass | None
+    new_objects: Sequence[Manifest] = ()
+    connection: ServerConnection | None = None
+
+    @property
+    def is_new(self) -> bool:
+        return bool(self.new_objects)
+
+    @property
+    def creates_class(self) -> bool:
+        return len(self.new_objects) > 1
+
+
+async def _require_existing(client: Client, request: ZoneRequest) -> None:
+    """Refuse to create or configure a zone from a source that has only some of its records."""
+    if request.with_class:
+        raise CommandError(
+            "the source has no SOA record, so it cannot change the zone's settings; use `dns-api zone set`"
+        )
+    if not await find_zone(client, request.domain, request.namespace, request.name, request.server_group):
+        problem = f"the source has no SOA record, and the zone {request.domain} does not exist in {request.namespace}"
+        raise CommandError(f"{problem}; run `dns-api zone create {request.domain}` first")
+
+
+async def _find_destination(client: Client, request: ZoneRequest, options: ImportOptions) -> _Destination:
+    source = options.source_server
+    existing = await find_zone(
+        client, request.domain, request.namespace, request.name, request.server_group, destructive=options.prune
+    )
+    if existing:
+        _require_same_settings(existing, request)
+        return _Destination(existing, await read_zone_class(client, existing))
+    try:
+        *new_classes, zone = await build_zone(client, request)
+    except NoZoneClassError:
+        if request.provider != RFC2136:
+            raise
+        if source is None:
+            connect = f"dns-api zone create {request.domain} --provider rfc2136 --primary ADDRESS --tsig-keys FILE"
+            fix = f"import with --axfr and --tsig-keys, or first run `{connect}`"
+            raise CommandError(f"no server is connected for {request.domain}; {fix}") from None
+        request = replace(request, connection=source)
+        *new_classes, zone = await build_zone(client, request)
+    zone_class = _parse_new_class(new_classes[0]) if new_classes else await read_zone_class(client, zone)
+    await warn_about_public_reverse_zones(client, request)
+    return _Destination(zone, zone_class, [*new_classes, zone], request.connection)
+
+
+def _requested_apex(source: SourceZone, request: ZoneRequest) -> Apex:
+    """Return the source's SOA and NS records, with the name servers that the user asked for instead."""
+    servers = [parse_name_server(each, request.domain) for each in request.name_servers]
+    return read_apex(ZoneData(source.origin, tuple(source.rrsets))).with_name_servers(servers)
+
+
+def _without_skipped(record_sets: Sequence[Manifest], planned: RecordsPlan) -> tuple[Manifest, ...]:
+    skipped = {(each.name, each.type) for each in planned.skipped}
+    return tuple(each for each in record_sets if (each["spec"]["name"], each["spec"]["type"]) not in skipped)
+
+
+def _complete_apex(apex: Apex, zone_class: ZoneClass | None) -> Apex:
+    """Take from the class what a source without an SOA record or apex NS records does not define."""
+    current = dict(zone_class.spec.parameters or {}) if zone_class else {}
+    parameters = dict(apex.parameters)
+    parameters["nameServers"] = parameters["nameServers"] or current.get("nameServers", [])
+    if apex.serial is None:
+        parameters["soa"] = {**current.get("soa", {}), **parameters["soa"]}
+        parameters |= {"negativeTTL": current["negativeTTL"]} if "negativeTTL" in current else {}
+    return Apex(apex.serial, parameters)
+
+
+def _require_same_settings(zone: Manifest, request: ZoneRequest) -> None:
+    """Refuse flags that only a new Zone could follow."""
+    key, zone_class, provider = ObjectKey.parse(zone), class_key(zone), zone["spec"]["provider"]["name"]
+    if "deletionTimestamp" in zone["metadata"]:
+        raise CommandError(f"Zone {key} is being deleted; import again when it is gone")
+    require_writable(zone)
+    if request.zone_class not in (None, zone_class.name, str(zone_class)):
+        raise CommandError(
+            f"Zone {key} exists with ZoneClass {zone_class}; omit --zone-class, or choose another --name"
+        )
+    if request.server_group and request.server_group != server_group_of(zone):
+        raise CommandError(f"Zone {key} exists in another server group; omit --server-group, or choose another --name")
+    if request.provider and request.provider.name != provider:
+        fix = f"set --provider {provider}/{zone['spec']['provider']['version']}, or choose another --name"
+        raise CommandError(f"Zone {key} exists with the provider {provider}; {fix}")
+
+
+def _adopt(zone: Manifest, adoption: Manifest, *, is_new: bool) -> None:
+    """Make a Zone refer to the cloud zone that the records come from."""
+    if is_new:
+        zone["spec"]["adoption"] = adoption
+    elif zone["spec"].get("adoption") != adoption:
+        problem = "exists and does not adopt the source"
+        raise CommandError(f"Zone {ObjectKey.parse(zone)} {problem}; set its spec.adoption, or choose another --name")
+
+
+def import_target(zone: Manifest) -> ImportTarget:
+    key, spec = ObjectKey.parse(zone), zone["spec"]
+    return ImportTarget(key.name, key.namespace, NamespacedRef(**spec["zoneClassRef"]), ProviderRef(**spec["provider"]))
+
+
+def _parse_new_class(manifest: Manifest) -> ZoneClass:
+    return parse_zone_class(manifest | {"metadata": {"uid": "", "resourceVersion": "", **manifest["metadata"]}})
+
+
+@dataclass(frozen=True, slots=True)
+class _HeaderPlan:
+    """A change to the ZoneClass, with its SOA and NS lines. `glue` is None if the name servers stay as they are."""
+
+    parameters: Manifest
+    old_lines: list[str]
+    new_lines: list[str]
+    glue: Glue | None
+
+
+async def _plan_header(
+    client: Client, zone: Manifest, zone_class: ZoneClass | None, request: ZoneRequest
+) -> _HeaderPlan:
+    """Plan the changes to the class of an existing Zone. Transfer rules and DNSSEC settings are never touched."""
+    old = header_of(zone_class, request.domain)
+    if zone_class is None or old is None:
+        if request.with_class:
+            raise CommandError(f"--with-zone-class needs ZoneClass {class_key(zone)} to be a readable hosted class")
+        return _HeaderPlan({}, [], [], None)
+
+    plan = _HeaderPlan({}, [], [], None)
+    new = source_header(request.apex, request.domain) if request.with_class else old
+    if format_header(new) != format_header(old):
+        # None removes a setting that the source does not have. The serial is handled below.
+        soa = {
+            "mname": None,
+            "nsTTL": None,
+            "minimum": None,
+            **request.apex.parameters["soa"],
+            "minSerial": old.soa.min_serial,
+        }
+        parameters = {**request.apex.parameters, "soa": soa}
+        plan = _HeaderPlan(parameters, format_header(old), format_header(new), build_glue(new, zone_class.key))
+
+    may_change_class = request.with_class or is_dedicated(zone_class, request.domain)
+    if may_change_class and await _is_source_ahead(client, zone, request.apex.serial):
+        plan.parameters.setdefault("soa", {})["minSerial"] = request.apex.parameters["soa"]["minSerial"]
+    if plan.parameters and (obstacle := await _find_class_obstacle(client, zone)):
+        if request.with_class:
+            raise CommandError(f"{obstacle}; omit --with-zone-class to import only the records")
+        return _HeaderPlan({}, [], [], None)
+    return plan
+
+
+async def _is_source_ahead(client: Client, zone: Manifest, source_serial: int | None) -> bool:
+    """Return whether the source's secondaries would ignore the serial that we publish (RFC 1982)."""
+    if source_serial is None:
+        return False
+    with suppress(Forbidden, NotFound):
+        published = await client.get(HOSTED_ZONES, **ObjectKey.parse(zone)._asdict())
+        return bool(0 < (source_serial - published["spec"].get("serial", 0)) % _SERIAL_RANGE < _SERIAL_RANGE // 2)
+    return True
+
+
+async def _find_class_obstacle(client: Client, zone: Manifest) -> str | None:
+    """Return the reason why an import must not change a Zone's class."""
+    key = class_key(zone)
+    zone_class = await client.get(ZONE_CLASSES, **key._asdict())
+    if owner := find_owner(zone_class):
+        return f"ZoneClass {key} is managed by {owner.name}"
+    for other in await zones_of_class(client, zone_class):
+        if ObjectKey.parse(other) != ObjectKey.parse(zone):
+            return f"ZoneClass {key} is also used by Zone {ObjectKey.parse(other)}"
+    return None
+
+
+def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest, *, is_new: bool) -> Iterator[str]:
+    """Say so if the zone will not have the source's SOA and NS records, or probably should not."""
+    if request.with_class or zone_class is None or not request.apex.parameters["nameServers"]:
+        return
+    if zone_class.spec.provider == RFC2136:
+        return  # The server keeps its own SOA and NS records.
+    servers = request.apex.parameters["nameServers"]
+    if is_new and not any("addresses" in each for each in servers):
+        names = ", ".join(each["name"] for each in servers)
+        yield f"the NS records still name {names}; if those belong to your previous provider, set --name-server"
+    header = header_of(zone_class, request.domain)
+    with suppress(ZoneImportError):
+        if header and format_header(header) == format_header(source_header(request.apex, request.domain)):
+            return
+    fix = "; to import them, add --with-zone-class" if header else ""
+    yield f"the SOA and apex NS records come from ZoneClass {zone_class.key}, not from the source{fix}"
+
+
+def _find_overridden(records: Sequence[Record], changes: Sequence[Change]) -> list[Record]:
+    """Return the included records that are no longer served after `changes`."""
+    copies = find_overridden_copies([each.manifest for each in records], [each.new for each in changes if each.new])
+    keys = set(map(ObjectKey.parse, copies))
+    return [each for each in records if each.key in keys]
+
+
+def _format_changes(
+    records: Sequence[Record], changes: Sequence[Change], glue: Glue, header: _HeaderPlan, overridden: Sequence[Record]
+) -> list[str]:
+    deleted = {each.record.key for each in changes if not each.new}
+    remaining = [each for each in records if each.key not in deleted] + [each.new for each in changes if each.new]
+    before = [*header.old_lines, *format_glue(glue, records)]
+    before += (line for each in overridden for line in each.format_lines())
+    after = [*header.new_lines, *format_glue(glue if header.glue is None else header.glue, remaining)]
+    for change in changes:
+        before += change.old.format_lines() if change.old else ()
+        after += change.new.format_lines() if change.new else ()
+    return format_diff(before, after) + [line for each in changes for line in each.format_comment()]
+
+
+def format_import_plan(plan: ImportPlan) -> Iterator[str]:
+    key, zone_class = format_keys([ObjectKey.parse(plan.zone), class_key(plan.zone)])
+    changes = plan.records.changes
+    if plan.new_objects:
+        new = "the new " if len(plan.new_objects) > 1 else ""
+        yield f"Import into the new Zone {key}, with {new}ZoneClass {zone_class}:"
+    else:
+        yield f"Import into Zone {key}:"
+    if plan.connection:
+        yield f"  changes are sent to {plan.connection.address}, with the key {plan.connection.key.name}"
+    yield from (f"  {line}" for line in plan.lines)
+    if serial := plan.parameters.get("soa", {}).get("minSerial"):
+        yield f"  the serial is at least {serial} (soa.minSerial of ZoneClass {zone_class})"
+    yield from (f"  warning: {each}" for each in plan.findings)
+    created, deleted = sum(not each.old for each in changes), sum(not each.new for each in changes)
+    yield f"Plan: {created:,} to create, {len(changes) - created - deleted:,} to change, {deleted:,} to delete"
+    if plan.deferred:
+        yield f"Then: {pluralize(plan.deferred, 'alias record set')} to create, once the provider has created the zone"
+    if plan.records.extra:
+        yield f"Kept: {pluralize(len(plan.records.extra), 'record set')} not in the source; --prune deletes them"
+
+
+async def _patch_class(client: Client, plan: ImportPlan, *, dry_run: bool) -> None:
+    if plan.parameters:
+        patch = {"spec": {"parameters": plan.parameters}}
+        await client.patch_merge(ZONE_CLASSES, patch, **class_key(plan.zone)._asdict(), dry_run=dry_run)
+
+
+async def _check(client: Client, plan: ImportPlan, on_progress: ProgressCallback, *, is_thorough: bool) -> None:
+    """Let the API server validate and authorize the writes before the first one is made."""
+    if plan.new_objects:
+        await create_zone(client, plan.new_objects, plan.connection, dry_run=True)
+    await _patch_class(client, plan, dry_run=True)
+    changes = plan.records.changes
+    knows_rules = find_registration(plan.zone["spec"]["provider"]["name"]) is not None
+    if knows_rules and not is_thorough:
+        changes = _sample_creations(changes)
+    await check_changes(client, changes, FIELD_MANAGER, on_progress)
+
+
+def _sample_creations(changes: Sequence[Change]) -> list[Change]:
+    """Return every update and deletion, and one creation of each type.
+
+    The importer has validated new RecordSets with the admission rules. A sample still finds a missing permission.
+    """
+    samples = {each.record.type: each for each in changes if not each.old}
+    return [*samples.values(), *(each for each in changes if each.old)]
+
+
+async def _write(client: Client, plan: ImportPlan, timeout_s: float, on_progress: ProgressCallback) -> Manifest:
+    """Carry out a plan, wait until it is served, and return the Zone."""
+    zone = plan.zone
+    if plan.new_objects:
+        zone = await create_zone(client, plan.new_objects, plan.connection)
+        await wait_for_new_zone(client, zone, _is_accepted, timeout_s)
+    await _patch_class(client, plan, dry_run=False)
+    try:
+        written = await apply_changes(
+            client, plan.records.changes, FIELD_MANAGER, is_checked=True, on_progress=on_progress
+        )
+    except (AlreadyExists, Conflict) as error:
+        raise CommandError(f"a record changed after the plan was made; import again\n  {error.message}") from error
+    # An earlier import may have been interrupted before its records were served.
+    unchanged = [Change(each, each) for each in plan.records.unchanged]
+    await wait_unless_blocked(client, zone, [*written, *unchanged], "import", timeout_s, on_progress=on_progress)
+    if problems := await wait_for(client, ZONES, [zone], is_served, timeout_s):
+        raise wait_error(problems)
+    return await client.get(ZONES, **ObjectKey.parse(zone)._asdict())
+
+
+def _is_accepted(zone: Manifest | None) -> WaitState:
+    return WaitState(True) if ConditionGoal("Accepted").evaluate(zone).reached else is_served(zone)
+
+
+async def _compare(
+    client: Client, zone: Manifest, request: VerifyRequest, on_progress: ProgressCallback
+) -> Comparison | None:
+    request = replace(request, zone=zone["metadata"]["name"])
+    if not request.servers and is_hosted(zone):
+        try:
+            await list_ready_servers(client, request.system_namespace)
+        except Forbidden:  # The delegation may still point to the previous provider.
+            warn("the records are live, but their answers were not compared, because you cannot list the name servers")
+            return None
+    if not request.servers and not uses_own_server(zone) and relies_on_delegation(zone["spec"]["provider"]["name"]):
+        # During a migration, the delegation still points to the previous provider.
+        request = replace(request, servers=tuple(map(parse_server, zone["status"].get("nameServers", ()))))
+    return await verify_zone(client, replace(request, is_import=True), on_progress)

@@ -1,0 +1,173 @@
+"""The changes that make a zone equal to an imported one. Nothing here prints or writes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+from controllers.api.derived import EXPORT_MARK
+from controllers.api.include import overrides
+from controllers.providers.hosted.parameters import ZoneHeader
+from controllers.providers.shared.source_zone import UNKNOWN_NAME, SkippedRecordSet, SkipReason
+from kube.objects import ObjectKey
+from operations.change.records import Change, ZoneEditor, options_for_numeric_ttl, options_without_alias
+from operations.imports.importer import ZoneImport
+from operations.output.errors import CommandError
+from operations.read.glue import Glue
+from operations.read.routing import members_of, routing_of
+from operations.read.store import Record, is_included
+from zonemodel.records import RecordType
+from zonemodel.records.rdata import canonical_rdata
+from zonemodel.zonefile.codec import single_line
+
+
+@dataclass(slots=True)
+class RecordsPlan:
+    """The changes to the RecordSets of a zone.
+
+    Attributes:
+        unchanged: The importing namespace's RecordSets that already are equal to the source.
+        skipped: The source's record sets that cannot be written.
+        extra: The RecordSets that are not in the source, and that pruning would delete.
+    """
+
+    changes: list[Change] = field(default_factory=list)
+    unchanged: list[Record] = field(default_factory=list)
+    skipped: list[SkippedRecordSet] = field(default_factory=list)
+    extra: list[Record] = field(default_factory=list)
+
+
+def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> RecordsPlan:
+    """Plan an import. It changes only the RecordSets of the editor's namespace that nothing else manages."""
+    if prune:
+        _require_whole_zone(source)
+    extra = [] if source.is_fragment else _find_extra(source, editor)
+    pruned = {each.key for each in extra} if prune else set()
+
+    plan = RecordsPlan(extra=[] if prune else extra)
+    for new, old in _pair_with_served(source, editor):
+        # Most formats have no comments, so a source without one removes none.
+        has_comment = bool(new.comment) and not new.comment.startswith(EXPORT_MARK)
+        comment = new.comment if has_comment else None
+        if old and _is_equal(old, new):
+            if not editor.is_own(old):
+                continue
+            if comment is None or comment == single_line(old.comment):
+                plan.unchanged.append(old)
+            else:
+                plan.changes.append(Change(old, old.with_comment(comment)))
+        elif obstacle := _find_obstacle(editor, new, pruned):
+            plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
+        else:
+            fields = _merge_fields(editor.find(new.name, new.type) or old, new)
+            plan.changes.append(editor.put(new.name, new.type, fields).with_comment(comment))
+    plan.changes += [editor.remove(each) for each in extra if each.key in pruned]
+    return plan
+
+
+def _require_whole_zone(source: ZoneImport) -> None:
+    if any(each.name == UNKNOWN_NAME for each in source.skipped):
+        raise CommandError("cannot prune, because some names in the source are unreadable; fix them, or omit --prune")
+    if source.is_fragment:
+        raise CommandError("cannot prune, because a source without an SOA record is not a whole zone; omit --prune")
+
+
+def _pair_with_served(source: ZoneImport, editor: ZoneEditor) -> Iterator[tuple[Record, Record | None]]:
+    """Yield each record of the source with the one that is served, unless that is included and will be overridden.
+
+    What an export has marked as derived is left out if the zone derives it too. A copy would hide every later change.
+    """
+    records = [Record(each, source.domain) for each in source.record_sets]
+    pairs = [(new, editor.find_published(new.name, new.type)) for new in records]
+    derived = {(new.name, new.type) for new in records if new.comment.startswith(EXPORT_MARK) and editor.derives(new)}
+    changed_types: dict[str, list[RecordType]] = {}
+    for new, old in pairs:
+        if (new.name, new.type) not in derived and (old is None or not _is_equal(old, new)):
+            changed_types.setdefault(new.name, []).append(new.type)
+    for new, old in pairs:
+        is_overridden = any(overrides(kind, new.type) for kind in changed_types.get(new.name, ()))
+        if old and is_included(old.manifest) and is_overridden:
+            yield new, None
+        elif (new.name, new.type) not in derived:
+            yield new, old
+
+
+def _find_extra(source: ZoneImport, editor: ZoneEditor) -> list[Record]:
+    wanted = {(each["spec"]["name"], each["spec"]["type"]) for each in source.record_sets}
+    # What the source has but the import cannot express is still wanted, so it is never pruned.
+    wanted |= {(each.name, each.type) for each in source.skipped} | source.signer_sets
+    # An unreadable line may not even give its type.
+    unreadable = {each.name for each in source.skipped if each.reason is SkipReason.UNREADABLE}
+    # A disabled record is not served, so the zone already agrees with a source that lacks it.
+    own = (each for each in editor.records if editor.is_own(each) and not each.disabled)
+    return [each for each in own if (each.name, each.type) not in wanted and each.name not in unreadable]
+
+
+def _is_equal(old: Record, new: Record) -> bool:
+    """Compare the records without regard to order and case, and the provider options that the source sets."""
+
+    def rdatas(record: Record) -> set[bytes]:
+        return {canonical_rdata(record.type.code, each) for each in record.rdatas}
+
+    has_options = options_without_alias(new).items() <= options_without_alias(old).items()
+    return has_options and (old.ttl, _alias(old), rdatas(old)) == (new.ttl, _alias(new), rdatas(new))
+
+
+def _alias(record: Record) -> dict[str, object]:
+    alias = record.manifest["spec"].get("options", {}).get("alias", {})
+    return {**alias, "dnsName": record.alias.removesuffix(".")}
+
+
+def _find_obstacle(editor: ZoneEditor, new: Record, pruned: set[ObjectKey]) -> tuple[SkipReason, str] | None:
+    holder = editor.find(new.name, new.type)
+    if holder and not editor.is_own(holder):
+        return SkipReason.UNMANAGED, _describe_holder(holder)
+    if holder and _breaks_routing(holder, new):
+        return SkipReason.CONFLICT, f"{holder} has a routing policy that the source lacks; edit the record yourself"
+    for other in editor.excluded_by(new.name, new.type):
+        if not editor.is_own(other):
+            return SkipReason.CONFLICT, _describe_holder(other)
+        if other.key not in pruned:
+            return SkipReason.CONFLICT, f"{other} exists; delete it first"
+    return None
+
+
+def _breaks_routing(old: Record, new: Record) -> bool:
+    """Return whether the routing of `old` cannot be kept. Members list its values, and an alias has none to check."""
+    routing = routing_of(old.manifest["spec"])
+    if not routing or routing_of(new.manifest["spec"]):
+        return False
+    return bool(members_of(routing) or new.alias)
+
+
+def _describe_holder(record: Record) -> str:
+    if record.owner:
+        return f"{record} is managed by {record.owner.name}"
+    return f"{record} belongs to namespace {record.key.namespace}"
+
+
+def _merge_fields(old: Record | None, new: Record) -> dict[str, object]:
+    """Return the spec fields to write. Options that a zone file cannot express, such as proxying, are kept."""
+    spec = new.manifest["spec"]
+    options = options_for_numeric_ttl(old) if new.ttl else options_without_alias(old)
+    fields = {name: value for name, value in spec.items() if name not in ("zoneRef", "provider")}
+    if old and old.disabled:  # The source serves it.
+        fields = {"disabled": None, "adoption": None} | fields
+    return fields | {"options": (options | spec.get("options", {})) or None}
+
+
+def format_header(header: ZoneHeader) -> list[str]:
+    """Return the SOA record, without its serial, and the apex NS records as lines like those of `Record`."""
+    domain, soa = header.domain_name, header.soa
+    timers = f"{soa.refresh} {soa.retry} {soa.expire} {soa.minimum}"
+    ns_ttl_s = soa.ttl if soa.ns_ttl is None else soa.ns_ttl
+    servers = sorted(f"{domain} {ns_ttl_s} NS {each.name}." for each in header.name_servers)
+    return [f"{domain} {soa.ttl} SOA {soa.mname}. {soa.rname}. SERIAL {timers}", *servers]
+
+
+def format_glue(glue: Glue, records: Sequence[Record]) -> Iterator[str]:
+    """Yield the lines of the glue that none of `records` replaces."""
+    replaced = {(each.name, each.type) for each in records if not each.disabled}
+    for key, record in glue.items():
+        if key not in replaced:
+            yield from record.format_lines()

@@ -1,0 +1,47 @@
+"""Reading everything that an export of a zone needs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
+from kube.client import Client
+from kube.errors import Forbidden, NotFound, ResourceNotServed
+from kube.objects import ObjectKey, ResourceRef
+from operations.read.manifests import Manifest
+from operations.read.published import is_generated, read_pages
+from operations.read.reader import Reader
+
+
+async def gather(client: Client, name: str, namespace: str) -> list[Manifest]:
+    """Fetch a Zone and its related objects. Raises NotFound if the Zone does not exist."""
+    zone = await client.get(ZONES, name=name, namespace=namespace)
+    reference = zone["spec"]["zoneClassRef"]
+    zone_class = await _get_optional(client, ZONE_CLASSES, reference["name"], reference.get("namespace", namespace))
+    hosted = await _get_optional(client, HOSTED_ZONES, name, namespace)
+    members = await Reader(client, namespace).list_record_sets([ObjectKey(namespace, name)], complete=True)
+    found = [(ZONES, zone), (ZONE_CLASSES, zone_class), (HOSTED_ZONES, hosted)] + [
+        (RECORD_SETS, each) for each in members
+    ]
+    if hosted is not None and is_generated(zone):
+        found += [(HOSTED_ZONES, page) for page in await read_pages(client, hosted)]
+    return [{**manifest, **_type_meta(ref)} for ref, manifest in found if manifest is not None]
+
+
+def missing_settings(gathered: Sequence[Manifest]) -> list[str]:
+    kinds = {each["kind"] for each in gathered}
+    is_missing = HOSTED_ZONES.kind in kinds and ZONE_CLASSES.kind not in kinds
+    return ["the SOA settings and name server addresses, because you cannot read the ZoneClass"] if is_missing else []
+
+
+async def _get_optional(client: Client, ref: ResourceRef, name: str, namespace: str) -> dict[str, Any] | None:
+    try:
+        return await client.get(ref, name=name, namespace=namespace)
+    except (Forbidden, NotFound, ResourceNotServed):
+        return None
+
+
+def _type_meta(ref: ResourceRef) -> dict[str, str]:
+    """Return apiVersion and kind, which list items may omit."""
+    return {"apiVersion": ref.api_version, "kind": ref.kind}

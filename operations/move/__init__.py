@@ -1,0 +1,1 @@
+"""Moving a zone to another provider, class or server group."""

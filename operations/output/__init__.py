@@ -1,0 +1,1 @@
+"""How operations report to a front end: errors, notices, progress and text."""

@@ -1,0 +1,1 @@
+"""Reading an installation: its zones, records, settings and name servers."""

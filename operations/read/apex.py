@@ -1,0 +1,112 @@
+"""The records that come from a zone's settings instead of RecordSets: SOA, NS and the name servers' addresses."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+import dns.name
+import dns.rdatatype
+
+from controllers.api.group import HOSTED_ZONES
+from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
+from controllers.providers.hosted.parameters import ZoneHeader
+from kube.client import Client
+from kube.errors import Forbidden, NotFound
+from kube.objects import ObjectKey
+from operations.read.glue import build_glue, header_of, read_zone_class
+from operations.read.manifests import Manifest, class_key
+from operations.read.published import is_generated, read_published_zone
+from operations.read.reader import is_partial
+from operations.read.store import Record, is_unpublished, summarize_status
+from zonemodel.name import APEX, OwnerName, owner_fqdn
+from zonemodel.records.rdata import format_rdata
+from zonemodel.rrset import RRset
+
+
+@dataclass(frozen=True, slots=True)
+class ApexRecord:
+    """A record set that the provider publishes by itself. The TTL is None if only the provider knows it."""
+
+    zone: Manifest
+    name: OwnerName
+    type: str
+    ttl: int | None
+    values: tuple[str, ...]
+
+    @property
+    def fqdn(self) -> str:
+        return owner_fqdn(self.name, self.zone["spec"]["domainName"])
+
+    @property
+    def status(self) -> str:
+        return summarize_status(self.zone)
+
+    @property
+    def manager(self) -> str:
+        if is_generated(self.zone):
+            return "catalog" if self.zone["spec"].get("catalog") else "primary server"
+        return "zone settings" if is_hosted(self.zone) else "provider"
+
+
+def is_hosted(zone: Manifest) -> bool:
+    return bool(zone["spec"]["provider"]["name"] == HOSTED)
+
+
+async def read_snapshot(client: Client, zone: Manifest) -> Manifest | None:
+    """Return a Zone's HostedZone, or None if it has none or the user cannot read it."""
+    if is_hosted(zone) and not is_partial(zone):
+        with suppress(Forbidden, NotFound):
+            return await client.get(HOSTED_ZONES, **ObjectKey.parse(zone)._asdict())
+    return None
+
+
+async def read_apex_records(client: Client, zone: Manifest, records: Sequence[Record]) -> list[ApexRecord]:
+    """Return what the user can find out about these records. Addresses that one of `records` replaces are omitted.
+
+    For a secondary or catalog zone, these are all of its records.
+    """
+    servers = zone.get("status", {}).get("nameServers")
+    if not servers:
+        return []  # The zone is not served.
+    if is_generated(zone):
+        with suppress(Forbidden):
+            return [_from_rrset(zone, each) for each in (await read_published_zone(client, zone)).rrsets]
+    header = None if is_generated(zone) else header_of(await read_zone_class(client, zone), zone["spec"]["domainName"])
+    if header is None:
+        return [ApexRecord(zone, APEX, "NS", None, tuple(f"{each.removesuffix('.')}." for each in servers))]
+    snapshot = await read_snapshot(client, zone)
+    return build_apex_records(zone, header, snapshot["spec"].get("serial") if snapshot else None, records)
+
+
+def _from_rrset(zone: Manifest, rrset: RRset) -> ApexRecord:
+    origin = dns.name.from_text(zone["spec"]["domainName"])
+    name = OwnerName(dns.name.from_wire(rrset.owner, 0)[0].relativize(origin).to_text())
+    values = tuple(format_rdata(rrset.rdtype, each) for each in rrset.rdatas)
+    return ApexRecord(
+        zone, name, dns.rdatatype.to_text(dns.rdatatype.RdataType.make(rrset.rdtype)), rrset.ttl_s, values
+    )
+
+
+def build_apex_records(
+    zone: Manifest, header: ZoneHeader, serial: int | None, records: Sequence[Record]
+) -> list[ApexRecord]:
+    soa = header.soa
+    timers = f"{soa.refresh} {soa.retry} {soa.expire} {soa.minimum}"
+    start = f"{soa.mname}. {soa.rname}. {'SERIAL' if serial is None else serial} {timers}"
+    servers = tuple(f"{each.name}." for each in header.name_servers)
+    found = [
+        ApexRecord(zone, APEX, "SOA", soa.ttl, (start,)),
+        ApexRecord(zone, APEX, "NS", soa.ttl if soa.ns_ttl is None else soa.ns_ttl, servers),
+    ]
+    replaced = published_by_key(records)
+    for key, glue in build_glue(header, class_key(zone)).items():
+        if key not in replaced:
+            found.append(ApexRecord(zone, glue.name, glue.type, glue.ttl, glue.values))
+    return found
+
+
+def published_by_key(records: Sequence[Record]) -> dict[tuple[str, str], Record]:
+    """Index the records that are neither rejected nor disabled by name and type."""
+    return {(each.name, each.type): each for each in records if not is_unpublished(each.manifest)}

@@ -1,0 +1,73 @@
+"""The addresses that a hosted ZoneClass publishes for the name servers inside a zone.
+
+A RecordSet with the same name and type replaces them, and they return when it is deleted. A plan that compared only
+RecordSets would hide both changes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from ipaddress import ip_address
+
+from controllers.api.group import ZONE_CLASSES
+from controllers.api.zone_class import ZoneClass, parse_zone_class
+from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
+from controllers.providers.hosted.parameters import ZoneHeader, build_header, parse_parameters
+from kube.client import Client
+from kube.errors import Forbidden, NotFound
+from kube.objects import ObjectKey
+from operations.read.manifests import Manifest, class_key
+from operations.read.reader import is_partial
+from operations.read.store import Owner, Record
+from zonemodel.name import Fqdn, relative_to
+from zonemodel.records import RecordType, decode_rrset
+
+Glue = Mapping[tuple[str, str], Record]
+"""Address records by relative name and type. Their `key` is that of the ZoneClass."""
+
+
+async def read_zone_class(client: Client, zone: Manifest) -> ZoneClass | None:
+    """Return a Zone's class, or None if it is missing or the user cannot read it."""
+    if is_partial(zone):
+        return None
+    try:
+        return parse_zone_class(await client.get(ZONE_CLASSES, **class_key(zone)._asdict()))
+    except (Forbidden, NotFound):
+        return None
+
+
+async def read_glue(client: Client, zone: Manifest) -> Glue:
+    return glue_of(await read_zone_class(client, zone), zone["spec"]["domainName"])
+
+
+def header_of(zone_class: ZoneClass | None, domain: Fqdn) -> ZoneHeader | None:
+    """Return the SOA and name servers that a class gives a zone, or None unless it is a valid hosted class."""
+    if zone_class is None or zone_class.spec.provider.name != HOSTED:
+        return None
+    parameters = parse_parameters(zone_class.spec.parameters)
+    return None if isinstance(parameters, tuple) else build_header(parameters, domain)
+
+
+def glue_of(zone_class: ZoneClass | None, domain: Fqdn) -> Glue:
+    header = header_of(zone_class, domain)
+    return build_glue(header, zone_class.key) if zone_class and header else {}
+
+
+def build_glue(header: ZoneHeader, zone_class: ObjectKey) -> Glue:
+    owner = Owner(
+        f"ZoneClass {zone_class}",
+        "change the name servers in the zone's settings",
+        is_source=True,
+        cli_hint=f"change it with `dns-api zone set {header.domain_name} --name-server`",
+    )
+    glue: dict[tuple[str, str], Record] = {}
+    for server in header.name_servers:
+        name = relative_to(Fqdn(server.name), header.domain_name)
+        if name is None:
+            continue
+        addresses = [ip_address(each) for each in server.addresses]
+        for kind, version in ((RecordType.A, 4), (RecordType.AAAA, 6)):
+            if rdatas := [each.packed for each in addresses if each.version == version]:
+                spec = {"name": name, "type": kind, "ttl": header.soa.ttl, **decode_rrset(kind, rdatas)}
+                glue[name, kind] = Record({"metadata": zone_class._asdict(), "spec": spec}, header.domain_name, owner)
+    return glue

@@ -1,0 +1,61 @@
+"""The states of the hostnames that Services, Ingresses and routes request, as far as the user can read them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any, Final
+
+from controllers.api.endpoint import EndpointReason, HostnameState
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from kube.errors import Forbidden, ResourceNotServed
+from operations.output.escaping import escape_line
+from operations.read.manifests import Manifest
+from operations.read.reader import Reader
+from operations.read.store import describe_source
+
+_LEFT_OUT_BY_CHOICE: Final = (EndpointReason.NOT_SELECTED, EndpointReason.ADDRESSES_EXCLUDED)
+
+
+@dataclass(frozen=True, slots=True)
+class RequestedHostname:
+    """The state of one source's hostname."""
+
+    hostname: str
+    source: str
+    state: str
+    reason: str
+    message: str
+    fix: str
+
+    @property
+    def is_live(self) -> bool:
+        return self.state == HostnameState.LIVE
+
+    @property
+    def needs_action(self) -> bool:
+        """Whether the hostname stays as it is until someone acts, and no Zone's selection of sources intends that."""
+        is_stuck = self.state in (HostnameState.REFUSED, HostnameState.FROZEN)
+        return is_stuck and self.reason not in _LEFT_OUT_BY_CHOICE
+
+    @property
+    def summary(self) -> str:
+        """The state and its cause, such as `refused (NotAllowedByZone): ...`."""
+        return "live" if self.is_live else f"{self.state.lower()} ({self.reason}): {self.message.removesuffix('.')}"
+
+
+async def list_endpoints(reader: Reader) -> list[Manifest]:
+    """Return the EndpointRecordSets that the user can read."""
+    with suppress(Forbidden, ResourceNotServed):
+        return await reader.list_visible(ENDPOINT_RECORD_SETS)
+    return []
+
+
+def requested_hostnames(endpoint: Mapping[str, Any]) -> Iterator[RequestedHostname]:
+    """Yield the hostnames of an EndpointRecordSet that are inside a Zone. Tenants write the names and parts of messages."""
+    source = escape_line(describe_source(dict(endpoint)))
+    for entry in (endpoint.get("status") or {}).get("hostnames", ()):
+        if found := entry.get("publication"):
+            hostname, message = escape_line(entry["hostname"]), escape_line(found.get("message", ""))
+            yield RequestedHostname(hostname, source, found["state"], found["reason"], message, found.get("fix", ""))

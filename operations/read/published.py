@@ -1,0 +1,60 @@
+"""The records that the name servers have for a hosted zone. A secondary or catalog zone has no others."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from controllers.api.group import HOSTED_ZONES
+from kube.client import Client
+from kube.errors import NotFound
+from kube.objects import ObjectKey
+from kube.ratelimit import map_concurrently
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from zonemodel.hosted_zone import HostedZoneSpec
+from zonemodel.name import to_wire
+from zonemodel.rrset import ZoneData
+from zonemodel.snapshot import Snapshot, SnapshotError, assemble, rrsets
+
+_CONCURRENT_READS: Final = 8
+
+
+def is_generated(zone: Mapping[str, Any]) -> bool:
+    """Return whether a Zone is a secondary or catalog zone, whose records do not come from RecordSets."""
+    return "secondary" in zone["spec"] or bool(zone["spec"].get("catalog"))
+
+
+async def read_pages(client: Client, manifest: Manifest) -> list[Manifest]:
+    """Return the pages of a HostedZone. Raises CommandError if a new version has replaced one."""
+
+    async def read(ref: Manifest) -> Manifest:
+        return await client.get(HOSTED_ZONES, namespace=manifest["metadata"]["namespace"], name=ref["name"])
+
+    try:
+        return await map_concurrently(read, manifest["spec"].get("pages", ()), _CONCURRENT_READS)
+    except NotFound as error:
+        raise CommandError(f"{manifest['spec']['domainName']} changed while it was being read; try again") from error
+
+
+def assemble_zone(manifest: Mapping[str, Any], others: Sequence[Mapping[str, Any]]) -> ZoneData:
+    """Return the records of a HostedZone whose pages are among `others`. Raises ValueError."""
+    specs = {each["metadata"]["name"]: HostedZoneSpec.model_validate(each["spec"]) for each in others}
+    pages = {name: spec.page for name, spec in specs.items() if spec.page is not None}
+    snapshot = assemble(HostedZoneSpec.model_validate(manifest["spec"]), pages)
+    if not isinstance(snapshot, Snapshot):
+        raise SnapshotError(f"the page {snapshot.names[0]} is missing")
+    return ZoneData(to_wire(snapshot.domain_name), tuple(rrsets(snapshot)))
+
+
+async def read_published_zone(client: Client, zone: Manifest) -> ZoneData:
+    """Return the published records of a Zone. Raises CommandError or KubeError."""
+    domain = zone["spec"]["domainName"]
+    try:
+        manifest = await client.get(HOSTED_ZONES, **ObjectKey.parse(zone)._asdict())
+    except NotFound as error:
+        raise CommandError(f"{domain} is not published yet; see `dns-api zone show {domain}`") from error
+    try:
+        return assemble_zone(manifest, await read_pages(client, manifest))
+    except ValueError as error:
+        raise CommandError(f"the published copy of {domain} is damaged: {error}") from error

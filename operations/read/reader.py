@@ -1,0 +1,191 @@
+"""Reading Zones and RecordSets with access to only some namespaces.
+
+An object that the user cannot read is represented by a *partial* manifest, which is built from what the user can find
+out about it. Partial manifests are never written or printed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import nullcontext, suppress
+from typing import Any
+
+from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
+from controllers.api.zone import parse_provider_hint
+from kube.client import Client
+from kube.errors import Forbidden, Invalid, KubeError, NotFound, ResourceNotServed
+from kube.objects import ObjectKey, ResourceRef
+from operations.output.notices import warn
+from operations.read.manifests import Manifest, zone_ref_key
+
+
+def is_partial(obj: Mapping[str, Any]) -> bool:
+    return "partial" in obj
+
+
+class Reader:
+    """A reader for a user whose own namespace is `namespace`."""
+
+    def __init__(self, client: Client, namespace: str) -> None:
+        self.client, self.namespace = client, namespace
+        self.other_namespaces: tuple[str, ...] = ()
+        """Further namespaces of a person who is in several groups."""
+        self.partial_zones: dict[ObjectKey, Manifest] = {}
+
+    async def list_objects(self, ref: ResourceRef, namespace: str = "") -> list[Manifest]:
+        return list((await self.client.list(ref, namespace=namespace)).items)
+
+    async def list_visible(self, ref: ResourceRef, *namespaces: str) -> list[Manifest]:
+        """List objects in all namespaces or, without that permission, in the user's own and in `namespaces`."""
+        with suppress(Forbidden):
+            return await self.list_objects(ref)
+        return await self._list_own(ref, *namespaces)
+
+    async def _list_own(self, ref: ResourceRef, *namespaces: str) -> list[Manifest]:
+        return [item for items in (await self._list_each(ref, namespaces)).values() for item in items]
+
+    async def _list_each(self, ref: ResourceRef, namespaces: Sequence[str]) -> dict[str, list[Manifest]]:
+        lists, errors = {}, []
+        for namespace in dict.fromkeys((self.namespace, *self.other_namespaces, *namespaces)):
+            try:
+                lists[namespace] = await self.list_objects(ref, namespace)
+            except Forbidden as error:
+                errors.append(error)
+        if not lists:
+            raise errors[0]
+        return lists
+
+    async def list_zones(self) -> list[Manifest]:
+        """List all Zones or, without that permission, those that the user's namespace contains or has a part in."""
+        with suppress(Forbidden):
+            return await self.list_objects(ZONES)
+        zones, used = dict[ObjectKey, Manifest](), set[ObjectKey]()
+        with suppress(Forbidden):
+            zones = {ObjectKey.parse(each): each for each in await self._list_own(ZONES)}
+        try:
+            used = {ObjectKey(*zone_ref_key(each)) for each in await self._list_own(RECORD_SETS)}
+        except Forbidden:
+            if not zones:
+                raise
+        has_own = bool(zones)
+        try:
+            used |= await self._find_shared_zones()
+        except KubeError as error:
+            if not has_own:
+                raise
+            warn(f"cannot look up the Zones that are shared with you: {error.message}")
+        for key in sorted(used - zones.keys()):
+            try:
+                with suppress(NotFound):
+                    zones[key] = await self.read_zone(key)
+            except KubeError as error:  # The lookup needs admission, but reading the user's own Zones does not.
+                if not has_own:
+                    raise
+                warn(f"skipped the shared Zone {key}: {error.message}")
+        return list(zones.values())
+
+    async def read_zone(self, key: ObjectKey) -> Manifest:
+        """Return a Zone, which is partial if the user cannot read it. Raises NotFound or Forbidden."""
+        if key not in self.partial_zones:
+            try:
+                return await self.client.get(ZONES, **key._asdict())
+            except Forbidden:
+                if key not in await self._find_shared_zones():
+                    if (spec := await self._discover_zone(key)) is None:
+                        raise
+                    self._remember_zone(key, spec)
+        return self.partial_zones[key]
+
+    def _remember_zone(self, key: ObjectKey, spec: Manifest) -> None:
+        self.partial_zones[key] = {"partial": True, "metadata": key._asdict(), "spec": spec}
+
+    async def _find_shared_zones(self) -> set[ObjectKey]:
+        """Return the Zones that the embedded API server says are shared with the user. Kubernetes names none."""
+        from operations.read.identity import read_identity  # Slow to import, and most users can read all Zones.
+
+        try:
+            identity = await read_identity(self.client)
+        except (Forbidden, NotFound, ResourceNotServed):
+            return set()
+        # With roles in several namespaces, a user can own a Zone that is shared with another of them.
+        shared = {key: spec for key, spec in identity.shared_zones.items() if key.namespace not in identity.namespaces}
+        for key, spec in shared.items():
+            self._remember_zone(key, spec)
+        return set(shared)
+
+    async def _discover_zone(self, key: ObjectKey) -> Manifest | None:
+        """Return a Zone's domain and provider, which admission names when a RecordSet has no provider."""
+        metadata, spec = {"namespace": self.namespace, "name": "zone-lookup"}, {"zoneRef": key._asdict()}
+        probe = {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": spec}
+        try:
+            await self.client.create(RECORD_SETS, probe, dry_run=True)
+        except Invalid as error:
+            if found := parse_provider_hint(error.message):
+                return found
+            if any(cause.field == "spec.provider" for cause in error.causes):
+                raise NotFound(f"Zone {key} does not exist; ask its owner for the object's name", code=404) from None
+            raise
+        except Forbidden as error:
+            if "cannot create resource" not in error.message:  # An admission policy may deny only this request.
+                raise
+            # The user cannot write, so the domain is only displayed. Zones are usually named after it.
+            for each in await self.list_objects(RECORD_SETS, self.namespace):
+                if zone_ref_key(each) == key:
+                    return {"domainName": key.name, "provider": each["spec"]["provider"]}
+        return None
+
+    async def list_record_sets(self, zones: Sequence[ObjectKey], *, complete: bool = False) -> list[Manifest]:
+        """List the RecordSets of `zones`. Those in unreadable namespaces are partial, and come from the ZoneUnits.
+
+        If the ZoneUnits are unreadable too, they are omitted or, with `complete`, Forbidden is raised.
+        """
+        try:
+            listed = await self.list_objects(RECORD_SETS)
+        except Forbidden:
+            namespaces, published = {key.namespace for key in zones}, list[Manifest]()
+            for namespace in sorted(namespaces):
+                with nullcontext() if complete else suppress(Forbidden):
+                    for unit in await self.list_objects(ZONE_UNITS, namespace):
+                        published += _partial_record_sets(unit)
+            namespaces |= {each["metadata"]["namespace"] for each in published}
+            lists = await self._list_each(RECORD_SETS, sorted(namespaces))
+            listed = [each for each in published if each["metadata"]["namespace"] not in lists]
+            listed += (each for items in lists.values() for each in items)
+        keys = set(zones)
+        return [each for each in listed if zone_ref_key(each) in keys]
+
+
+class CachingReader(Reader):
+    """A reader that makes each list request once, for the steps of one command."""
+
+    def __init__(self, client: Client, namespace: str) -> None:
+        super().__init__(client, namespace)
+        self._lists: dict[tuple[ResourceRef, str], list[Manifest]] = {}
+
+    async def list_objects(self, ref: ResourceRef, namespace: str = "") -> list[Manifest]:
+        if (ref, namespace) not in self._lists:
+            self._lists[ref, namespace] = await super().list_objects(ref, namespace)
+        return list(self._lists[ref, namespace])
+
+
+def _partial_record_sets(unit: Manifest) -> Iterator[Manifest]:
+    """Yield the RecordSets that other namespaces publish in a ZoneUnit."""
+    from controllers.api.zone_history import CONTENT_FIELDS  # Slow to import, and most users can read all RecordSets.
+
+    results = unit.get("status", {}).get("recordSets", ())
+    statuses = {(each["recordSetNamespace"], each["recordSetName"]): each for each in results}
+    refs = {"zoneRef": unit["spec"]["zone"]["ref"], "provider": unit["spec"]["provider"]}
+    for item in unit["spec"].get("recordSets", ()):
+        key = ObjectKey(item["recordSetNamespace"], item["recordSetName"])
+        if key.namespace != unit["metadata"]["namespace"] and not item.get("deletionRequested"):
+            status = statuses.get(key, {})
+            # The conditions refer to the ZoneUnit's generation.
+            conditions = [
+                each | {"observedGeneration": status["observedGeneration"]} for each in status.get("conditions", ())
+            ]
+            yield {
+                "partial": True,
+                "metadata": {**key._asdict(), "generation": item["observedGeneration"]},
+                "spec": {name: item[name] for name in CONTENT_FIELDS & item.keys()} | refs,
+                "status": {"conditions": conditions},
+            }

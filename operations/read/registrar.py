@@ -1,0 +1,69 @@
+"""What a zone's parent must publish, as instructions for the registrar."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from ipaddress import ip_address, ip_network
+from typing import Final
+
+from operations.read.apex import ApexRecord, published_by_key
+from operations.read.manifests import Manifest
+from operations.read.published import is_generated
+from operations.read.store import Record, dnssec_status
+
+_LOCAL_NETWORKS: Final = tuple(
+    map(ip_network, ("10.0.0.0/8", "100.64.0.0/10", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"))
+)
+"""RFC 1918, RFC 6598 and RFC 4193. `is_private` would also match the addresses that are reserved for documentation."""
+
+
+@dataclass(frozen=True, slots=True)
+class Delegation:
+    """The NS, glue and DS records for the parent. `glue` has pairs of a name server and one address."""
+
+    domain: str
+    name_servers: Sequence[str]
+    glue: Sequence[tuple[str, str]]
+    ds: Sequence[str]
+
+    @property
+    def records(self) -> list[tuple[str, str, str]]:
+        """The name, type and value of each record."""
+        return [
+            *((self.domain, "NS", f"{each}.") for each in self.name_servers),
+            *((name, "AAAA" if ":" in address else "A", address) for name, address in self.glue),
+            *((self.domain, "DS", each) for each in self.ds),
+        ]
+
+    @property
+    def notes(self) -> list[str]:
+        return list(self._find_notes())
+
+    def _find_notes(self) -> Iterator[str]:
+        if self.glue:
+            yield "Registrars call the addresses glue or host records. Add them before the name servers."
+        if local := [address for _, address in self.glue if _is_local(address)]:
+            yield f"The Internet cannot reach {', '.join(local)}. For a public zone, change the name servers first."
+        if len(self.name_servers) == 1:
+            yield "Most registrars require two name servers."
+
+
+def _is_local(text: str) -> bool:
+    address = ip_address(text)
+    return address.is_loopback or any(address in network for network in _LOCAL_NETWORKS)
+
+
+def build_delegation(zone: Manifest, apex: Sequence[ApexRecord], records: Sequence[Record]) -> Delegation | None:
+    """Return the delegation of a zone from the records that it serves, or None if it has no name servers yet."""
+    if is_generated(zone):  # A catalog is not delegated, and the delegation of a secondary zone is up to its primary.
+        return None
+    domain = zone["spec"]["domainName"]
+    names = [value.removesuffix(".") for each in apex if each.type == "NS" for value in each.values]
+    if not names:
+        return None
+    served: list[ApexRecord | Record] = [*apex, *published_by_key(records).values()]
+    # All of these are inside the zone, which is where a name server needs glue.
+    addresses = [each for each in served if each.type in ("A", "AAAA") and each.fqdn in names]
+    glue = sorted((each.fqdn, value) for each in addresses for value in each.values)
+    return Delegation(domain, names, glue, dnssec_status(zone).get("ds", ()))

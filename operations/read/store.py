@@ -1,0 +1,481 @@
+"""Lookup of Zones and their records, with owner and status."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Any, Final
+
+from controllers.api.condition import AdvisoryType
+from controllers.api.derived import CHILD_DS, DELEGATION, INCLUDED, Derivation, find_derivation
+from controllers.api.endpoint_group import (
+    ENDPOINT_GROUP,
+    ENDPOINT_MANAGER,
+    ENDPOINT_RECORD_SETS,
+    MANAGED_BY_LABEL,
+    OWNER_NAME_LABEL,
+    OWNER_NAMESPACE_LABEL,
+)
+from controllers.api.group import CONFIRM_CHANGE, DESCRIPTION, HOSTED_ZONES, MOVE_FINISH, MOVE_FROM, ZONE_UNITS, ZONES
+from controllers.api.managed_by import find_tool
+from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
+from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
+from controllers.api.zone import Secondary, describe_read_only
+from kube.client import Client
+from kube.errors import Forbidden, ResourceNotServed
+from kube.objects import ObjectKey
+from operations.output.errors import CommandError
+from operations.output.escaping import escape_line
+from operations.output.notices import warn
+from operations.read.classless import classless_name
+from operations.read.conditions import find_condition, is_current
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.reader import Reader, is_partial
+from operations.read.routing import format_health, format_routing, weighted_values
+from operations.read.values import REVERSE_SUFFIXES, InputError, parse_domain, parse_name
+from zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn, relative_to, validate_owner_name
+from zonemodel.records import RecordBodies, RecordType, encode_bodies
+from zonemodel.records.rdata import format_rdata
+
+LIVE: Final = "Live"
+"""The status of an object whose Accepted and Programmed conditions are true."""
+NEEDS_CONFIRMATION: Final = "NeedsConfirmation"
+DISABLED: Final = "Disabled"
+DISABLED_MARK: Final = " (disabled)"
+
+
+@dataclass(frozen=True, slots=True)
+class Owner:
+    """What manages an object. A source reverts edits immediately, so they cannot be forced."""
+
+    name: str
+    hint: str
+    is_source: bool = False
+    cli_hint: str = ""
+    """Replaces `hint` on the command line."""
+
+    def require_editable(self, subject: str, force: bool) -> None:
+        if self.is_source or not force:
+            override = "" if self.is_source else ", or override it with --force"
+            raise CommandError(
+                f"{subject} is managed by {self.name}", self.hint, cli_fix=f"{self.cli_hint or self.hint}{override}"
+            )
+
+
+def derivation_in(obj: Mapping[str, Any]) -> Derivation | None:
+    """Return how a RecordSet was derived, or None if it was not."""
+    metadata, spec = obj["metadata"], obj.get("spec") or {}
+    is_local = spec.get("zoneRef", {}).get("namespace") in (None, "", metadata.get("namespace"))
+    return find_derivation(metadata.get("labels") or {}, spec.get("type", ""), is_local=is_local)
+
+
+def is_included(obj: Mapping[str, Any]) -> bool:
+    """Return whether a RecordSet is the copy of a record in the Zone that its own Zone includes."""
+    return derivation_in(obj) is INCLUDED
+
+
+def is_for_child_zone(obj: Mapping[str, Any]) -> bool:
+    """Return whether a RecordSet has the generated NS, glue or DS records of a child Zone."""
+    return derivation_in(obj) in (DELEGATION, CHILD_DS)
+
+
+def is_for_source(obj: Mapping[str, Any]) -> bool:
+    """Return whether a RecordSet is labeled as generated for a source, such as an Ingress."""
+    return (obj["metadata"].get("labels") or {}).get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
+
+
+def is_overridable(obj: Mapping[str, Any]) -> bool:
+    """Return whether a RecordSet is derived at its Zone's request. A record of the Zone's own then takes its place."""
+    derivation = derivation_in(obj)
+    return derivation is not None and derivation.is_stored_with_zone
+
+
+def is_gap_filler(obj: Mapping[str, Any]) -> bool:
+    """Return whether a RecordSet is a derived record that any other displaces. See `Derivation.gives_way`."""
+    derivation = derivation_in(obj)
+    return derivation is not None and derivation.gives_way
+
+
+def source_in(obj: Mapping[str, Any]) -> ObjectKey | None:
+    """Return the Zone that a derived record comes from, if it records one."""
+    derivation, metadata = derivation_in(obj), obj["metadata"]
+    name = (metadata.get("annotations") or {}).get(derivation.source_annotation) if derivation else None
+    return ObjectKey(metadata["namespace"], name) if name else None
+
+
+def describe_source(endpoint: Manifest) -> str:
+    """Name the object that an EndpointRecordSet was generated for, or else the EndpointRecordSet."""
+    kind = endpoint["metadata"].get("labels", {}).get(MANAGED_BY_LABEL, "").removeprefix("dns-api-")
+    source = endpoint["metadata"].get("annotations", {}).get(f"{kind}.{ENDPOINT_GROUP}/{kind}")
+    return f"{kind.capitalize()} {source}" if source else f"EndpointRecordSet {ObjectKey.parse(endpoint)}"
+
+
+def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None = None) -> Owner | None:
+    """Return None for an object that is edited by hand. `sources` names the source of each EndpointRecordSet."""
+    metadata = obj["metadata"]
+    if is_partial(obj):
+        return Owner(f"namespace {metadata['namespace']}", "ask its team to change or delete the record", True)
+    labels, annotations = metadata.get("labels") or {}, metadata.get("annotations") or {}
+    if is_for_source(obj):
+        key = ObjectKey(labels.get(OWNER_NAMESPACE_LABEL, ""), labels.get(OWNER_NAME_LABEL, ""))
+        return Owner((sources or {}).get(key, f"EndpointRecordSet {key}"), "change that object instead", True)
+    if derivation := derivation_in(obj):
+        return Owner(escape_line(derivation.describe_origin(metadata["namespace"], annotations)), derivation.hint, True)
+    for each in metadata.get("ownerReferences") or ():
+        if each.get("controller"):
+            return Owner(f"{each['kind']} {metadata['namespace']}/{each['name']}", "change that object instead", True)
+    if DYNAMIC_LABEL in labels:
+        name = escape_line(annotations.get(KEY_ANNOTATION, ""))
+        return Owner(f"UpdateKey {name}".strip(), "send a dynamic update instead")
+    tool = find_tool(metadata)
+    return Owner(tool, "change its manifest instead") if tool else None
+
+
+def summarize_status(obj: Mapping[str, Any]) -> str:
+    """Return Live, Pending, Deleting, Shared, NeedsConfirmation or why a Zone or RecordSet is not live."""
+    if is_partial(obj) and "status" not in obj:
+        return "Shared"
+    if obj["metadata"].get("deletionTimestamp"):
+        return "Deleting"
+    if guard_message(obj):
+        return NEEDS_CONFIRMATION
+    for name in ("Accepted", "Programmed"):
+        condition = find_condition(obj, name)
+        if condition is None or not is_current(obj, condition):
+            return "Pending"
+        if condition["status"] != "True":
+            return str(condition.get("reason", "Pending"))
+    if is_disabled(obj):
+        return DISABLED
+    return LIVE
+
+
+def is_disabled(obj: Mapping[str, Any]) -> bool:
+    return bool(obj.get("spec", {}).get("disabled"))
+
+
+def require_writable(zone: Mapping[str, Any]) -> None:
+    """Raise CommandError for a secondary or catalog zone, which does not publish RecordSets."""
+    spec = zone["spec"]
+    secondary = Secondary.model_validate(spec["secondary"]) if "secondary" in spec else None
+    if reason := describe_read_only(spec["domainName"], secondary, is_catalog=bool(spec.get("catalog"))):
+        raise CommandError(reason)
+
+
+def guard_message(zone: Mapping[str, Any]) -> str:
+    """Return the message of the change guard, or an empty string if it does not block the Zone."""
+    message = str((find_condition(zone, "Programmed") or {}).get("message", ""))
+    return message if CONFIRM_CHANGE in message else ""
+
+
+@dataclass(frozen=True)
+class Record:
+    """A RecordSet in the zone `domain`."""
+
+    manifest: Manifest
+    domain: Fqdn
+    owner: Owner | None = None
+
+    def __str__(self) -> str:
+        return f"{self.fqdn} {self.type}"
+
+    @property
+    def key(self) -> ObjectKey:
+        return ObjectKey.parse(self.manifest)
+
+    @property
+    def name(self) -> OwnerName:
+        return OwnerName(self.manifest["spec"]["name"])
+
+    @property
+    def fqdn(self) -> Fqdn:
+        return owner_fqdn(self.name, self.domain)
+
+    @property
+    def type(self) -> RecordType:
+        return RecordType(self.manifest["spec"]["type"])
+
+    @property
+    def ttl(self) -> int | None:
+        return int(self.manifest["spec"].get("ttl", 0)) or None
+
+    @property
+    def status(self) -> str:
+        return summarize_status(self.manifest)
+
+    @property
+    def disabled(self) -> bool:
+        return is_disabled(self.manifest)
+
+    def with_disabled(self, disabled: bool) -> Record:
+        """Return the record in another state."""
+        if disabled == self.disabled:
+            return self
+        # Disabling deletes the records at the provider, so nothing is left to adopt when they are enabled again.
+        spec = {name: value for name, value in self.manifest["spec"].items() if name not in ("disabled", "adoption")}
+        return replace(self, manifest={**self.manifest, "spec": spec | {"disabled": True} if disabled else spec})
+
+    @property
+    def alias(self) -> str:
+        return str(self.manifest["spec"].get("options", {}).get("alias", {}).get("dnsName", ""))
+
+    @property
+    def comment(self) -> str:
+        return str((self.manifest["metadata"].get("annotations") or {}).get(DESCRIPTION, ""))
+
+    def with_comment(self, text: str) -> Record:
+        """Return the record with another comment. Empty text removes it."""
+        return self if text == self.comment else self._with_annotation(DESCRIPTION, text)
+
+    @property
+    def ptr_choice(self) -> str:
+        """The value of a PtrChoice, unless the annotation is invalid."""
+        return str((self.manifest["metadata"].get("annotations") or {}).get(PTR_ANNOTATION, PtrChoice.AUTO))
+
+    def with_ptr_choice(self, choice: str) -> Record:
+        if choice == self.ptr_choice:
+            return self
+        return self._with_annotation(PTR_ANNOTATION, "" if choice == PtrChoice.AUTO else str(choice))
+
+    def _with_annotation(self, name: str, text: str) -> Record:
+        annotations = {**(self.manifest["metadata"].get("annotations") or {}), name: text}
+        if not text:
+            del annotations[name]
+        metadata = {**self.manifest["metadata"], "annotations": annotations}
+        return replace(self, manifest={**self.manifest, "metadata": metadata})
+
+    @cached_property
+    def rdatas(self) -> tuple[bytes, ...]:
+        """The records in wire format. Empty for an alias or an invalid body."""
+        with suppress(ValueError):
+            return encode_bodies(RecordBodies.model_validate(self.manifest["spec"]), self.type)
+        return ()
+
+    @cached_property
+    def values(self) -> tuple[str, ...]:
+        """The records in presentation format, which `parse_value` accepts."""
+        return tuple(format_rdata(self.type.code, each) for each in self.rdatas)
+
+    def format_lines(self) -> list[str]:
+        """Return one line per record, in the style of a zone file."""
+        mark = DISABLED_MARK if self.disabled else ""
+        values = (*self.answer_lines, *self.routing_lines)
+        return [f"{self.fqdn} {self.ttl or '-'} {self.type} {value}{mark}" for value in values]
+
+    @property
+    def answer_lines(self) -> tuple[str, ...]:
+        """The values or the alias, except the values that `routing_lines` shows with their weight."""
+        if self.values:
+            weighted = weighted_values(self.manifest["spec"])
+            return tuple(each for each in self.values if each.removesuffix(".") not in weighted)
+        # A routing policy whose members are all aliases has no alias of its own.
+        return () if self.routing_lines and not self.alias else (f"alias {self.alias}",)
+
+    @cached_property
+    def routing_lines(self) -> tuple[str, ...]:
+        return tuple(format_routing(self.manifest["spec"]))
+
+    @property
+    def health_lines(self) -> tuple[str, ...]:
+        return tuple(format_health(self.manifest))
+
+
+async def list_records(
+    client: Client, zones: Sequence[Manifest], namespace: str, listed: Sequence[Manifest] | None = None
+) -> list[Record]:
+    """Return the records of `zones` that the user can read, in DNS order. `namespace` is the user's own."""
+    domains = {ObjectKey.parse(zone): zone["spec"]["domainName"] for zone in zones}
+    members = await Reader(client, namespace).list_record_sets(list(domains)) if listed is None else listed
+    sources = {}
+    if any(OWNER_NAME_LABEL in each["metadata"].get("labels", {}) for each in members):
+        with suppress(Forbidden, ResourceNotServed):
+            for each in await Reader(client, namespace).list_visible(ENDPOINT_RECORD_SETS):
+                sources[ObjectKey.parse(each)] = describe_source(each)
+    records = [Record(each, domains[ObjectKey(*zone_ref_key(each))], find_owner(each, sources)) for each in members]
+    return sorted(records, key=lambda each: (each.fqdn.split(".")[::-1], each.type))
+
+
+def _is_called(zone: Manifest, text: str) -> bool:
+    return bool(zone["metadata"]["name"] == text or zone["spec"]["domainName"] == parse_domain(text))
+
+
+def _report_other_views(zone: Manifest, text: str, others: Sequence[str], *, destructive: bool) -> None:
+    if destructive:
+        names = ", ".join([str(ObjectKey.parse(zone)), *others])
+        raise InputError("zone", f"{text} has several views; specify one of {names} as the zone")
+    warn(f"using the view {text}; for another view of this domain, name it: {', '.join(others)}")
+
+
+def choose_zone(zones: Sequence[Manifest], text: str, namespace: str, *, destructive: bool = False) -> Manifest | None:
+    """Return the Zone that a user means by NAMESPACE/NAME, a name, a domain or a network, or None if none matches.
+
+    Every command names a zone by this rule. A Zone in `namespace` is preferred, and a name wins over a domain.
+    If that name is also the domain of other views, the choice is reported, or refused for a `destructive` command.
+
+    Raises:
+        InputError: Several Zones match.
+    """
+    if key := _parse_qualified(text):
+        in_scope = [each for each in zones if each["metadata"]["namespace"] == key.namespace]
+        exact = [each for each in in_scope if ObjectKey.parse(each) == key]
+        return exact[0] if exact else choose_zone(in_scope, key.name, key.namespace, destructive=destructive)
+    matches = _prefer_own([each for each in zones if _is_called(each, text)], namespace)
+    if not matches:
+        return None
+    if not destructive:
+        matches = [each for each in matches if each["metadata"]["name"] == text or not _is_moving_in(each, matches)]
+    is_one_namespace = len({each["metadata"]["namespace"] for each in matches}) == 1
+    named = [each for each in matches if is_one_namespace and each["metadata"]["name"] == text]
+    zone = _choose(named or matches, namespace)
+    if others := [each["metadata"]["name"] for each in matches if each is not zone]:
+        _report_other_views(zone, text, others, destructive=destructive)
+    return zone
+
+
+def _is_moving_in(zone: Manifest, zones: Sequence[Manifest]) -> bool:
+    """Whether a Zone is the destination of a move from one of `zones`, which is still the one to edit."""
+    source = _annotations(zone).get(MOVE_FROM)
+    if source is None or MOVE_FINISH in _annotations(zone):
+        return False
+    key = ObjectKey(zone["metadata"]["namespace"], source)
+    return any(ObjectKey.parse(each) == key and MOVE_FROM not in _annotations(each) for each in zones)
+
+
+def _annotations(zone: Manifest) -> Mapping[str, str]:
+    return zone["metadata"].get("annotations") or {}
+
+
+def _parse_qualified(text: str) -> ObjectKey | None:
+    scope, slash, name = text.partition("/")
+    is_network = scope.isdigit() or name.isdigit()  # Networks and RFC 2317 names have a slash too.
+    return ObjectKey(scope, name) if slash and not is_network else None
+
+
+async def get_zone(
+    client: Client, text: str, namespace: str, *, partial: bool = False, destructive: bool = False
+) -> Manifest:
+    """Find a Zone as `choose_zone` does. With `partial`, the user need not be allowed to read it. Raises CommandError."""
+    reader, key = Reader(client, namespace), _parse_qualified(text)
+    if key is None:
+        zones = await reader.list_zones()
+    else:
+        try:
+            zones = await reader.list_objects(ZONES, key.namespace)
+        except Forbidden:
+            key = key._replace(name=parse_name(key.name))
+            text, zones = str(key), [await reader.read_zone(key)]
+    zone = choose_zone(zones, text, namespace, destructive=destructive)
+    if zone is None:
+        subject = key.name if key else text
+        hint = await _access_hint(client)
+        raise InputError("zone", f"no Zones match {subject}", hint.strip(), cli_fix=f"see `dns-api zone list`{hint}")
+    if is_partial(zone) and not partial:
+        raise CommandError(f"you cannot read Zone {ObjectKey.parse(zone)}; ask its owner to run this command")
+    return zone
+
+
+async def _access_hint(client: Client) -> str:
+    with suppress(Forbidden):
+        await client.list(ZONES)
+        return ""
+    return "\n  you cannot list all Zones; specify another team's zone as NAMESPACE/NAME"
+
+
+async def infer_zone(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> Manifest:
+    """Find the only Zone with the longest domain that contains a name or address. Raises InputError."""
+    zones = await infer_zones(client, text, namespace, kind)
+    return _choose([each for each in zones if not _is_moving_in(each, zones)], namespace)
+
+
+async def infer_zones(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> list[Manifest]:
+    """Find the Zones with the longest domain that contains a name or address, preferring `namespace`."""
+    name, zones = parse_name(text), await Reader(client, namespace).list_zones()
+    zones = [each for each in zones if _contains(each["spec"]["domainName"], text, kind)]
+    # Another tenant must not be able to attract records by declaring a Zone that is refused.
+    zones = [each for each in zones if each["metadata"]["namespace"] == namespace or not is_refused(each)] or zones
+    domains = [each["spec"]["domainName"] for each in zones]
+    if not domains:
+        argument = "NETWORK/PREFIX" if name.endswith(REVERSE_SUFFIXES) else "DOMAIN"
+        hint = f"give the full name, set --zone, or run `dns-api zone create {argument}`"
+        raise InputError("name", f"no Zone contains {name}", cli_fix=f"{hint}{await _access_hint(client)}")
+    return _prefer_own([each for each in zones if each["spec"]["domainName"] == max(domains, key=len)], namespace)
+
+
+def _prefer_own(zones: list[Manifest], namespace: str) -> list[Manifest]:
+    return [each for each in zones if each["metadata"]["namespace"] == namespace] or zones
+
+
+def _contains(domain: str, text: str, kind: RecordType | None) -> bool:
+    # An address has its PTR record in an RFC 2317 zone, but the CNAME that leads there belongs in the parent.
+    is_classless = kind != "CNAME" and classless_name(text, domain) is not None
+    return is_classless or is_at_or_below(parse_name(text), domain)
+
+
+def is_refused(zone: Manifest) -> bool:
+    return (find_condition(zone, "Accepted") or {}).get("status") == "False" and not zone["status"].get("nameServers")
+
+
+def _choose(zones: list[Manifest], namespace: str) -> Manifest:
+    zones = _prefer_own(zones, namespace)
+    if len(zones) > 1:
+        names = ", ".join(format_keys([ObjectKey.parse(each) for each in zones], namespace))
+        raise InputError("zone", f"several Zones match; specify one of {names} as the zone")
+    return zones[0]
+
+
+def format_keys(keys: Sequence[ObjectKey], own_namespace: str = "default") -> list[str]:
+    """Name objects for a message. Someone who has never left the default namespace need not learn about namespaces."""
+    is_single = {own_namespace, *(each.namespace for each in keys)} == {"default"}
+    return [each.name if is_single else str(each) for each in keys]
+
+
+def short_name(key: ObjectKey) -> str:
+    return format_keys([key])[0]
+
+
+def record_namespace(selected: str | None, of_context: str, zone: Manifest) -> str:
+    """Return the namespace for a new RecordSet."""
+    return selected or (
+        zone["metadata"]["namespace"] if of_context == "default" and not is_partial(zone) else of_context
+    )
+
+
+def relative_name(text: str, zone: Manifest) -> OwnerName:
+    """Convert a full name, a relative name or an address to a RecordSet's `spec.name`. Raises InputError."""
+    domain = zone["spec"]["domainName"]
+    name = classless_name(text, domain) or parse_name(text)
+    owner = relative_to(Fqdn(name), domain)
+    if owner is None and (text.strip().endswith(".") or name.endswith(REVERSE_SUFFIXES)):
+        raise InputError("name", f"{name} is outside the zone {domain}; choose another name or zone")
+    if error := validate_owner_name(owner or name):
+        raise InputError("name", f"the name {text!r} {error}")
+    return owner or OwnerName(name)
+
+
+def is_rejected(obj: Mapping[str, Any]) -> bool:
+    accepted = find_condition(obj, "Accepted")
+    return accepted is not None and accepted["status"] == "False" and is_current(obj, accepted)
+
+
+def is_unpublished(obj: Mapping[str, Any]) -> bool:
+    """Return whether a RecordSet is rejected or disabled."""
+    return is_rejected(obj) or is_disabled(obj)
+
+
+def dnssec_status(zone: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a Zone's DNSSEC status, which is empty unless it is a signed hosted zone."""
+    data = zone.get("status", {}).get("provider", {}).get("data", {})
+    return dict(data.get("dnssec", {})) if zone["spec"]["provider"]["name"] == HOSTED_ZONES.group else {}
+
+
+async def list_units(client: Client, zone: ObjectKey) -> list[Manifest]:
+    """Return the ZoneUnits of a Zone. Raises KubeError."""
+    listed = await client.list(ZONE_UNITS, namespace=zone.namespace)
+    return [unit for unit in listed.items if unit["spec"]["zone"]["ref"] == zone._asdict()]
+
+
+def describe_delegation(zone: Manifest) -> str:
+    """Return the message of a Zone's Delegated condition. It is empty if the zone has no parent Zone."""
+    return escape_line(str((find_condition(zone, AdvisoryType.DELEGATED) or {}).get("message", "")))

@@ -1,0 +1,40 @@
+"""The ownership tracking that commands turn on in a ZoneClass."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from controllers.api.group import NAMESPACES
+from kube import system
+from kube.client import Client
+from kube.errors import Forbidden, NotFound
+from operations.read.manifests import Manifest
+from ownership.naming import MAX_OWNER_OCTETS, OwnerID, owner_hash
+
+_UNSAFE: Final = re.compile(r"[^A-Za-z0-9._/:@-]")
+
+
+def track_ownership(owner_id: OwnerID) -> Manifest:
+    """Return the ZoneClass parameter `ownership` that turns tracking on."""
+    return {"mode": "Snapshot", "ownerID": owner_id}
+
+
+async def choose_owner_id(client: Client, namespace: str) -> OwnerID:
+    """Return an owner ID that no other installation has. It is the same each time, if the user may read the namespace.
+
+    Names do not qualify: installations often share that of a TSIG key, and each would take the other's records for its own.
+    """
+    try:
+        uid = (await client.get(NAMESPACES, name=namespace))["metadata"]["uid"]
+    except (Forbidden, NotFound):
+        uid = system.new_uid()
+    return OwnerID(f"dns-api-{owner_hash(OwnerID(uid))}")
+
+
+def derive_owner_id(name: str) -> OwnerID:
+    """Return a valid owner ID for a name from another system. Different names get different IDs."""
+    if len(name) <= MAX_OWNER_OCTETS and not _UNSAFE.search(name):
+        return OwnerID(name)
+    suffix = f"-{owner_hash(OwnerID(name))}"
+    return OwnerID(_UNSAFE.sub("-", name)[: MAX_OWNER_OCTETS - len(suffix)] + suffix)

@@ -1,0 +1,182 @@
+"""What makes a Zone one view of its domain: its sources and the Zone that it includes."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Any, Final
+
+from controllers.api.derived import INCLUDED, WILDCARD
+from controllers.api.group import ZONES
+from controllers.api.meta import LabelSelector
+from controllers.api.record_set import parse_record_set
+from controllers.api.server_group import group_in
+from controllers.api.zone import Zone, parse_zone
+from controllers.api.zone_sources import SourceKind
+from controllers.api.zone_unit import parse_zone_unit
+from controllers.apps.shared.filters import format_selector, parse_selector
+from kube.client import Client
+from kube.objects import ObjectKey
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.reader import Reader
+from operations.read.store import LIVE, derivation_in, find_owner, list_units, summarize_status
+from operations.read.values import InputError
+
+ALL: Final = "all"
+NONE: Final = "none"
+SELECTOR_SYNTAX: Final = "ingress-class=NAME, gateway=[NAMESPACE/]NAME, kind=KIND, labels=SELECTOR or all"
+SOURCE_FIELDS: Final = ("select", "fallback", "excludeNetworks")
+POLL_INTERVAL_S: Final = 0.2
+_LABELS_TERM: Final = re.compile(r"(?:^|\s)labels=")
+_KINDS: Final = {kind.lower(): kind.value for kind in SourceKind}
+
+
+def server_group_of(zone: Mapping[str, Any]) -> str:
+    """Return the server group in a Zone's status, which is empty for the default group."""
+    return group_in(((zone.get("status") or {}).get("provider") or {}).get("data"))
+
+
+def parse_source_selector(text: str) -> dict[str, Any]:
+    """Parse terms such as `kind=HTTPRoute gateway=edge labels=dns=public`. Raises ValueError.
+
+    A term can list alternatives with commas. `labels=` must come last, because its value can contain spaces.
+    """
+    if text.strip() == ALL:
+        return {}
+    terms, *labels = _LABELS_TERM.split(text, maxsplit=1)
+    selector: dict[str, Any] = {}
+    for term in terms.split():
+        name, _, listed = term.partition("=")
+        values = listed.split(",")
+        if name == "ingress-class":
+            selector.setdefault("ingressClasses", []).extend(values)
+        elif name == "gateway":
+            selector.setdefault("gateways", []).extend(map(_parse_gateway, values))
+        elif name == "kind":
+            selector.setdefault("kinds", []).extend(_KINDS.get(each.lower(), each) for each in values)
+        else:
+            raise ValueError(f"{term!r} must be one of {SELECTOR_SYNTAX}")
+    if labels:
+        parsed = parse_selector(labels[0])
+        if parsed is None:
+            raise ValueError("labels= needs a selector, such as labels=dns=public")
+        selector["labels"] = parsed.model_dump(mode="json", by_alias=True, include={"match_expressions"})
+    if not selector:
+        raise ValueError(f"a selector must be one of {SELECTOR_SYNTAX}")
+    return selector
+
+
+def _parse_gateway(text: str) -> dict[str, str]:
+    namespace, _, name = text.rpartition("/")
+    return {"namespace": namespace, "name": name} if namespace else {"name": name}
+
+
+def format_source_selector(selector: Mapping[str, Any]) -> str:
+    """Return the text that `parse_source_selector` accepts for a selector."""
+    gateways = ["/".join(filter(None, (each.get("namespace"), each["name"]))) for each in selector.get("gateways", ())]
+    lists = {"kind": selector.get("kinds"), "ingress-class": selector.get("ingressClasses"), "gateway": gateways}
+    terms = [f"{name}={','.join(values)}" for name, values in lists.items() if values]
+    if "labels" in selector:
+        terms.append(f"labels={format_selector(LabelSelector.model_validate(selector['labels']))}")
+    return " ".join(terms) or ALL
+
+
+def format_sources(zone: Manifest) -> dict[str, list[str]]:
+    """Return the entries of each of SOURCE_FIELDS as text."""
+    sources = zone["spec"].get("sources") or {}
+    texts = {name: list(map(format_source_selector, sources.get(name, ()))) for name in ("select", "fallback")}
+    return texts | {"excludeNetworks": list(sources.get("excludeNetworks", ()))}
+
+
+def build_sources_patch(zone: Manifest, edits: Mapping[str, Sequence[str]]) -> Manifest:
+    """Return the spec patch that replaces the given SOURCE_FIELDS. Raises InputError."""
+    patch: dict[str, Any] = {}
+    for name, texts in edits.items():
+        entries = [] if list(texts) == [NONE] else list(texts)
+        if entries == format_sources(zone)[name]:
+            continue  # Keep the form that the author chose.
+        try:
+            patch[name] = (entries if name == "excludeNetworks" else list(map(parse_source_selector, entries))) or None
+        except ValueError as error:
+            raise InputError(name, str(error)) from error
+    remaining = (zone["spec"].get("sources") or {}) | patch
+    return {"sources": patch if any(remaining.values()) else None}
+
+
+async def build_include_patch(client: Client, zone: Manifest, name: str | None) -> Manifest:
+    """Return the spec patch that includes the Zone `name`, or none. Raises InputError unless it can be included."""
+    if name is None:
+        return {"include": None}
+    others = [each["metadata"]["name"] for each in await list_other_views(client, zone)]
+    name = name.removeprefix(f"{zone['metadata']['namespace']}/")
+    if name not in others:
+        choices = f"choose one of {', '.join(others)}" if others else "create one first"
+        raise InputError(
+            "include", f"{name} is not another Zone for {zone['spec']['domainName']} in the namespace; {choices}"
+        )
+    return {"include": {"name": name}}
+
+
+async def list_other_views(client: Client, zone: Manifest) -> list[Manifest]:
+    """Return the other Zones that have a Zone's namespace and domain."""
+    key, domain = ObjectKey.parse(zone), zone["spec"]["domainName"]
+    zones = (await client.list(ZONES, namespace=key.namespace)).items
+    return [each for each in zones if each["spec"]["domainName"] == domain and ObjectKey.parse(each) != key]
+
+
+async def patch_zone(client: Client, zone: Manifest, spec: Manifest, *, force: bool, dry_run: bool = False) -> Manifest:
+    """Apply a spec patch and return the Zone. Raises CommandError if something else manages it, or KubeError."""
+    key = ObjectKey.parse(zone)
+    if owner := find_owner(zone):
+        owner.require_editable(f"Zone {key}", force)
+    patch = {"metadata": {"uid": zone["metadata"]["uid"]}, "spec": spec}
+    return await client.patch_merge(ZONES, patch, **key._asdict(), dry_run=dry_run)
+
+
+async def wait_for_included_records(client: Client, zone: Manifest, timeout_s: float) -> list[str]:
+    """Wait until a Zone serves what it includes. Return the reasons why some records are left out.
+
+    Raises CommandError after `timeout_s`.
+    """
+    with suppress(TimeoutError):
+        async with asyncio.timeout(timeout_s):
+            while (problems := await _check_included_records(client, zone)) is None:  # noqa: ASYNC110 - polls the API
+                await asyncio.sleep(POLL_INTERVAL_S)
+            return problems
+    key = ObjectKey.parse(zone)
+    raise CommandError(f"the change is saved but has not taken effect; see `dns-api describe zone {key.name}`")
+
+
+async def _check_included_records(client: Client, manifest: Manifest) -> list[str] | None:
+    """Return the problems of a Zone's copies, or None while some are pending."""
+    # These modules are slow to import.
+    from controllers.apps.include.plan import Tenancy, ZoneState, find_include_problem, plan_include
+    from controllers.apps.include.wildcard import with_stand_ins
+
+    zone = parse_zone(manifest)
+    source_key = ObjectKey(zone.meta.namespace, zone.spec.include.name) if zone.spec.include else zone.key
+    listed = await Reader(client, zone.meta.namespace).list_record_sets([zone.key, source_key])
+    members = [each for each in listed if zone_ref_key(each) == zone.key]
+    statuses = {
+        str(ObjectKey.parse(each)): summarize_status(each)
+        for each in members
+        if derivation_in(each) in (INCLUDED, WILDCARD)
+    }
+    if zone.spec.include is None:
+        return None if statuses else []
+    source = parse_zone(await client.get(ZONES, **source_key._asdict()))
+    if problem := find_include_problem(zone, source):
+        return [problem]
+
+    async def read(each: Zone) -> ZoneState:
+        claims = {ObjectKey.parse(obj): parse_record_set(obj) for obj in listed if zone_ref_key(obj) == each.key}
+        return ZoneState(each, claims, [parse_zone_unit(unit) for unit in await list_units(client, each.key)])
+
+    target, included = await read(zone), await read(source)
+    plan = with_stand_ins(plan_include(target, included, Tenancy.from_units(included.units)), target)
+    if plan.writes or not {"Pending", "ProviderChangePending", "Deleting"}.isdisjoint(statuses.values()):
+        return None
+    return plan.problems + [f"RecordSet {key}: {status}" for key, status in statuses.items() if status != LIVE]

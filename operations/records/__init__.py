@@ -1,0 +1,1 @@
+"""Work on records across zones: renumbering and withdrawals."""

@@ -1,0 +1,102 @@
+"""Waivers of record withdrawals."""
+
+from __future__ import annotations
+
+import getpass
+import os
+from dataclasses import dataclass
+from typing import Any
+
+from controllers.api.condition import Condition, find_condition
+from controllers.api.group import DESCRIPTION
+from controllers.api.record_withdrawal import (
+    RECORD_WITHDRAWAL_WAIVERS,
+    RECORD_WITHDRAWALS,
+    RecordWithdrawal,
+    WithdrawalCondition,
+    parse_record_withdrawal,
+)
+from controllers.core.withdrawal.waiver import spec_digest
+from kube.client import Client
+from kube.errors import NotFound
+from kube.objects import ObjectKey
+from operations.output.errors import CommandError
+from operations.read.values import InputError
+
+
+@dataclass(frozen=True, slots=True)
+class Reservation:
+    """A reference to the object that reserves an address."""
+
+    group: str
+    kind: str
+    namespace: str | None
+    name: str
+    uid: str
+
+    def dump(self) -> dict[str, str]:
+        """Return the value of a waiver's `spec.reservationRef`."""
+        found = {"group": self.group, "kind": self.kind, "name": self.name, "uid": self.uid}
+        return found if self.namespace is None else {**found, "namespace": self.namespace}
+
+
+def parse_reservation(text: str, uid: str) -> Reservation:
+    """Parse `GROUP/KIND/[NAMESPACE/]NAME`. Raises InputError."""
+    parts = text.split("/")
+    if len(parts) not in (3, 4) or not all(parts[1:]):
+        allowed = "GROUP/KIND/NAME or GROUP/KIND/NAMESPACE/NAME, with an empty GROUP for the core group"
+        raise InputError("reservation", f"must be {allowed}, got {text!r}")
+    group, kind, *namespace, name = parts
+    return Reservation(group, kind, namespace[0] if namespace else None, name, uid)
+
+
+def _find_rejection(claim: RecordWithdrawal) -> Condition | None:
+    """Return the Accepted condition if it is False for the current generation."""
+    found = find_condition(claim.status.conditions, WithdrawalCondition.ACCEPTED)
+    current = found is not None and found.observed_generation == claim.meta.generation
+    return found if found is not None and current and found.status == "False" else None
+
+
+async def create_waiver(
+    client: Client, key: ObjectKey, waiver: str, reason: str, reservation_ref: Reservation, dry_run: bool = False
+) -> tuple[RecordWithdrawal, dict[str, Any]]:
+    """Waive the RecordWithdrawal `key`, and return it with its waiver. Raises CommandError."""
+    namespace, name = key
+    try:
+        claim = parse_record_withdrawal(await client.get(RECORD_WITHDRAWALS, name=name, namespace=namespace))
+    except NotFound as error:
+        raise CommandError(f"RecordWithdrawal {namespace}/{name} does not exist") from error
+    if (rejection := _find_rejection(claim)) is not None:
+        message = f"{rejection.reason}: {rejection.message}" if rejection.message else rejection.reason
+        raise CommandError(
+            f"RecordWithdrawal {namespace}/{name} is not accepted ({message}), so a waiver would have no effect; "
+            f"fix the cause, or delete it: dns-api delete recordwithdrawal/{name} -n {namespace}"
+        )
+    manifest = build_waiver(claim, waiver, reason, reservation_ref)
+    return claim, await client.create(RECORD_WITHDRAWAL_WAIVERS, manifest, dry_run=dry_run)
+
+
+def build_waiver(claim: RecordWithdrawal, name: str, reason: str, reservation_ref: Reservation) -> dict[str, Any]:
+    return {
+        "apiVersion": RECORD_WITHDRAWAL_WAIVERS.api_version,
+        "kind": RECORD_WITHDRAWAL_WAIVERS.kind,
+        "metadata": {
+            "namespace": claim.meta.namespace,
+            "name": name,
+            "annotations": {DESCRIPTION: f"Written by dns-api withdrawal waive, run by {_current_user()}."},
+        },
+        "spec": {
+            "claimRef": {"name": claim.meta.name, "uid": claim.meta.uid},
+            "specDigest": spec_digest(claim),
+            "address": claim.spec.address,
+            "reason": reason,
+            "reservationRef": reservation_ref.dump(),
+        },
+    }
+
+
+def _current_user() -> str:
+    try:
+        return getpass.getuser()
+    except (KeyError, OSError):  # Containers often have no passwd entry for their UID.
+        return f"user {os.getuid()}"

@@ -1,1 +1,0 @@
-"""Creating, changing, importing, exporting and deleting zones."""

@@ -1,0 +1,1 @@
+"""Creating, configuring, rolling back and deleting zones."""

@@ -1,0 +1,309 @@
+"""Deletion of a zone together with its records."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Final
+
+from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, PROVIDERS, RECORD_SETS, ZONES
+from controllers.api.provider import parse_provider
+from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
+from controllers.api.update_key import UPDATE_KEYS
+from controllers.api.zone_class import ZoneClass
+from kube.client import Client
+from kube.errors import Conflict, Forbidden, NotFound, ResourceNotServed
+from kube.objects import ObjectKey
+from kube.text import format_list, pluralize
+from operations.change.records import Change, apply_changes
+from operations.change.retention import find_retention_warnings, retains_records
+from operations.output.errors import CommandError
+from operations.read.apex import is_hosted
+from operations.read.conditions import DeletionGoal, find_condition
+from operations.read.glue import read_zone_class
+from operations.read.identity import has_role
+from operations.read.location import describe_location, provider_of
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.reader import Reader, is_partial
+from operations.read.store import (
+    Owner,
+    Record,
+    describe_delegation,
+    dnssec_status,
+    find_owner,
+    is_for_child_zone,
+    is_for_source,
+    is_overridable,
+    list_records,
+)
+from operations.read.views import list_other_views
+from operations.read.waiting import wait_for
+from operations.zones.lifecycle import delete_dedicated_class
+from operations.zones.parent import is_delegated_by_hand, removal_wait_s
+from operations.zones.saved import RETENTION, find_unsaved_namespaces, save_zone
+from operations.zones.undelete import annotate_zone
+
+RELEASE_TIMEOUT_S: Final = 120.0
+MAX_LISTED_WITHDRAWALS: Final = 5
+_REMOVE_WITHDRAWALS: Final = (
+    "archive the ready ones with `dns-api withdrawal archive -A >> withdrawals.yaml`, "
+    "and delete any that you no longer need with `dns-api delete recordwithdrawal NAME -n NAMESPACE`"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Deletion:
+    """A planned deletion. `effect` says what happens to the published records, and where they are."""
+
+    zone: Manifest
+    records: Sequence[Record] = ()
+    warnings: Sequence[str] = ()
+    has_other_views: bool = False
+    keeps_records: bool = False
+    effect: str = ""
+    unsaved: Sequence[str] = ()
+    """The namespaces that get no copy for `zone undelete`, usually because the user cannot store one."""
+    is_saved_by_server: bool = False
+    """Whether `dns-api up` stores the copy, because the user has a role and thus no access to Secrets."""
+    withdrawals: Sequence[ObjectKey] = ()
+    """The RecordWithdrawals that the Zone waits for. They are evidence, so only their owners delete them."""
+
+    @property
+    def withdrawal_note(self) -> str:
+        names = format_list(self.withdrawals, MAX_LISTED_WITHDRAWALS)
+        return f"the Zone cannot go while it has {pluralize(len(self.withdrawals), 'RecordWithdrawal')} ({names})"
+
+    @property
+    def undo_note(self) -> str:
+        if self.is_saved_by_server:
+            return f"Only the server's owner can undelete it, for {RETENTION.days} days."
+        if self.zone["metadata"]["namespace"] in self.unsaved:
+            return "This cannot be undone, because you cannot create the Secret for a copy."
+        exception = f", except for the records of {', '.join(self.unsaved)}" if self.unsaved else ""
+        return f"You can undelete it for {RETENTION.days} days{exception}."
+
+    @property
+    def own_records(self) -> list[Record]:
+        """The RecordSets to delete. The manager deletes the derived and generated ones."""
+        if self.keeps_records and is_hosted(self.zone):
+            return []  # No other server has the records, so these objects are all that can be kept.
+        return [each for each in self.records if not self._is_left_to_others(each)]
+
+    @property
+    def generated_records(self) -> list[Record]:
+        """The RecordSets of sources, such as Ingresses."""
+        return [each for each in self.records if is_for_source(each.manifest)]
+
+    def _is_left_to_others(self, record: Record) -> bool:
+        manifest = record.manifest
+        if is_overridable(manifest) or is_for_child_zone(manifest) or is_for_source(manifest):
+            return True
+        # Another team's RecordSet, which the user cannot delete, does not hold up a Zone that keeps its records.
+        return self.keeps_records and is_partial(manifest)
+
+    @property
+    def leaves_delegation(self) -> bool:
+        """Whether a hand-written delegation will point to servers that no longer have the zone."""
+        is_still_served = not is_hosted(self.zone) and (self.keeps_records or provider_of(self.zone) == "external")
+        return is_delegated_by_hand(self.zone) and not is_still_served
+
+    @property
+    def needs_confirmation(self) -> bool:
+        return bool(self.records or self.leaves_delegation or self.zone["spec"].get("catalog"))
+
+    @property
+    def subject(self) -> str:
+        view = f" ({ObjectKey.parse(self.zone)})" if self.has_other_views else ""
+        return f"zone {self.zone['spec']['domainName']}{view}"
+
+    @property
+    def owners(self) -> list[tuple[str, Owner]]:
+        """What manages the Zone or its records, each with the name of the managed object."""
+        records = [each for each in self.own_records if not self._is_refused_guest(each)]
+        found = [(self.subject, find_owner(self.zone)), *((str(each), each.owner) for each in records)]
+        owners = [(label, owner) for label, owner in found if owner]
+        if self.keeps_records:
+            return owners
+        # A source cannot restore a record whose Zone is gone, so --force is enough to take its name offline.
+        for each in self.generated_records:
+            if each.owner and not self._is_refused_guest(each):
+                owners.append((str(each), replace(each.owner, is_source=False)))
+        return owners
+
+    def _is_refused_guest(self, record: Record) -> bool:
+        """Return whether another namespace has asked for a record in vain.
+
+        Anyone can do that, and can label the RecordSet as managed by something. It must not keep the zone alive.
+        """
+        accepted = find_condition(record.manifest, "Accepted") or {}
+        programmed = find_condition(record.manifest, "Programmed") or {}
+        is_guest = record.key.namespace != self.zone["metadata"]["namespace"]
+        return is_guest and accepted.get("status") == "False" and programmed.get("status") != "True"
+
+
+async def plan_deletion(
+    client: Client, zone: Manifest, records: Sequence[Record], *, keep_records: bool = False
+) -> Deletion:
+    warnings: list[str] = []
+    if not keep_records:
+        warnings += await find_retention_warnings(client, zone, [Change(each, None) for each in records])
+    if zone["spec"].get("catalog"):
+        warnings.append(
+            "the zones that this catalog lists lose its transfer rules, so secondaries may stop serving them"
+        )
+    if dnssec_status(zone).get("ds"):
+        warnings.append(
+            "the zone is signed; if other servers take it over, first remove its DS records from the parent"
+        )
+    with suppress(Forbidden, ResourceNotServed):
+        keys = await Reader(client, zone["metadata"]["namespace"]).list_visible(UPDATE_KEYS)
+        for key in (ObjectKey.parse(each) for each in keys if zone_ref_key(each) == ObjectKey.parse(zone)):
+            warnings.append(f"the update key {key} is kept, and works again if you create the zone again")
+    views: list[Manifest] = []
+    with suppress(Forbidden):
+        views = await list_other_views(client, zone)
+    for view in views:
+        if view["spec"].get("include", {}).get("name") == zone["metadata"]["name"]:
+            key = ObjectKey.parse(view)
+            warnings.append(f"Zone {key} keeps serving the included records until `dns-api zone include {key} none`")
+    if is_hosted(zone) or not (keep_records or provider_of(zone) == "external"):
+        from operations.change.audit import find_deletion_warnings
+
+        reader = Reader(client, zone["metadata"]["namespace"])
+        warnings += await find_deletion_warnings(reader, zones=[ObjectKey.parse(zone)])
+    unsaved = await find_unsaved_namespaces(client, zone, records)
+    effect = await describe_effect(client, zone, await read_zone_class(client, zone), keep_records=keep_records)
+    if keep_records and is_hosted(zone):
+        effect += " The record sets stay saved, and are served again if you create the zone again."
+    is_saved_by_server = bool(unsaved) and await has_role(client)
+    deletion = Deletion(zone, records, warnings, bool(views), keep_records, effect, unsaved, is_saved_by_server)
+    deletion = replace(deletion, withdrawals=await _list_withdrawals(client, zone))
+    if deletion.withdrawals:
+        warnings.append(f"{deletion.withdrawal_note}; {_REMOVE_WITHDRAWALS}")
+    return replace(deletion, warnings=[*warnings, *_find_delegation_warnings(deletion)])
+
+
+async def _list_withdrawals(client: Client, zone: Manifest) -> list[ObjectKey]:
+    """Return a Zone's accepted RecordWithdrawals that the user can read. Anyone can create one that is not accepted."""
+    listed: list[Manifest] = []
+    with suppress(Forbidden, ResourceNotServed):
+        listed = await Reader(client, zone["metadata"]["namespace"]).list_visible(RECORD_WITHDRAWALS)
+    own = (each for each in listed if zone_ref_key(each) == ObjectKey.parse(zone))
+    accepted = (each for each in own if (find_condition(each, "Accepted") or {}).get("status") == "True")
+    return sorted(map(ObjectKey.parse, accepted))
+
+
+def _find_delegation_warnings(deletion: Deletion) -> Iterator[str]:
+    if deletion.leaves_delegation:
+        risk = "the parent's NS records stay, so others might take over the name; delete them first"
+        yield f"{risk}. {describe_delegation(deletion.zone)}"
+    if wait_s := removal_wait_s(deletion.zone):
+        yield f"its delegation is removed, and the deletion then waits {wait_s} seconds for resolvers to forget it"
+    for each in deletion.records:
+        if each.type == "NS" and is_for_child_zone(each.manifest):
+            yield f"the delegation of the child zone {each.fqdn} is no longer maintained"
+
+
+async def describe_effect(client: Client, zone: Manifest, zone_class: ZoneClass | None, *, keep_records: bool) -> str:
+    """Return a sentence that says where records disappear or stay when a Zone is deleted.
+
+    Raises CommandError if the records are to stay, but the provider does not promise that.
+    """
+    if keep_records:
+        await _require_keep_records(client, zone)
+    location = await describe_location(client, zone, zone_class)
+    parameters = (zone_class.spec.parameters if zone_class else None) or {}
+    if is_hosted(zone):
+        return f"The zone will no longer be answered by {location}."
+    is_only_observed = provider_of(zone) == "external"
+    if keep_records or is_only_observed or retains_records(zone_class):
+        return f"The records will stay at {location}."
+    if parameters.get("zoneDeletionPolicy") == "Delete":
+        return f"The zone and its records will be erased from {location}."
+    return f"The records will be erased from {location}, including those that were imported from there."
+
+
+async def _require_keep_records(client: Client, zone: Manifest) -> None:
+    name = zone["spec"]["provider"]["name"]
+    try:
+        provider = parse_provider(await client.get(PROVIDERS, name=name))
+    except (Forbidden, NotFound, ResourceNotServed):
+        return  # The manager enforces the rule too.
+    if not any(each.storage and each.zone_unit.keep_records for each in provider.spec.versions):
+        raise CommandError(
+            f"Provider {name} does not declare that it can keep the records of a deleted zone (zoneUnit.keepRecords)",
+            "upgrade it, or delete the zone under the provider's own deletion policy",
+        )
+
+
+async def check_deletion(client: Client, deletion: Deletion, *, force: bool) -> None:
+    """Raise CommandError or KubeError unless everything can be deleted, so that a deletion does not stop halfway."""
+    zone, records = deletion.zone, deletion.own_records
+    for label, owner in deletion.owners:
+        owner.require_editable(label, force)
+    # A release waits for the Zone before it deletes the RecordSets, so it could only time out.
+    if deletion.keeps_records and deletion.withdrawals and not force:
+        raise CommandError(deletion.withdrawal_note, _REMOVE_WITHDRAWALS)
+    await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), dry_run=True)
+    for each in {each.key.namespace: each for each in records}.values():
+        await client.delete(RECORD_SETS, **each.key._asdict(), dry_run=True)
+
+
+async def release_zone(client: Client, zone: Manifest, timeout_s: float) -> None:
+    """Delete a Zone, leave its records at the provider, and wait until it is gone. Raises CommandError on timeout."""
+    await annotate_zone(client, zone, KEEP_RECORDS)
+    with suppress(NotFound):
+        await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), uid=zone["metadata"]["uid"])
+    # Watches of different kinds are not ordered. A RecordSet that is deleted any earlier could still lose its records.
+    if problems := await wait_for(client, ZONES, [zone], DeletionGoal().evaluate, timeout_s):
+        raise CommandError(f"the zone is not released yet; repeat the command\n  {problems[0]}")
+
+
+async def _is_retained(client: Client, zone: Manifest, *, keep_records: bool) -> bool:
+    """Return whether the provider will still have the records."""
+    return not is_hosted(zone) and (keep_records or retains_records(await read_zone_class(client, zone)))
+
+
+async def save_before_deletion(client: Client, zone: Manifest) -> None:
+    """Store the copy for `zone undelete` on behalf of a user who cannot. Raises KubeError."""
+    metadata = zone["metadata"]
+    keep_records = metadata.get("annotations", {}).get(KEEP_RECORDS) == metadata["uid"]
+    records = await list_records(client, [zone], metadata["namespace"])
+    await save_zone(
+        client, zone, records, (), keeps_records=await _is_retained(client, zone, keep_records=keep_records)
+    )
+
+
+async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = RELEASE_TIMEOUT_S) -> None:
+    """Delete the Zone before its records, because the change guard would otherwise block them."""
+    zone = deletion.zone
+    is_retained = await _is_retained(client, zone, keep_records=deletion.keeps_records)
+    await save_zone(client, zone, deletion.records, deletion.unsaved, keeps_records=is_retained)
+    if deletion.leaves_delegation:  # The user has confirmed the warning.
+        await annotate_zone(client, zone, CONFIRM_CHANGE)
+    if deletion.keeps_records:
+        await release_zone(client, zone, timeout_s)
+    else:
+        await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), uid=zone["metadata"]["uid"])
+        if deletion.records:  # The user asked for their deletion, so deletion protection needs no second confirmation.
+            await annotate_zone(client, zone, CONFIRM_CHANGE)
+    for each in deletion.own_records:
+        await apply_changes(client, [Change(each, None)])
+    # A tenant can label a record as part of a delegation. The manager would never delete it, and the Zone would stay.
+    delegations = [each for each in deletion.records if is_for_child_zone(each.manifest) and not deletion.keeps_records]
+    # A released Zone can be gone before the manager has deleted the RecordSets of sources. It then leaves them waiting.
+    for each in (*delegations, *deletion.generated_records):
+        with suppress(Conflict, Forbidden, NotFound):
+            await client.delete(RECORD_SETS, **each.key._asdict(), uid=each.manifest["metadata"].get("uid"))
+    if deletion.keeps_records:  # The Zone is gone already, so waiting for it would not cover them.
+        deleted = [each.manifest for each in deletion.own_records]
+        await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
+
+
+async def finish_deletion(client: Client, zone: Manifest, timeout_s: float) -> list[str]:
+    """Wait until a Zone is gone, and then delete the class that was generated for it. Returns what prevents that."""
+    problems = await wait_for(client, ZONES, [zone], DeletionGoal().evaluate, timeout_s)
+    if not problems:
+        await delete_dedicated_class(client, zone)
+    return problems

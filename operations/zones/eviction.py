@@ -1,0 +1,97 @@
+"""Adding and lifting the evictions of a Zone, for the CLI and the web console."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from controllers.api.group import ZONE_UNITS, ZONES
+from controllers.api.zone import Eviction
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
+from kube.client import Client
+from kube.errors import Conflict
+from kube.objects import ObjectKey
+from operations.output.errors import CommandError
+from operations.read.conditions import WaitState
+from operations.read.manifests import Manifest
+from operations.read.store import list_units, relative_name
+from operations.read.values import InputError, parse_type
+from operations.read.waiting import wait_for
+
+FIELD_MANAGER: Final = "dns-api-evict"
+_WRITE_ATTEMPTS: Final = 5
+_NAMESPACE: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
+
+
+def parse_eviction(zone: Manifest, namespace: str, name: str | None, record_type: str | None) -> Eviction:
+    """Build an entry from user input. Without a name or type, it covers all. Raises InputError."""
+    if not _NAMESPACE.fullmatch(namespace):
+        raise InputError("namespace", f"{namespace!r} is not the name of a namespace")
+    if namespace == zone["metadata"]["namespace"]:
+        raise InputError("namespace", f"{namespace} is the Zone's own namespace; delete its records instead")
+    return Eviction(
+        namespace=namespace,
+        name=relative_name(name, zone) if name else None,
+        type=str(parse_type(record_type)) if record_type else None,
+    )
+
+
+def evictions_of(zone: Manifest) -> list[Eviction]:
+    return [Eviction.model_validate(each) for each in zone["spec"].get("evictions", ())]
+
+
+def describe_eviction(entry: Eviction) -> str:
+    records = f"{entry.type} records" if entry.type else "records"
+    subject = f"the {records} at {entry.name}" if entry.name else f"all {records}"
+    return f"{subject} of namespace {entry.namespace}"
+
+
+async def find_evicted(client: Client, zone: Manifest, entry: Eviction) -> list[UnitRecordSet]:
+    """Return the published record sets that an eviction would delete. Raises KubeError."""
+    key = ObjectKey.parse(zone)
+    evicted = []
+    for unit in await list_units(client, key):
+        for item in ZoneUnitSpec.model_validate(unit["spec"]).record_sets:
+            is_from_namespace = entry.namespace in (item.record_set_namespace, item.tenant)
+            if is_from_namespace and entry.covers(item.name, item.type):
+                evicted.append(item)
+    return sorted(evicted, key=lambda item: (item.name, item.type))
+
+
+async def set_eviction(client: Client, zone: Manifest, entry: Eviction, *, active: bool) -> Manifest:
+    """Add or remove an entry of `spec.evictions`, and return the stored Zone. Raises KubeError or CommandError."""
+    key = ObjectKey.parse(zone)
+    for _ in range(_WRITE_ATTEMPTS):
+        stored = await client.get(ZONES, **key._asdict())
+        entries = evictions_of(stored)
+        if (entry in entries) == active:
+            return stored
+        entries = [*entries, entry] if active else [each for each in entries if each != entry]
+        # The patch replaces the whole list, so the version protects entries that someone else adds meanwhile.
+        patch = {
+            "metadata": {"resourceVersion": stored["metadata"]["resourceVersion"]},
+            "spec": {"evictions": [each.dump() for each in entries] or None},
+        }
+        try:
+            stored = await client.patch_merge(ZONES, patch, **key._asdict(), field_manager=FIELD_MANAGER)
+        except Conflict:
+            continue
+        if active and entry not in evictions_of(stored):
+            raise CommandError("the API server discarded spec.evictions; upgrade the CRDs and the manager")
+        return stored
+    raise CommandError(f"Zone {key} keeps changing; try again")
+
+
+async def wait_until_evicted(
+    client: Client, zone: Manifest, items: Sequence[UnitRecordSet], timeout_s: float
+) -> list[str]:
+    """Wait until the provider has deleted `items`, and return a message for each ZoneUnit that still has some."""
+    keys = {item.key for item in items}
+
+    def is_clear(unit: Manifest | None) -> WaitState:
+        listed = unit["spec"].get("recordSets", ()) if unit is not None else ()
+        remaining = keys.intersection((each["recordSetNamespace"], each["recordSetName"]) for each in listed)
+        return WaitState(not remaining, f"the provider has not deleted {len(remaining)} of the record sets yet")
+
+    return await wait_for(client, ZONE_UNITS, await list_units(client, ObjectKey.parse(zone)), is_clear, timeout_s)

@@ -1,0 +1,516 @@
+"""Creation and deletion of a Zone together with its ZoneClass."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import AsyncExitStack, suppress
+from dataclasses import dataclass, field, replace
+from typing import Any, Final
+
+from controllers.api.group import GROUP, NAMESPACES, SECRETS, VERSION, ZONE_CLASSES, ZONES
+from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.api.server_group import SERVER_GROUP_FIELD, group_of_class
+from controllers.api.switches import provider_switch
+from controllers.api.zone import parse_zone
+from controllers.api.zone_class import ZoneClass, parse_zone_class
+from controllers.core.declaration.grant import evaluate_zone_grant
+from controllers.providers.hosted.config import BINDING
+from kube.client import Client
+from kube.errors import Forbidden, NotFound
+from kube.objects import ObjectKey
+from operations.change.builder import (
+    DEDICATED_ANNOTATION,
+    Apex,
+    ImportTarget,
+    ZoneImportError,
+    build_zone_manifests,
+    zone_object_name,
+)
+from operations.output.errors import CommandError
+from operations.output.notices import warn
+from operations.read.classless import is_private_reverse_zone
+from operations.read.connection import RFC2136
+from operations.read.identity import has_role
+from operations.read.installation import NAME_SERVER_LABEL, find_up_address
+from operations.read.manifests import Manifest, class_key
+from operations.read.reader import Reader
+from operations.read.setting import NAME_SERVERS, edit_spec, validate_hosted
+from operations.read.store import choose_zone
+from operations.read.switches import read_switches
+from operations.read.values import REVERSE_SUFFIXES
+from operations.read.views import server_group_of
+from operations.zones.connection import ServerConnection, build_connected_class, delete_connection, store_connection
+from operations.zones.primaries import allow_list, find_disallowed, parse_primaries
+from operations.zones.tsig import delete_generated, secret_key_of
+from zonemodel.hosted_zone import group_selector
+from zonemodel.name import Fqdn, is_at_or_below
+from zonemodel.reverse import is_reverse_domain
+
+_FOR_EXISTING_ZONES: Final = frozenset(f"{name}.{GROUP}" for name in ("external", "rfc2136", "webhook"))
+"""Providers that cannot create a zone, so they are never the default."""
+_CATALOG_SERVERS: Final = [{"name": "invalid"}]
+"""A catalog is not meant to be resolved (RFC 9432 section 4)."""
+
+
+class NoZoneClassError(CommandError):
+    """The requested provider has no ZoneClass that the zone can use."""
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneRequest:
+    """What the user asks for when creating or importing a zone.
+
+    Attributes:
+        name: The name of the Zone object, if it is not derived from the domain.
+        zone_class: [NAMESPACE/]NAME of the class to use or, with `with_class`, to create.
+        provider: Limits the choice of classes. It is required for a class that the user cannot read.
+        name_servers: NAME[=ADDRESS,...] entries for a new hosted class.
+        apex: The SOA and NS records of an imported zone, which a new hosted class gets.
+        with_class: Create a class from `apex` even if an existing one would do.
+        primaries: ADDRESS[:PORT] entries. If there are any, the zone is a secondary.
+        catalog: The zone is the catalog of its server group.
+        server_group: The group of name servers. Empty selects the default group, unless `zone_class` names another.
+        connection: The existing server that has the zone, if the zone is to get its own RFC 2136 class.
+        derives_pointers: A new reverse zone gets automatic PTR records, unless it has its records elsewhere.
+    """
+
+    domain: Fqdn
+    namespace: str
+    name: str | None = None
+    zone_class: str | None = None
+    provider: ProviderRef | None = None
+    name_servers: Sequence[str] = ()
+    dnssec: bool = False
+    apex: Apex = field(default_factory=lambda: Apex(None, {"nameServers": []}))
+    with_class: bool = False
+    primaries: Sequence[str] = ()
+    catalog: bool = False
+    server_group: str = ""
+    connection: ServerConnection | None = None
+    derives_pointers: bool = False
+
+    @property
+    def zone_name(self) -> str:
+        suffix = f"-{self.server_group}" if self.server_group else ""
+        return self.name or zone_object_name(Fqdn(self.domain + suffix))
+
+    @property
+    def class_key(self) -> ObjectKey:
+        """The class that the user named, or else the one that would be created."""
+        namespace, _, name = (self.zone_class or self.zone_name).rpartition("/")
+        return ObjectKey(namespace or self.namespace, name)
+
+
+def parse_provider(text: str) -> ProviderRef | None:
+    """Parse NAME[/VERSION], where NAME can be short, such as `hosted`. Empty text gives None."""
+    if not text:
+        return None
+    name, _, version = text.partition("/")
+    return ProviderRef(name=name if "." in name else f"{name}.{GROUP}", version=version or VERSION)
+
+
+async def find_zone(
+    client: Client,
+    domain: str,
+    namespace: str,
+    name: str | None = None,
+    server_group: str = "",
+    *,
+    destructive: bool = False,
+) -> Manifest | None:
+    """Return the namespace's Zone for a domain. Without a `name`, a `server_group` selects among its views.
+
+    Raises CommandError if `name` is needed or has another domain.
+    """
+    zones = (await client.list(ZONES, namespace=namespace)).items
+    for zone in zones:
+        if zone["metadata"]["name"] == name and zone["spec"]["domainName"] != domain:
+            raise CommandError(
+                f"Zone {namespace}/{name} is for {zone['spec']['domainName']}",
+                "choose another zone name",
+                cli_fix="choose another --name",
+            )
+    matches = [
+        each for each in zones if each["spec"]["domainName"] == domain and name in (None, each["metadata"]["name"])
+    ]
+    if server_group and not name:
+        matches = [each for each in matches if server_group_of(each) == server_group]
+    if not destructive and any(each["metadata"]["name"] == domain for each in matches):
+        return choose_zone(matches, domain, namespace)
+    if len(matches) > 1:
+        names = ", ".join(each["metadata"]["name"] for each in matches)
+        raise CommandError(
+            f"several Zones have the domain {domain}", f"choose one of {names}", cli_fix=f"set --name to one of {names}"
+        )
+    return matches[0] if matches else None
+
+
+def is_requested_zone(zone: Manifest, request: ZoneRequest) -> bool:
+    """Return whether a request repeats an existing Zone. A name or a server group asks for another view of a domain."""
+    if (zone["metadata"]["namespace"], zone["spec"]["domainName"]) != (request.namespace, request.domain):
+        return False
+    if request.name:
+        return bool(zone["metadata"]["name"] == request.name)
+    return server_group_of(zone) == request.server_group
+
+
+async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
+    """Return a new Zone, preceded by a new ZoneClass if no existing one fits.
+
+    Raises CommandError, or ZoneImportError if `request.apex` is needed and invalid.
+    """
+    request = replace(request, primaries=parse_primaries(request.primaries))
+    if request.connection:
+        return await _build_connected(client, request, request.connection)
+    if request.with_class:
+        return await _build_with_imported_class(client, request)
+    try:
+        listed = await Reader(client, request.class_key.namespace).list_visible(ZONE_CLASSES)
+    except Forbidden:
+        if not request.zone_class:
+            raise
+        return _build_with_unreadable_class(request)
+    classes = list(map(parse_zone_class, listed))
+
+    if request.zone_class:
+        candidates = _find_named_classes(request, classes)
+    elif request.name_servers or request.catalog:
+        candidates = []  # The user asks for a new class.
+    else:
+        labels = await _namespace_labels(client, request.namespace)
+        candidates = [each for each in classes if _is_eligible(each, request, labels)]
+        hosted = [each for each in candidates if each.spec.provider == BINDING.provider]
+        if request.provider is None and hosted != candidates and await find_up_address(client):
+            candidates = hosted  # `dns-api up` serves a zone itself, whichever providers have been connected since.
+    chosen = _choose_class(request, candidates)
+
+    if chosen is None:
+        return await _build_with_new_class(client, request, classes)
+    if refusal := _find_refusal(request, chosen):
+        raise CommandError(refusal)
+    if request.dnssec and not _signs(chosen):
+        return _build_with_signed_copy(request, chosen)
+    return _build(request, chosen.key, chosen.spec.provider)
+
+
+def _build(
+    request: ZoneRequest, key: ObjectKey, provider: ProviderRef, new_class_parameters: Manifest | None = None
+) -> list[Manifest]:
+    """Return a Zone that uses the class `key`.
+
+    If `new_class_parameters` is None, the class already exists. Otherwise, a new ZoneClass with these parameters
+    precedes the Zone in the result.
+    """
+    ref = NamespacedRef(name=key.name, namespace=None if key.namespace == request.namespace else key.namespace)
+    creates_class = new_class_parameters is not None
+    target = ImportTarget(request.zone_name, request.namespace, ref, provider, with_class=creates_class)
+    parameters = new_class_parameters or {}
+    if request.server_group:
+        parameters = parameters | {SERVER_GROUP_FIELD: request.server_group}
+    if request.dnssec:
+        parameters = parameters | {"dnssec": parameters.get("dnssec", {}) | {"enabled": True}}
+    if request.primaries:
+        parameters = parameters | {"allowedPrimaries": allow_list(request.primaries)}
+    *classes, zone = build_zone_manifests(request.domain, Apex(None, parameters), target)
+    if request.primaries:
+        zone["spec"]["secondary"] = {"primaries": list(request.primaries)}
+    if request.catalog:
+        zone["spec"]["catalog"] = True
+    starts_empty = not (request.primaries or request.catalog or provider.name in _FOR_EXISTING_ZONES)
+    if request.derives_pointers and starts_empty and is_reverse_domain(request.domain):
+        zone["spec"]["reverse"] = {}
+    return [*classes, zone]
+
+
+def _find_refusal(request: ZoneRequest, zone_class: ZoneClass) -> str | None:
+    """Return the reason why a class cannot have the secondary or catalog zone that is requested."""
+    if request.primaries:
+        return find_disallowed(zone_class, request.primaries)
+    is_own_hosted = zone_class.spec.provider == BINDING.provider and zone_class.meta.namespace == request.namespace
+    if request.catalog and not is_own_hosted:
+        return f"a catalog needs a hosted ZoneClass in its own namespace, and {zone_class.key} is not one"
+    return None
+
+
+async def _build_connected(client: Client, request: ZoneRequest, connection: ServerConnection) -> list[Manifest]:
+    hosted_only = {
+        "--name-server": request.name_servers,
+        "--dnssec": request.dnssec,
+        "--catalog": request.catalog,
+        "--server-group": request.server_group,
+        "--zone-class": request.zone_class,
+    }
+    for flag, is_set in hosted_only.items():
+        if is_set:
+            raise CommandError(
+                f"a zone on the server {connection.address} takes its settings from there",
+                "clear the other options",
+                cli_fix=f"omit {flag}",
+            )
+    zone_class = await build_connected_class(client, request.class_key, request.domain, connection)
+    return [zone_class, *_build(request, request.class_key, RFC2136)]
+
+
+def _build_with_unreadable_class(request: ZoneRequest) -> list[Manifest]:
+    problem = f"you cannot read ZoneClass {request.zone_class}"
+    if request.dnssec:
+        raise CommandError(
+            problem,
+            "do not ask for DNSSEC, because the class decides",
+            cli_fix="omit --dnssec, because the class decides",
+        )
+    if request.provider is None:
+        raise CommandError(
+            problem, "name its provider, such as hosted or route53", cli_fix="set --provider, such as hosted or route53"
+        )
+    return _build(request, request.class_key, request.provider)
+
+
+async def _build_with_imported_class(client: Client, request: ZoneRequest) -> list[Manifest]:
+    parameters = dict(request.apex.parameters)
+    if not parameters["nameServers"]:
+        classes = (await client.list(ZONE_CLASSES, namespace=request.namespace)).items
+        parameters["nameServers"] = await _default_name_servers(client, request, list(map(parse_zone_class, classes)))
+    manifests = _build(request, request.class_key, request.provider or BINDING.provider, parameters)
+    try:
+        await client.get(ZONE_CLASSES, **request.class_key._asdict())
+    except NotFound:
+        return manifests
+    fix = "choose another --zone-class, or omit --with-zone-class to use it"
+    raise CommandError(f"ZoneClass {request.class_key} already exists", "choose another", cli_fix=fix)
+
+
+async def _build_with_new_class(client: Client, request: ZoneRequest, classes: Sequence[ZoneClass]) -> list[Manifest]:
+    if request.provider and request.provider.name != BINDING.provider.name:
+        problem = f"no ZoneClass of {request.provider.name} that you can read allows {request.domain}"
+        fix = "set --primary and --tsig-keys" if request.provider.name == RFC2136.name else "create one"
+        raise NoZoneClassError(
+            problem, "create one, or name one as NAMESPACE/NAME", cli_fix=f"{fix}, or set --zone-class NAMESPACE/NAME"
+        )
+    if request.apex.parameters["nameServers"]:
+        return _build(request, request.class_key, BINDING.provider, dict(request.apex.parameters))
+    servers = [parse_name_server(each, request.domain) for each in request.name_servers]
+    if not servers and request.catalog:
+        servers = _CATALOG_SERVERS
+    if not servers and request.primaries and classes and not await find_up_address(client):
+        problem = f"no ZoneClass that you can read allows {request.domain} and has the primaries in allowedPrimaries"
+        raise CommandError(
+            problem,
+            "ask the owner of one to add them, or give name servers for a new class",
+            cli_fix="ask the owner of one to add them, or set --name-server for a new class",
+        )
+    if not servers:
+        servers = await _default_name_servers(client, request, classes)
+    try:
+        return _build(request, request.class_key, BINDING.provider, {**request.apex.parameters, "nameServers": servers})
+    except ZoneImportError as error:
+        raise CommandError(f"invalid name server: {error.__cause__}") from error
+
+
+def _build_with_signed_copy(request: ZoneRequest, original: ZoneClass) -> list[Manifest]:
+    """Copy a class and enable DNSSEC in the copy, so that the zones of the original stay unsigned."""
+    # A named class must be used as it is, and copying another namespace's class would bypass its policy.
+    is_own_hosted = original.spec.provider == BINDING.provider and original.meta.namespace == request.namespace
+    if request.zone_class or not is_own_hosted:
+        raise CommandError(
+            f"ZoneClass {original.key} does not sign zones",
+            "choose another, or give name servers",
+            cli_fix="choose another, or set --name-server",
+        )
+    copy, zone = _build(request, request.class_key, BINDING.provider, _parameters(original))
+    if original.spec.ttl:
+        copy["spec"]["ttl"] = original.spec.ttl.dump()
+    if original.spec.change_guard:
+        copy["spec"]["changeGuard"] = original.spec.change_guard.dump()
+    return [copy, zone]
+
+
+def _find_named_classes(request: ZoneRequest, classes: Sequence[ZoneClass]) -> list[ZoneClass]:
+    """Return the classes that `request.zone_class` can mean. A bare name prefers the user's own namespace."""
+    key, is_qualified = request.class_key, "/" in str(request.zone_class)
+    found = [each for each in classes if each.key == key]
+    if not found and not is_qualified:
+        found = [each for each in classes if each.meta.name == key.name]
+    if not found:
+        where = "" if is_qualified else " in a namespace that you can read"
+        raise CommandError(f"ZoneClass {request.zone_class} does not exist{where}; specify one as NAMESPACE/NAME")
+    matching = [each for each in found if _has_provider(each, request)]
+    if not matching:
+        provider = found[0].spec.provider
+        fix = f"choose another, or set --provider {provider.name}/{provider.version}"
+        raise CommandError(
+            f"ZoneClass {found[0].key} has another provider", "choose another, or change the provider", cli_fix=fix
+        )
+    return matching
+
+
+async def _namespace_labels(client: Client, namespace: str) -> Mapping[str, str]:
+    with suppress(Forbidden):
+        return dict((await client.get(NAMESPACES, name=namespace))["metadata"].get("labels", {}))
+    return {"kubernetes.io/metadata.name": namespace}
+
+
+def _is_eligible(zone_class: ZoneClass, request: ZoneRequest, namespace_labels: Mapping[str, str]) -> bool:
+    """Return whether a class can be chosen for a user who did not name it."""
+    if zone_class.deleting or not _has_provider(zone_class, request) or _find_refusal(request, zone_class):
+        return False
+    if group_of_class(zone_class) != request.server_group:
+        return False
+    if request.provider is None and zone_class.spec.provider.name in _FOR_EXISTING_ZONES:
+        return False
+    if DEDICATED_ANNOTATION in zone_class.meta.annotations and not is_dedicated(zone_class, request.domain):
+        return False
+    (zone,) = _build(request, zone_class.key, zone_class.spec.provider)
+    return evaluate_zone_grant(parse_zone(zone), zone_class, namespace_labels).accepted
+
+
+def _choose_class(request: ZoneRequest, candidates: Sequence[ZoneClass]) -> ZoneClass | None:
+    """Return the only candidate, or with --dnssec the only one that signs. Raises CommandError if there are several."""
+    if request.dnssec:
+        candidates = list(filter(_signs, candidates)) or candidates
+    if len(candidates) > 1:
+        names = ", ".join(f"{each.key} ({each.spec.provider.name})" for each in candidates)
+        raise CommandError(
+            f"several ZoneClasses allow {request.domain}",
+            f"choose one of {names}",
+            cli_fix=f"set --zone-class to one of {names}",
+        )
+    return candidates[0] if candidates else None
+
+
+def is_dedicated(zone_class: ZoneClass, domain: str) -> bool:
+    return zone_class.meta.annotations.get(DEDICATED_ANNOTATION) == domain
+
+
+def _has_provider(zone_class: ZoneClass, request: ZoneRequest) -> bool:
+    return request.provider is None or request.provider.name == zone_class.spec.provider.name
+
+
+def _signs(zone_class: ZoneClass) -> bool:
+    return bool(_parameters(zone_class).get("dnssec", {}).get("enabled"))
+
+
+def _parameters(zone_class: ZoneClass) -> dict[str, Any]:
+    return dict(zone_class.spec.parameters or {})
+
+
+def parse_name_server(text: str, domain: str) -> Manifest:
+    """Parse NAME[=ADDRESS,...] as `zone set` does. Raises CommandError."""
+    spec = edit_spec({}, {NAME_SERVERS.name: [text]})
+    validate_hosted(spec)
+    server: Manifest = NAME_SERVERS.stored(spec)[0]
+    if "addresses" not in server and is_at_or_below(name := server["name"], domain):
+        raise CommandError(f"the name server {name} is inside the zone, so it needs an address: {name}=ADDRESS")
+    return server
+
+
+async def _default_name_servers(client: Client, request: ZoneRequest, visible: Sequence[ZoneClass]) -> list[Manifest]:
+    """Return default name servers: those of a parent or forward zone, or else the address of `dns-api up`."""
+    domain, group = request.domain, request.server_group
+    classes = [each for each in visible if (each.meta.namespace, group_of_class(each)) == (request.namespace, group)]
+    classes = list(filter(_has_real_name_servers, classes))
+    address, is_reverse = await find_up_address(client, group), domain.endswith(REVERSE_SUFFIXES)
+    # The usual default is ns1.<domain> at the address of `dns-api up`. Another zone's name servers are used instead if:
+    # - this is a reverse zone, which is no place for host names;
+    # - there is no such address, as in a cluster; or
+    # - the other zone is a parent, whose name servers can serve this zone too.
+    for each in sorted(classes, key=lambda each: each.meta.creation_timestamp):
+        other = each.meta.annotations.get(DEDICATED_ANNOTATION)
+        if other and (is_reverse or not address or is_at_or_below(domain, other)):
+            return list(_parameters(each)["nameServers"])
+    if not address and group:
+        raise CommandError(
+            f"the address of server group {group} is not known",
+            "start its servers, or give a name server as NAME=ADDRESS",
+            cli_fix="start its servers, or set --name-server NAME=ADDRESS",
+        )
+    if not address and await has_role(client):  # No role can create the class that name servers would go into.
+        raise CommandError(
+            f"no ZoneClass in namespace {request.namespace} allows {domain}",
+            "ask the owner of the installation to create the zone in that namespace",
+        )
+    if not address:
+        raise CommandError(
+            f"no ZoneClass that you can read allows {domain}",
+            "name one as NAMESPACE/NAME, or give a name server as NAME=ADDRESS",
+            cli_fix="set --zone-class NAMESPACE/NAME, or use the built-in name server with --name-server NAME=ADDRESS",
+        )
+    first: Manifest = {"name": "localhost"} if is_reverse else {"name": f"ns1.{domain}", "addresses": [address[0]]}
+    return [
+        first,
+        *(each for each in await _added_name_servers(client, classes, group) if each["name"] != first["name"]),
+    ]
+
+
+def _has_real_name_servers(zone_class: ZoneClass) -> bool:
+    is_hosted = zone_class.spec.provider.name == BINDING.provider.name
+    return is_hosted and _parameters(zone_class).get("nameServers") != _CATALOG_SERVERS
+
+
+async def warn_about_public_reverse_zones(client: Client, request: ZoneRequest) -> None:
+    """Warn if an internal view is added while the default server group still answers for private addresses."""
+    if not request.server_group:
+        return
+    for zone in await Reader(client, request.namespace).list_visible(ZONES):
+        domain = zone["spec"]["domainName"]
+        is_public = zone["spec"]["provider"]["name"] == BINDING.provider.name and not server_group_of(zone)
+        if is_public and is_private_reverse_zone(domain):
+            fix = f"if those are public, move it to the server group {request.server_group}"
+            warn(f"the private reverse zone {domain} stays on the default name servers; {fix}")
+
+
+async def _added_name_servers(client: Client, classes: Sequence[ZoneClass], group: str) -> list[Manifest]:
+    """Return the servers from `name-server add` that other zones list. The rest are meant to be hidden."""
+    listed = {server["name"]: server for each in classes for server in _parameters(each).get("nameServers", ())}
+    selector = f"{NAME_SERVER_LABEL},{group_selector(group)}"
+    secrets = (await client.list(SECRETS, namespace="dns-api-system", label_selector=selector)).items
+    names = (each["metadata"]["name"].partition(".")[2] for each in secrets)
+    return [listed[name] for name in names if name in listed]
+
+
+async def create_zone(
+    client: Client, manifests: Sequence[Manifest], connection: ServerConnection | None = None, *, dry_run: bool = False
+) -> Manifest:
+    """Create the result of `build_zone` and return the stored Zone. `connection` is that of the request. Raises CommandError."""
+    *classes, zone = manifests
+    if problem := (await read_switches(client)).explain(provider_switch(zone["spec"]["provider"]["name"])):
+        raise CommandError(problem)
+    async with AsyncExitStack() as on_failure:
+        if connection:
+            if not dry_run:
+                await create_zone(client, manifests, connection, dry_run=True)
+                on_failure.push_async_callback(delete_connection, client, zone)
+            await store_connection(client, zone, connection, dry_run=dry_run)
+        for each in classes:
+            await client.create(ZONE_CLASSES, each, dry_run=dry_run)
+            if not dry_run:
+                on_failure.push_async_callback(delete_dedicated_class, client, zone)
+        created = await client.create(ZONES, zone, dry_run=dry_run)
+        on_failure.pop_all()
+    return created
+
+
+async def zones_of_class(client: Client, zone_class: Manifest) -> list[Manifest]:
+    """Return every Zone that uses a class. Raises Forbidden if the user cannot see all of them."""
+    parsed = parse_zone_class(zone_class)
+    scope = parsed.meta.namespace if parsed.spec.allowed_zones.namespaces.from_ == "Same" else ""
+    return [each for each in (await client.list(ZONES, namespace=scope)).items if class_key(each) == parsed.key]
+
+
+async def delete_dedicated_class(client: Client, zone: Manifest) -> None:
+    """Delete the ZoneClass that was generated for a Zone, once nothing uses it, and the generated credentials."""
+    await delete_generated_secret(client, zone)
+    with suppress(NotFound, Forbidden):
+        key = class_key(zone)
+        found = await client.get(ZONE_CLASSES, namespace=key.namespace, name=key.name)
+        dedicated = is_dedicated(parse_zone_class(found), zone["spec"]["domainName"])
+        if dedicated and not await zones_of_class(client, found):
+            await client.delete(ZONE_CLASSES, namespace=key.namespace, name=key.name, uid=found["metadata"]["uid"])
+            await delete_connection(client, zone)
+
+
+async def delete_generated_secret(client: Client, zone: Manifest) -> None:
+    """Delete the TSIG key of a secondary zone, unless the user made its Secret."""
+    key = secret_key_of(ObjectKey.parse(zone))
+    if zone["spec"].get("secondary", {}).get("tsigSecretRef", {}).get("name") == key.name:
+        await delete_generated(client, SECRETS, key, zone["spec"]["domainName"])

@@ -1,0 +1,138 @@
+"""The automatic delegation of a zone in its parent Zone."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+from controllers.api.condition import AdvisoryType, Reason
+from controllers.api.delegation import DELEGATION_FINALIZER, read_delegation_ttl_s
+from controllers.api.group import ZONES
+from controllers.api.server_group import group_in, group_of_class
+from controllers.api.zone import MAX_DELEGATION_TTL_S
+from kube.client import Client
+from kube.errors import Forbidden
+from kube.objects import ObjectKey
+from operations.change.retention import retains_records
+from operations.output.errors import CommandError
+from operations.read.conditions import WaitState, find_condition, is_current
+from operations.read.glue import read_zone_class
+from operations.read.location import provider_of
+from operations.read.manifests import Manifest
+from operations.read.published import is_generated
+from operations.read.reader import Reader, is_partial
+from operations.read.setting import DEFAULT, parse_seconds
+from operations.read.store import describe_delegation
+from operations.read.values import InputError
+from operations.read.views import server_group_of
+from operations.read.waiting import wait_for
+from zonemodel.name import ancestors
+
+TTL_FIELD: Final = "delegation-ttl"
+
+
+async def with_delegation(client: Client, manifests: Sequence[Manifest], wanted: bool | None = None) -> list[Manifest]:
+    """Make the new Zone at the end of `manifests` ask for a delegation. None asks only if a parent Zone can give one."""
+    *classes, zone = manifests
+    if wanted is None:
+        wanted = not is_generated(zone) and await _has_parent(client, zone, classes)
+    return [*classes, zone | {"spec": zone["spec"] | {"delegation": {}}} if wanted else zone]
+
+
+async def _has_parent(client: Client, zone: Manifest, new_classes: Sequence[Manifest]) -> bool:
+    """Return whether the nearest parent in the zone's view is one that dns-api writes to.
+
+    Its grants need no check. Without one, only a hand-written delegation gets the Zone accepted, and that stays.
+    """
+    zones: list[Manifest] = []
+    with suppress(Forbidden):
+        zones = await Reader(client, zone["metadata"]["namespace"]).list_zones()
+    above = ancestors(zone["spec"]["domainName"])
+    enclosing = [each for each in zones if each["spec"]["domainName"] in above]
+    if not enclosing:
+        return False
+    group = group_of_class(await read_zone_class(client, zone))
+    for each in new_classes:
+        group = group_in(each["spec"].get("parameters"))
+    in_view = [each for each in enclosing if not group or is_partial(each) or server_group_of(each) == group]
+    nearest = max((each["spec"]["domainName"] for each in in_view), key=len, default=None)
+    for parent in (each for each in in_view if each["spec"]["domainName"] == nearest):
+        is_written = not is_generated(parent) and provider_of(parent) != "external"
+        if is_written and not retains_records(await read_zone_class(client, parent)):
+            return True
+    return False
+
+
+def build_delegation_patch(zone: Manifest, *, enabled: bool | None, ttl: str | None) -> Manifest:
+    """Return the spec patch for a Zone. None leaves a setting as it is. Raises InputError."""
+    domain = zone["spec"]["domainName"]
+    if zone["spec"].get("catalog"):
+        raise InputError("delegation", f"{domain} is a catalog zone, which is never delegated")
+    if not (enabled or (enabled is None and "delegation" in zone["spec"])):
+        if ttl:
+            raise InputError(TTL_FIELD, f"{domain} is not delegated automatically; turn that on to set its TTL")
+        return {"delegation": None}
+    return {"delegation": {} if ttl is None else {"ttl": _parse_ttl(ttl)}}
+
+
+def _parse_ttl(text: str) -> int | None:
+    if text in ("", DEFAULT):
+        return None
+    try:
+        ttl_s = parse_seconds(text)
+    except ValueError as error:
+        raise InputError(TTL_FIELD, f"{text!r} is not a valid TTL; {error}") from None
+    if not 1 <= ttl_s <= MAX_DELEGATION_TTL_S:
+        raise InputError(TTL_FIELD, f"{text!r} is not a valid TTL; enter a duration from one second to one week")
+    return ttl_s
+
+
+def is_delegated_by_hand(zone: Manifest) -> bool:
+    return (find_condition(zone, AdvisoryType.DELEGATED) or {}).get("reason") == Reason.MANUALLY_DELEGATED
+
+
+def has_automatic_delegation(zone: Manifest) -> bool:
+    """Return whether resolvers may have a delegation that dns-api generated for a Zone."""
+    return DELEGATION_FINALIZER in zone["metadata"].get("finalizers", ())
+
+
+def removal_wait_s(zone: Manifest) -> int:
+    """Return how long resolvers can use a Zone's automatic delegation after its removal, or 0 if it has none."""
+    return read_delegation_ttl_s(zone["metadata"].get("annotations") or {}) if has_automatic_delegation(zone) else 0
+
+
+async def wait_for_delegation(client: Client, zone: Manifest, timeout_s: float) -> list[str]:
+    """Wait until the parent delegates to a Zone. Returns a message if it does not."""
+
+    def check(obj: Manifest | None) -> WaitState:
+        found = find_condition(obj or {}, AdvisoryType.DELEGATED)
+        if obj is None or found is None or not is_current(obj, found):
+            return WaitState(False, "the manager has not reported on its delegation", terminal=obj is None)
+        return WaitState(found["status"] == "True", describe_delegation(obj), terminal=found["status"] == "False")
+
+    return await wait_for(client, ZONES, [zone], check, timeout_s)
+
+
+async def hand_over_delegation(client: Client, old: Manifest, new: Manifest, timeout_s: float) -> None:
+    """Pass a Zone's automatic delegation to another Zone of its domain, and wait until no resolver has the old one.
+
+    Raises CommandError on timeout. The call can then be repeated.
+    """
+    if "delegation" in old["spec"]:
+        wanted = dict(old["spec"]["delegation"])
+        view = wanted.pop("serverGroup", server_group_of(old))
+        if view != server_group_of(new):  # The zone changes its servers, but not its parent.
+            wanted["serverGroup"] = view
+        # The new Zone asks first, so that the manager replaces the records instead of removing them.
+        for zone, delegation in ((new, wanted), (old, None)):
+            patch = {"metadata": {"uid": zone["metadata"]["uid"]}, "spec": {"delegation": delegation}}
+            await client.patch_merge(ZONES, patch, **ObjectKey.parse(zone)._asdict())
+    if not has_automatic_delegation(old):
+        return
+
+    def has_expired(obj: Manifest | None) -> WaitState:
+        return WaitState(obj is None or not has_automatic_delegation(obj), describe_delegation(obj or {}))
+
+    if problems := await wait_for(client, ZONES, [old], has_expired, timeout_s):
+        raise CommandError(f"resolvers may still use the previous name servers; repeat this later\n  {problems[0]}")

@@ -1,0 +1,145 @@
+"""Creation of secondary zones, and changes to their primaries."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+from controllers.api.group import HOSTED_ZONES, SECRETS, ZONE_CLASSES, ZONES
+from controllers.api.zone_class import parse_zone_class
+from kube.client import Client
+from kube.errors import Forbidden, KubeError
+from kube.objects import ObjectKey
+from kube.timestamp import format_micro_time, utc_now
+from operations.change.records import is_served
+from operations.output.errors import CommandError
+from operations.read.conditions import WaitState, find_condition, is_current
+from operations.read.connection import RFC2136
+from operations.read.manifests import Manifest, class_key
+from operations.zones.connection import ServerConnection, parse_connection
+from operations.zones.lifecycle import (
+    ZoneRequest,
+    create_zone,
+    delete_generated_secret,
+    is_dedicated,
+)
+from operations.zones.primaries import allow_list, find_disallowed, parse_primaries
+from operations.zones.tsig import build_secret, parse_primary_key, store_generated
+
+
+def secondary_status(zone: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a Zone's transfer state, which is empty unless a secondary zone is served or awaited."""
+    data = zone.get("status", {}).get("provider", {}).get("data", {})
+    return dict(data.get("secondary", {})) if zone["spec"]["provider"]["name"] == HOSTED_ZONES.group else {}
+
+
+def is_transferred(zone: Manifest | None) -> WaitState:
+    """Check that a secondary zone is served. A failed transfer ends the wait, because it rarely passes by itself."""
+    condition = find_condition(zone or {}, "Programmed")
+    if zone is None or condition is None or not is_current(zone, condition):
+        return is_served(zone)
+    error = secondary_status(zone).get("error")
+    if error:
+        return WaitState(False, error, terminal=True)
+    requested = zone["spec"].get("secondary", {}).get("retransfer")
+    if requested not in (None, secondary_status(zone).get("retransfer")):
+        return WaitState(False, "waiting for the transfer")
+    return is_served(zone)
+
+
+def has_tried_transfer(zone: Manifest | None) -> WaitState:
+    """Check that a new secondary zone is served, or is accepted and has a transfer error."""
+    return WaitState(True) if zone is not None and secondary_status(zone).get("error") else is_served(zone)
+
+
+def with_primaries(request: ZoneRequest, primaries: Sequence[str], key_text: str | None) -> ZoneRequest:
+    """Add the servers that the user entered. The RFC 2136 provider updates one, and a hosted zone copies from them.
+
+    Raises CommandError.
+    """
+    is_connected = request.provider is not None and request.provider.name == RFC2136.name
+    if not primaries or not is_connected:
+        return replace(request, primaries=primaries)
+    key = None if key_text is None else parse_primary_key(key_text)
+    return replace(request, connection=parse_connection(only_primary(primaries), key))
+
+
+def only_primary(primaries: Sequence[str]) -> str:
+    """Return the server that receives a connected zone's updates. Raises CommandError if there are several."""
+    if len(primaries) > 1:
+        raise CommandError(f"updates go to one server, got {', '.join(primaries)}; give only the primary")
+    return primaries[0]
+
+
+async def create_with_key(
+    client: Client,
+    manifests: Sequence[Manifest],
+    key_text: str | None,
+    connection: ServerConnection | None = None,
+    *,
+    dry_run: bool = False,
+) -> Manifest:
+    """Like `create_zone`, but first store a secondary zone's TSIG key, and add a reference to the Zone's manifest."""
+    if key_text is None or connection:
+        return await create_zone(client, manifests, connection, dry_run=dry_run)
+
+    zone = manifests[-1]
+    secret = _build_secret(zone, key_text)
+    zone["spec"]["secondary"]["tsigSecretRef"] = {"name": secret["metadata"]["name"]}
+    await create_zone(client, manifests, dry_run=True)
+    await store_generated(client, SECRETS, secret, dry_run=dry_run)  # The first transfer already needs it.
+    try:
+        return await create_zone(client, manifests, dry_run=dry_run)
+    except KubeError:
+        if not dry_run:
+            await delete_generated_secret(client, zone)
+        raise
+
+
+async def set_primaries(
+    client: Client, zone: Manifest, primaries: Sequence[str], key_text: str | None = None, *, dry_run: bool = False
+) -> Manifest:
+    """Replace the primaries of a secondary zone, its TSIG key, or both. Return the Zone.
+
+    Empty `primaries` and a `key_text` of None keep the current values. Raises CommandError or KubeError.
+    """
+    domain, current = zone["spec"]["domainName"], zone["spec"].get("secondary")
+    if current is None:
+        raise CommandError(
+            f"{domain} is a primary zone; to make it a secondary, delete it and create it with --primary"
+        )
+    changes: Manifest = {"primaries": parse_primaries(primaries or current["primaries"])}
+    secret = None if key_text is None else _build_secret(zone, key_text)
+    await _allow_primaries(client, zone, changes["primaries"], dry_run=dry_run)
+    if secret is not None:
+        stored = (await store_generated(client, SECRETS, secret, dry_run=dry_run))["metadata"]
+        changes["tsigSecretRef"] = {"name": stored["name"], "revision": stored.get("resourceVersion")}
+    patch = {"spec": {"secondary": changes}}
+    return await client.patch_merge(ZONES, patch, **ObjectKey.parse(zone)._asdict(), dry_run=dry_run)
+
+
+async def request_retransfer(client: Client, zone: Manifest, *, dry_run: bool = False) -> Manifest:
+    """Ask for a full transfer, whatever the primary's serial is. Return the Zone. Raises CommandError or KubeError."""
+    if "secondary" not in zone["spec"]:
+        raise CommandError(f"{zone['spec']['domainName']} is a primary zone; only a secondary zone is transferred")
+    patch = {"spec": {"secondary": {"retransfer": format_micro_time(utc_now())}}}
+    return await client.patch_merge(ZONES, patch, **ObjectKey.parse(zone)._asdict(), dry_run=dry_run)
+
+
+async def _allow_primaries(client: Client, zone: Manifest, primaries: Sequence[str], *, dry_run: bool) -> None:
+    """Update the allow list of the zone's own ZoneClass. That of a shared class is the platform's decision."""
+    key = class_key(zone)
+    with suppress(Forbidden):  # The Zone's status then reports a primary that is not allowed.
+        zone_class = parse_zone_class(await client.get(ZONE_CLASSES, **key._asdict()))
+        if (refusal := find_disallowed(zone_class, primaries)) is None:
+            return
+        if not is_dedicated(zone_class, zone["spec"]["domainName"]):
+            raise CommandError(refusal)
+        patch = {"spec": {"parameters": {"allowedPrimaries": allow_list(primaries)}}}
+        await client.patch_merge(ZONE_CLASSES, patch, **key._asdict(), dry_run=dry_run)
+
+
+def _build_secret(zone: Manifest, key_text: str) -> Manifest:
+    return build_secret(ObjectKey.parse(zone), zone["spec"]["domainName"], parse_primary_key(key_text))

@@ -1,0 +1,434 @@
+"""Planning and applying changes to the settings of zones.
+
+Settings are stored in the ZoneClass, which several zones can share. A plan lists each zone that it changes.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Final
+
+from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
+from controllers.providers.hosted.parameters import ZoneHeader, add_transfer_rules
+from kube.client import Client
+from kube.errors import Conflict, Forbidden, NotFound
+from kube.objects import ObjectKey
+from operations.change.builder import ApexError, head_from_parameters
+from operations.change.records import (
+    Change,
+    ZoneEditor,
+    apply_changes,
+    check_changes,
+    format_diff,
+    is_served,
+    wait_for_changes,
+)
+from operations.output.errors import CommandError
+from operations.read.apex import build_apex_records, published_by_key, read_snapshot
+from operations.read.conditions import ConditionGoal, WaitState
+from operations.read.glue import build_glue
+from operations.read.manifests import Manifest, class_key, zone_ref_key
+from operations.read.published import is_generated
+from operations.read.setting import (
+    ALLOW_TRANSFER,
+    DNSSEC,
+    NAME_SERVERS,
+    NOTIFY,
+    SETTINGS,
+    Edits,
+    ListMode,
+    edit_spec,
+    is_up_to_primary,
+    normalize,
+    validate_hosted,
+)
+from operations.read.store import Owner, Record, dnssec_status, find_owner, list_records
+from operations.read.values import InputError
+from operations.read.views import server_group_of
+from operations.read.waiting import wait_for
+from operations.zones.lifecycle import zones_of_class
+from zonemodel.hosted_zone import SOA, HostedZoneSpec, Transfer
+from zonemodel.name import Fqdn, ancestors, relative_to
+
+FIELD_MANAGER: Final = "dns-api-zone"
+SYSTEM_NAMESPACE: Final = "dns-api-system"
+
+
+@dataclass(frozen=True, slots=True)
+class SettingChange:
+    label: str
+    old: list[str]
+    new: list[str]
+
+    def format_lines(self) -> list[str]:
+        if sorted(self.old) == sorted(self.new):
+            return [f"~ {self.label}: {' '.join(self.new)} (new order)"]
+        removed = [f"- {self.label}: {each}" for each in self.old if each not in self.new]
+        return removed + [f"+ {self.label}: {each}" for each in self.new if each not in self.old]
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneEffect:
+    """What a change of settings does to one zone.
+
+    Attributes:
+        is_requested: False for a zone that changes only because it shares the ZoneClass.
+        header: The new SOA, name servers and transfer rules, or None if they stay as they are.
+        lines: The records that stop and start being served.
+        changes: The edits to RecordSets that would otherwise hide a name server's new addresses.
+    """
+
+    zone: Manifest
+    is_requested: bool
+    header: ZoneHeader | None = None
+    lines: Sequence[str] = ()
+    changes: Sequence[Change] = ()
+    notes: Sequence[str] = ()
+
+    @property
+    def domain(self) -> str:
+        return str(self.zone["spec"]["domainName"])
+
+
+@dataclass(frozen=True, slots=True)
+class SettingsPlan:
+    """A change to one ZoneClass. `may_hide_zones` is set if the user cannot list all Zones that can use it."""
+
+    zone_class: Manifest
+    spec: Manifest
+    zones: Sequence[ZoneEffect] = field(default_factory=list)
+    may_hide_zones: bool = False
+
+    @property
+    def key(self) -> ObjectKey:
+        return ObjectKey.parse(self.zone_class)
+
+    @property
+    def owner(self) -> Owner | None:
+        return find_owner(self.zone_class)
+
+    @property
+    def settings(self) -> list[SettingChange]:
+        old = normalize(self.zone_class["spec"])
+        changes = (SettingChange(each.label, each.shown(old), each.shown(self.spec)) for each in SETTINGS.values())
+        return [each for each in changes if each.old != each.new]
+
+    @property
+    def record_changes(self) -> list[Change]:
+        return [change for each in self.zones for change in each.changes]
+
+    @property
+    def is_empty(self) -> bool:
+        return not self.settings and not self.record_changes
+
+    @property
+    def others(self) -> str:
+        """A description of the zones that change although the user did not name them, or an empty string."""
+        if not self.settings:
+            return ""
+        if self.may_hide_zones:
+            return "zones that you cannot list"
+        return ", ".join(each.domain for each in self.zones if not each.is_requested)
+
+    @property
+    def token(self) -> str:
+        """A digest that differs if anything that the plan shows does."""
+        effects = [(each.domain, each.lines) for each in self.zones]
+        return hashlib.sha256(repr((self.settings, effects, self.others)).encode()).hexdigest()
+
+
+async def read_class(client: Client, zone: Manifest) -> Manifest:
+    """Return a Zone's class. Raises CommandError if it is missing or the user cannot read it."""
+    key, subject = class_key(zone), f"the settings of {zone['spec']['domainName']}"
+    try:
+        return await client.get(ZONE_CLASSES, **key._asdict())
+    except Forbidden:
+        raise CommandError(f"{subject} are in ZoneClass {key}, which you cannot read; ask its owner") from None
+    except NotFound:
+        raise CommandError(f"{subject} were in ZoneClass {key}, which no longer exists; create it again") from None
+
+
+async def read_shared_domains(client: Client, zone: Manifest, zone_class: Manifest) -> list[str]:
+    """Return the domains of the other zones that use a Zone's class, as far as the user can list them."""
+    with suppress(Forbidden):
+        users = await zones_of_class(client, zone_class)
+        return [each["spec"]["domainName"] for each in users if ObjectKey.parse(each) != ObjectKey.parse(zone)]
+    return []
+
+
+async def plan_settings(
+    client: Client, zones: Sequence[Manifest], edits: Edits, mode: ListMode = ListMode.REPLACE
+) -> list[SettingsPlan]:
+    """Return one plan for each ZoneClass of `zones`. Raises CommandError, which is an InputError for a bad value."""
+    by_class: dict[ObjectKey, dict[ObjectKey, Manifest]] = {}
+    for zone in zones:
+        _require_supported(zone, edits)
+        by_class.setdefault(class_key(zone), {})[ObjectKey.parse(zone)] = zone
+    return [await _plan_class(client, requested, edits, mode) for requested in by_class.values()]
+
+
+def _require_supported(zone: Manifest, edits: Edits) -> None:
+    for setting in (SETTINGS[name] for name in edits):
+        if not setting.applies_to(zone):
+            subject = f"zone {zone['spec']['domainName']} uses {zone['spec']['provider']['name']}"
+            fix = "; change it at that provider" if setting.is_hosted_only else ""
+            raise InputError(setting.name, f"{subject}, for which dns-api has no setting {setting.label!r}{fix}")
+        if setting is DNSSEC and zone["spec"].get("catalog"):
+            raise InputError(setting.name, "a catalog zone is never signed; name one of its members instead")
+        if is_up_to_primary(setting, zone):
+            domain = zone["spec"]["domainName"]
+            fix = f"change the setting {setting.label!r} on its primary, or"
+            raise InputError(
+                setting.name,
+                f"{domain} is a secondary zone",
+                f"{fix} convert it to a primary zone",
+                cli_fix=f"{fix} run `dns-api zone convert {domain}`",
+            )
+
+
+async def _plan_class(
+    client: Client, requested: dict[ObjectKey, Manifest], edits: Edits, mode: ListMode
+) -> SettingsPlan:
+    first = next(iter(requested.values()))
+    zone_class = await read_class(client, first)
+    plan = SettingsPlan(zone_class, edit_spec(zone_class["spec"], edits, mode))
+    affected = dict(requested)
+    try:
+        affected |= {ObjectKey.parse(each): each for each in await zones_of_class(client, zone_class)}
+    except Forbidden:
+        plan = replace(plan, may_hide_zones=True)
+    effects = [ZoneEffect(zone, key in requested) for key, zone in affected.items()]
+    if not any(SETTINGS[name].is_hosted_only for name in edits):
+        return replace(plan, zones=effects)
+
+    validate_hosted(plan.spec)
+    # Only addresses that the user has entered now may replace those of a RecordSet.
+    entered = [NAME_SERVERS.parse(each) for each in edits.get(NAME_SERVERS.name, ()) if "=" in each]
+    readdressed = frozenset(each["name"] for each in entered if mode is not ListMode.REMOVE)
+    records = await list_records(client, list(affected.values()), first["metadata"]["namespace"])
+    for index, effect in enumerate(effects):
+        key = ObjectKey.parse(effect.zone)
+        own = [each for each in records if zone_ref_key(each.manifest) == key]
+        effects[index] = plan_zone(effect, zone_class["spec"], plan.spec, own, readdressed)
+    return replace(plan, zones=effects)
+
+
+def plan_zone(
+    effect: ZoneEffect, old_spec: Manifest, new_spec: Manifest, records: Sequence[Record], readdressed: frozenset[str]
+) -> ZoneEffect:
+    """Compare what a hosted zone serves with two specs of its class. Raises InputError if it cannot use the new one."""
+    zone, domain = effect.zone, Fqdn(effect.domain)
+    if not effect.is_requested and not zone.get("status", {}).get("nameServers"):
+        return effect  # A Zone that is not served, perhaps another tenant's, must not block the change.
+    old = new = head_from_parameters(new_spec["parameters"], domain)
+    with suppress(ApexError):  # The change may repair a class that is invalid.
+        old = head_from_parameters(old_spec["parameters"], domain)
+    if is_generated(zone):  # Its NS records do not come from the class.
+        reaches_members = zone["spec"].get("catalog") and new.transfer != old.transfer
+        remarks = [f"the transfer rules also apply to every zone that {domain} lists"] if reaches_members else []
+        return replace(effect, header=None if new.transfer == old.transfer else new, notes=remarks)
+    for server in set(new.name_servers) - set(old.name_servers):
+        _check_name_server(server.name, server.addresses, domain, records)
+    changes, notes = _plan_addresses(zone, old, new, records, readdressed if effect.is_requested else frozenset())
+
+    header = None if new == old else new
+    return replace(
+        effect, header=header, lines=_compare(zone, old, new, records, changes), changes=changes, notes=notes
+    )
+
+
+def _compare(
+    zone: Manifest, old: ZoneHeader, new: ZoneHeader, records: Sequence[Record], changes: Sequence[Change]
+) -> list[str]:
+    replaced = {each.record.key for each in changes}
+    remaining = [each for each in records if each.key not in replaced] + [each.new for each in changes if each.new]
+    before, after = _format_apex(zone, old, records), _format_apex(zone, new, remaining)
+    for change in changes:
+        before += change.old.format_lines() if change.old else ()
+        after += change.new.format_lines() if change.new else ()
+    return format_diff(before, after)
+
+
+def _format_apex(zone: Manifest, header: ZoneHeader, records: Sequence[Record]) -> list[str]:
+    apex = build_apex_records(zone, header, None, records)
+    return [f"{each.fqdn} {each.ttl} {each.type} {value}" for each in apex for value in each.values]
+
+
+def _check_name_server(server: str, addresses: Sequence[str], domain: Fqdn, records: Sequence[Record]) -> None:
+    name = relative_to(Fqdn(server), domain)
+    if name is None:
+        return
+    if not addresses:
+        raise InputError(NAME_SERVERS.name, f"{server} is inside {domain}, so it needs an address: {server}=ADDRESS")
+    published = published_by_key(records)
+    # RFC 2181 section 10.3 and RFC 6672 section 2.4.
+    for key in ((name, "CNAME"), *((each, "DNAME") for each in (*ancestors(name), "@") if name != "@")):
+        if key in published:
+            raise InputError(
+                NAME_SERVERS.name, f"{server} cannot be a name server while {published[key]} exists; delete it first"
+            )
+
+
+def _plan_addresses(
+    zone: Manifest, old: ZoneHeader, new: ZoneHeader, records: Sequence[Record], readdressed: frozenset[str]
+) -> tuple[list[Change], list[str]]:
+    """Make the RecordSets at name servers follow their new addresses, since they take precedence over the ZoneClass."""
+    editor = ZoneEditor(zone, records, zone["metadata"]["namespace"])
+    old_glue, new_glue = (build_glue(each, class_key(zone)) for each in (old, new))
+    changes, notes = list[Change](), list[str]()
+    for key, record in published_by_key(records).items():
+        wanted = new_glue.get(key)
+        is_setting = wanted is not None or key in old_glue
+        if record.fqdn not in readdressed or not is_setting:
+            continue
+        if wanted and set(wanted.rdatas) == set(record.rdatas):
+            continue
+        if not editor.is_own(record):
+            manager = record.owner.name if record.owner else f"namespace {record.key.namespace}"
+            notes.append(f"{record} keeps its addresses, because {manager} manages it")
+        elif wanted:
+            changes += editor.set(record.name, record.type, wanted.values)
+        else:
+            changes.append(editor.remove(record))
+    return changes, notes
+
+
+async def check_settings(client: Client, plan: SettingsPlan) -> Manifest:
+    """Let the API server validate and authorize a plan, and return the ZoneClass that would result. Raises KubeError."""
+    await check_changes(client, plan.record_changes, FIELD_MANAGER)
+    return await _write_class(client, plan, dry_run=True)
+
+
+async def _write_class(client: Client, plan: SettingsPlan, *, dry_run: bool) -> Manifest:
+    if not plan.settings:
+        return plan.zone_class
+    while True:
+        live = await client.get(ZONE_CLASSES, **plan.key._asdict())
+        if live["spec"] != plan.zone_class["spec"]:
+            raise CommandError(f"ZoneClass {plan.key} changed after the plan was made; try again")
+        with suppress(Conflict):  # Its status is written concurrently.
+            desired = live | {"spec": plan.spec}
+            return await client.update(ZONE_CLASSES, desired, dry_run=dry_run, field_manager=FIELD_MANAGER)
+
+
+@dataclass(frozen=True, slots=True)
+class AppliedSettings:
+    plan: SettingsPlan
+    zone_class: Manifest
+    written: Sequence[Change]
+
+
+async def apply_settings(client: Client, plan: SettingsPlan) -> AppliedSettings:
+    """Write a plan that has passed `check_settings`. Raises CommandError after a concurrent edit."""
+    zone_class = await _write_class(client, plan, dry_run=False)
+    written = await apply_changes(client, plan.record_changes, FIELD_MANAGER, is_checked=True)
+    return AppliedSettings(plan, zone_class, written)
+
+
+async def wait_for_settings(
+    client: Client, applied: AppliedSettings, timeout_s: float, system_namespace: str = SYSTEM_NAMESPACE
+) -> list[str]:
+    """Wait until the requested zones are served with the new settings. Returns a message for each problem."""
+    accepted = ConditionGoal("Accepted").evaluate
+    problems = await wait_for(client, ZONE_CLASSES, [applied.zone_class], accepted, timeout_s)
+    for effect in applied.plan.zones:
+        if effect.is_requested and effect.header and not problems:
+            problems = await _wait_for_header(client, effect.zone, effect.header, timeout_s, system_namespace)
+    return problems or await wait_for_changes(client, applied.written, timeout_s)
+
+
+async def read_catalog_rules(client: Client, zone: Manifest) -> list[Transfer]:
+    """Return the transfer rules that a hosted zone inherits from catalogs, as far as the user can read them."""
+    rules: list[Transfer] = []
+    if zone["spec"].get("catalog"):
+        return rules
+    with suppress(Forbidden):
+        for other in (await client.list(ZONES, namespace=class_key(zone).namespace)).items:
+            is_catalog = other["spec"].get("catalog") and server_group_of(other) == server_group_of(zone)
+            if is_catalog and (snapshot := await read_snapshot(client, other)):
+                rules.append(Transfer.model_validate(snapshot["spec"].get("transfer", {})))
+    return rules
+
+
+async def read_inherited_settings(client: Client, zone: Manifest) -> dict[str, list[str]]:
+    """Return the values that catalogs add to a zone's settings, by setting name. Settings without any are left out."""
+    rules = await read_catalog_rules(client, zone) if ALLOW_TRANSFER.applies_to(zone) else []
+    inherited = {
+        ALLOW_TRANSFER.name: {entry for each in rules for entry in each.allow},
+        NOTIFY.name: {entry for each in rules for entry in each.notify},
+    }
+    return {name: sorted(values) for name, values in inherited.items() if values}
+
+
+async def _wait_for_header(
+    client: Client, zone: Manifest, header: ZoneHeader, timeout_s: float, system_namespace: str
+) -> list[str]:
+    from operations.diagnose.zone_servers import list_ready_servers  # Loads the controllers.
+
+    # The Zone's conditions do not tell which generation of the class they describe, but the snapshot does.
+    if snapshot := await read_snapshot(client, zone):
+        live: list[str] = []
+        with suppress(Forbidden):
+            live = [each.name for each in await list_ready_servers(client, system_namespace, server_group_of(zone))]
+        if is_generated(zone):
+            published = HostedZoneSpec.model_validate({**snapshot["spec"], "recordSets": ()})
+            header = replace(header, soa=published.soa or header.soa, name_servers=published.name_servers)
+        header = add_transfer_rules(header, await read_catalog_rules(client, zone))
+        check = partial(check_snapshot, header, live)
+        if problems := await wait_for(client, HOSTED_ZONES, [snapshot], check, timeout_s):
+            return problems
+
+    if is_generated(zone):
+        return []
+
+    def has_name_servers(obj: Manifest | None) -> WaitState:
+        reported = set((obj or {}).get("status", {}).get("nameServers", ()))
+        return WaitState(True) if reported == {each.name for each in header.name_servers} else _not_yet(obj)
+
+    return await wait_for(client, ZONES, [zone], has_name_servers, timeout_s)
+
+
+def _not_yet(zone: Manifest | None) -> WaitState:
+    return replace(is_served(zone), reached=False)
+
+
+def check_snapshot(header: ZoneHeader, live_servers: Sequence[str], snapshot: Manifest | None) -> WaitState:
+    """Check that a HostedZone has `header`, and that all `live_servers`, or else any server, have loaded it."""
+    if snapshot is None:
+        return WaitState(False, "it was deleted", terminal=True)
+    spec = snapshot["spec"]
+    if not _has_header(spec, header):
+        return WaitState(False, "the manager has not published the new settings")
+    reports = snapshot.get("status", {}).get("servers") or ()
+    generation = snapshot["metadata"]["generation"]
+    current = {each["name"] for each in reports if each["observedGeneration"] == generation and not each.get("message")}
+    return WaitState(bool(current) and current.issuperset(live_servers), "not all name servers have loaded it")
+
+
+def _has_header(spec: Manifest, header: ZoneHeader) -> bool:
+    servers = {each["name"]: set(each.get("addresses", ())) for each in spec.get("nameServers", ())}
+    transfer = Transfer.model_validate(spec.get("transfer", {}))
+    return (
+        SOA.model_validate(spec["soa"]) == header.soa
+        and servers == {each.name: set(each.addresses) for each in header.name_servers}
+        and set(transfer.allow) == set(header.transfer.allow)
+        and set(transfer.notify) == set(header.transfer.notify)
+    )
+
+
+def is_signed(zone: Manifest | None) -> WaitState:
+    status, state = dnssec_status(zone or {}), is_served(zone)
+    if status.get("phase") == "Error":
+        return WaitState(False, status["nextAction"], terminal=True)
+    # The first step gets its time when every name server has the signed zone.
+    pending = is_disabling(zone).reached or (status["phase"] == "Signing" and not status.get("nextActionTime"))
+    return WaitState(not pending, status.get("nextAction", "not signed yet")) if state.reached else state
+
+
+def is_disabling(zone: Manifest | None) -> WaitState:
+    status = dnssec_status(zone or {})
+    return WaitState(status.get("phase") in (None, "Disabling"), status.get("nextAction", ""))
