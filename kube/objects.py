@@ -181,17 +181,17 @@ class ObjectMeta:
         object.__setattr__(self, "key", ObjectKey(self.namespace, self.name))
 
     @classmethod
-    def parse(cls, obj: Mapping[str, Any], *, all_annotations: bool = False) -> ObjectMeta:
+    def parse(cls, obj: Mapping[str, Any], *, all_annotations: bool = False, limit_entries: bool = True) -> ObjectMeta:
         """Parse an object's metadata, using zero values for missing fields.
 
         Only the annotations that dns-api reads are kept, because others can take megabytes of memory. Set
         `all_annotations` for an object that only dns-api creates and that it writes back whole.
 
         Raises:
-            ValueError: The object has no name, or more than MAX_METADATA_ENTRIES entries in a field.
+            ValueError: The object has no name or, with `limit_entries`, more than MAX_METADATA_ENTRIES entries in a field.
         """
         metadata = _require_metadata(obj)
-        if problem := find_oversized_metadata(metadata):
+        if limit_entries and (problem := find_oversized_metadata(metadata)):
             raise ValueError(problem)
         get = metadata.get
         managed_fields = get("managedFields") or []

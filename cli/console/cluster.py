@@ -24,6 +24,7 @@ from operations.read.conditions import find_condition, get_conditions
 from operations.read.hostnames import RequestedHostname, list_endpoints, requested_hostnames
 from operations.read.identity import Identity, read_identity
 from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.objects import StoredZone
 from operations.read.reader import Reader, is_partial
 from operations.read.store import DISABLED, LIVE, NEEDS_CONFIRMATION, Record, list_records, summarize_status
 from operations.read.switches import describe_denied_checks
@@ -73,7 +74,7 @@ class Cluster(Reader):
         if tasks:
             await asyncio.wait(tasks)
 
-    async def zone(self, path: Mapping[str, str]) -> Manifest:
+    async def zone(self, path: Mapping[str, str]) -> StoredZone:
         zone = await self.read_zone(ObjectKey(path["namespace"], path["zone"]))
         if self._zone_namespaces is not None:
             self._zone_namespaces.add(path["namespace"])

@@ -24,6 +24,7 @@ from operations.imports.gather import gather, missing_settings
 from operations.output.errors import CommandError
 from operations.read.apex import ApexRecord
 from operations.read.manifests import zone_ref_key
+from operations.read.objects import StoredZone, parse_each
 from operations.read.published import is_generated
 from operations.read.reader import is_partial
 from operations.read.registrar import build_delegation
@@ -57,7 +58,7 @@ async def zones(request: Request) -> Page | Redirect:
         except (CommandError, Forbidden, NotFound) as error:
             errors["zone"] = error.plain if isinstance(error, CommandError) else error.message
     try:
-        found, is_limited = await cluster.list_objects(ZONES), False
+        found, is_limited = parse_each(StoredZone.parse, await cluster.list_objects(ZONES)), False
     except Forbidden:
         found, is_limited = await cluster.list_zones(), True
     cluster.note_zones(found)

@@ -30,6 +30,7 @@ from operations.output.table import TableWriter
 from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.glue import glue_of, read_zone_class
 from operations.read.manifests import Manifest, ManifestFormat, dump_manifests, zone_ref_key
+from operations.read.objects import StoredZone
 from operations.read.reader import CachingReader, Reader, is_partial
 from operations.read.routing import NO_EDIT, RoutingEdit, routing_of
 from operations.read.search import has_value
@@ -491,7 +492,7 @@ def _parse_listed_type(text: str) -> str:
 
 async def _select_scope(
     client: Client, namespace: str, zone: str | None, name: str | None
-) -> tuple[list[Manifest], OwnerName]:
+) -> tuple[list[StoredZone], OwnerName]:
     """Return the Zones to list, and the relative name at the top of the subtree to list."""
     if zone:
         found = await get_zone(client, zone, namespace, partial=True)

@@ -19,6 +19,7 @@ from kube.text import pluralize
 from operations.change.waiting import with_progress
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.store import find_owner, get_zone
 from operations.read.waiting import wait_for
 from operations.zones.connection import change_connection, uses_own_server
@@ -89,7 +90,7 @@ def change_source(names: Sequence[str], source: SecondaryFlags, flags: WriteFlag
                 f"changes to {zone['spec']['domainName']} {'would be' if flags.dry_run else 'are'} sent to {server}"
             )
         changed = [await set_source(client, each, dry_run=flags.dry_run) for each in zones if not uses_own_server(each)]
-        for zone in changed:
+        for zone in map(StoredZone.parse, changed):
             verb = "would be" if flags.dry_run else "is"
             primaries = ", ".join(zone["spec"]["secondary"]["primaries"])
             flags.report(f"zone {zone['spec']['domainName']} {verb} transferred from {primaries}")

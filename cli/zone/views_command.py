@@ -14,6 +14,7 @@ from kube.client import Client
 from kube.objects import ObjectKey
 from operations.output.table import TableWriter
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.store import get_zone
 from operations.read.views import (
     NONE,
@@ -59,7 +60,7 @@ def sources_command(
     async def run(client: Client) -> int:
         zone = await get_zone(client, name, connection.namespace)
         if edits:
-            zone = await _patch(client, zone, build_sources_patch(zone, edits), force, flags)
+            zone = StoredZone.parse(await _patch(client, zone, build_sources_patch(zone, edits), force, flags))
         if flags.output is OutputFormat.TABLE:
             typer.echo("\n".join(TableWriter().format_rows(source_rows(zone))))
         flags.print_manifests([zone])
@@ -92,7 +93,7 @@ def include_command(
     async def run(client: Client) -> int:
         zone = await get_zone(client, name, connection.namespace)
         patch = await build_include_patch(client, zone, None if other == NONE else other)
-        zone = await _patch(client, zone, patch, force, flags)
+        zone = StoredZone.parse(await _patch(client, zone, patch, force, flags))
         if flags.wait and not flags.dry_run:
             for problem in await wait_for_included_records(client, zone, flags.timeout_s):
                 typer.echo(f"warning: {problem}", err=True)

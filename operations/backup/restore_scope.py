@@ -24,6 +24,7 @@ from operations.backup.archive import IDENTITIES, RESOURCES, Object, Objects, re
 from operations.change.records import format_diff
 from operations.output.errors import CommandError
 from operations.read.manifests import class_key, zone_ref_key
+from operations.read.objects import StoredZone, parse_each
 from operations.read.store import Record, choose_zone, derivation_in, dnssec_status
 from zonemodel.name import Fqdn
 
@@ -39,7 +40,7 @@ def is_generated(record_set: Object) -> bool:
 
 def find_saved_zone(backup: Objects, text: str, *, destructive: bool = False) -> ObjectKey:
     """Find a Zone by NAMESPACE/NAME, name, domain or network. Raises CommandError."""
-    zone = choose_zone(list(backup[ZONES].values()), text, "", destructive=destructive)
+    zone = choose_zone(parse_each(StoredZone.parse, backup[ZONES].values()), text, "", destructive=destructive)
     if zone is None:
         choices = ", ".join(map(str, sorted(backup[ZONES]))) or "none"
         raise CommandError(f"no Zone in the backup matches {text}; choose one of: {choices}")

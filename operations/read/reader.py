@@ -17,10 +17,21 @@ from kube.errors import Forbidden, Invalid, KubeError, NotFound, ResourceNotServ
 from kube.objects import ObjectKey, ResourceRef
 from operations.output.notices import warn
 from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.objects import SharedZone, StoredZone, parse_each, parse_required
 
 
 def is_partial(obj: Mapping[str, Any]) -> bool:
     return "partial" in obj
+
+
+async def fetch_zone(client: Client, key: ObjectKey) -> StoredZone:
+    """Get a Zone. Raises KubeError, or CommandError if it is malformed."""
+    return parse_required(StoredZone.parse, await client.get(ZONES, **key._asdict()))
+
+
+async def fetch_zones(client: Client, namespace: str = "") -> list[StoredZone]:
+    """List the Zones of one namespace, or of all. Raises KubeError."""
+    return parse_each(StoredZone.parse, (await client.list(ZONES, namespace=namespace)).items)
 
 
 class Reader:
@@ -30,7 +41,7 @@ class Reader:
         self.client, self.namespace = client, namespace
         self.other_namespaces: tuple[str, ...] = ()
         """Further namespaces of a person who is in several groups."""
-        self.partial_zones: dict[ObjectKey, Manifest] = {}
+        self.partial_zones: dict[ObjectKey, StoredZone] = {}
 
     async def list_objects(self, ref: ResourceRef, namespace: str = "") -> list[Manifest]:
         return list((await self.client.list(ref, namespace=namespace)).items)
@@ -55,13 +66,13 @@ class Reader:
             raise errors[0]
         return lists
 
-    async def list_zones(self) -> list[Manifest]:
+    async def list_zones(self) -> list[StoredZone]:
         """List all Zones or, without that permission, those that the user's namespace contains or has a part in."""
         with suppress(Forbidden):
-            return await self.list_objects(ZONES)
-        zones, used = dict[ObjectKey, Manifest](), set[ObjectKey]()
+            return parse_each(StoredZone.parse, await self.list_objects(ZONES))
+        zones, used = dict[ObjectKey, StoredZone](), set[ObjectKey]()
         with suppress(Forbidden):
-            zones = {ObjectKey.parse(each): each for each in await self._list_own(ZONES)}
+            zones = {each.key: each for each in parse_each(StoredZone.parse, await self._list_own(ZONES))}
         try:
             used = {ObjectKey(*zone_ref_key(each)) for each in await self._list_own(RECORD_SETS)}
         except Forbidden:
@@ -84,11 +95,11 @@ class Reader:
                 warn(f"skipped the shared Zone {key}: {error.message}")
         return list(zones.values())
 
-    async def read_zone(self, key: ObjectKey) -> Manifest:
-        """Return a Zone, which is partial if the user cannot read it. Raises NotFound or Forbidden."""
+    async def read_zone(self, key: ObjectKey) -> StoredZone:
+        """Return a Zone, which is a SharedZone if the user cannot read it. Raises NotFound or Forbidden."""
         if key not in self.partial_zones:
             try:
-                return await self.client.get(ZONES, **key._asdict())
+                return await fetch_zone(self.client, key)
             except Forbidden:
                 if key not in await self._find_shared_zones():
                     if (spec := await self._discover_zone(key)) is None:
@@ -97,7 +108,7 @@ class Reader:
         return self.partial_zones[key]
 
     def _remember_zone(self, key: ObjectKey, spec: Manifest) -> None:
-        self.partial_zones[key] = {"partial": True, "metadata": key._asdict(), "spec": spec}
+        self.partial_zones[key] = SharedZone.from_hint(key, spec)
 
     async def _find_shared_zones(self) -> set[ObjectKey]:
         """Return the Zones that the embedded API server says are shared with the user. Kubernetes names none."""

@@ -25,14 +25,15 @@ from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone import Secondary, describe_read_only
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
-from kube.objects import ObjectKey
+from kube.objects import ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.output.notices import warn
 from operations.read.classless import classless_name
 from operations.read.conditions import find_condition, is_current
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.reader import Reader, is_partial
+from operations.read.objects import StoredZone, parse_meta
+from operations.read.reader import Reader, fetch_zones, is_partial
 from operations.read.routing import format_health, format_routing, weighted_values
 from operations.read.values import REVERSE_SUFFIXES, InputError, parse_domain, parse_name
 from zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn, relative_to, validate_owner_name
@@ -185,6 +186,25 @@ class Record:
     def key(self) -> ObjectKey:
         return ObjectKey.parse(self.manifest)
 
+    @cached_property
+    def meta(self) -> ObjectMeta:
+        return parse_meta(self.manifest)
+
+    @property
+    def zone_key(self) -> ObjectKey:
+        return ObjectKey(*zone_ref_key(self.manifest))
+
+    @property
+    def options(self) -> Mapping[str, Any]:
+        """`spec.options`, whose shape the provider defines."""
+        return self.manifest["spec"].get("options") or {}
+
+    @property
+    def adoption(self) -> Mapping[str, Any] | None:
+        """`spec.adoption`, whose shape the provider defines."""
+        adoption: Mapping[str, Any] | None = self.manifest["spec"].get("adoption")
+        return adoption
+
     @property
     def name(self) -> OwnerName:
         return OwnerName(self.manifest["spec"]["name"])
@@ -297,18 +317,20 @@ async def list_records(
     return sorted(records, key=lambda each: (each.fqdn.split(".")[::-1], each.type))
 
 
-def _is_called(zone: Manifest, text: str) -> bool:
+def _is_called(zone: StoredZone, text: str) -> bool:
     return bool(zone["metadata"]["name"] == text or zone["spec"]["domainName"] == parse_domain(text))
 
 
-def _report_other_views(zone: Manifest, text: str, others: Sequence[str], *, destructive: bool) -> None:
+def _report_other_views(zone: StoredZone, text: str, others: Sequence[str], *, destructive: bool) -> None:
     if destructive:
         names = ", ".join([str(ObjectKey.parse(zone)), *others])
         raise InputError("zone", f"{text} has several views; specify one of {names} as the zone")
     warn(f"using the view {text}; for another view of this domain, name it: {', '.join(others)}")
 
 
-def choose_zone(zones: Sequence[Manifest], text: str, namespace: str, *, destructive: bool = False) -> Manifest | None:
+def choose_zone(
+    zones: Sequence[StoredZone], text: str, namespace: str, *, destructive: bool = False
+) -> StoredZone | None:
     """Return the Zone that a user means by NAMESPACE/NAME, a name, a domain or a network, or None if none matches.
 
     Every command names a zone by this rule. A Zone in `namespace` is preferred, and a name wins over a domain.
@@ -334,7 +356,7 @@ def choose_zone(zones: Sequence[Manifest], text: str, namespace: str, *, destruc
     return zone
 
 
-def _is_moving_in(zone: Manifest, zones: Sequence[Manifest]) -> bool:
+def _is_moving_in(zone: StoredZone, zones: Sequence[StoredZone]) -> bool:
     """Whether a Zone is the destination of a move from one of `zones`, which is still the one to edit."""
     source = _annotations(zone).get(MOVE_FROM)
     if source is None or MOVE_FINISH in _annotations(zone):
@@ -343,7 +365,7 @@ def _is_moving_in(zone: Manifest, zones: Sequence[Manifest]) -> bool:
     return any(ObjectKey.parse(each) == key and MOVE_FROM not in _annotations(each) for each in zones)
 
 
-def _annotations(zone: Manifest) -> Mapping[str, str]:
+def _annotations(zone: StoredZone) -> Mapping[str, str]:
     return zone["metadata"].get("annotations") or {}
 
 
@@ -355,14 +377,14 @@ def _parse_qualified(text: str) -> ObjectKey | None:
 
 async def get_zone(
     client: Client, text: str, namespace: str, *, partial: bool = False, destructive: bool = False
-) -> Manifest:
+) -> StoredZone:
     """Find a Zone as `choose_zone` does. With `partial`, the user need not be allowed to read it. Raises CommandError."""
     reader, key = Reader(client, namespace), _parse_qualified(text)
     if key is None:
         zones = await reader.list_zones()
     else:
         try:
-            zones = await reader.list_objects(ZONES, key.namespace)
+            zones = await fetch_zones(client, key.namespace)
         except Forbidden:
             key = key._replace(name=parse_name(key.name))
             text, zones = str(key), [await reader.read_zone(key)]
@@ -383,13 +405,13 @@ async def _access_hint(client: Client) -> str:
     return "\n  you cannot list all Zones; specify another team's zone as NAMESPACE/NAME"
 
 
-async def infer_zone(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> Manifest:
+async def infer_zone(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> StoredZone:
     """Find the only Zone with the longest domain that contains a name or address. Raises InputError."""
     zones = await infer_zones(client, text, namespace, kind)
     return _choose([each for each in zones if not _is_moving_in(each, zones)], namespace)
 
 
-async def infer_zones(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> list[Manifest]:
+async def infer_zones(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> list[StoredZone]:
     """Find the Zones with the longest domain that contains a name or address, preferring `namespace`."""
     name, zones = parse_name(text), await Reader(client, namespace).list_zones()
     zones = [each for each in zones if _contains(each["spec"]["domainName"], text, kind)]
@@ -403,7 +425,7 @@ async def infer_zones(client: Client, text: str, namespace: str, kind: RecordTyp
     return _prefer_own([each for each in zones if each["spec"]["domainName"] == max(domains, key=len)], namespace)
 
 
-def _prefer_own(zones: list[Manifest], namespace: str) -> list[Manifest]:
+def _prefer_own(zones: list[StoredZone], namespace: str) -> list[StoredZone]:
     return [each for each in zones if each["metadata"]["namespace"] == namespace] or zones
 
 
@@ -417,7 +439,7 @@ def is_refused(zone: Manifest) -> bool:
     return (find_condition(zone, "Accepted") or {}).get("status") == "False" and not zone["status"].get("nameServers")
 
 
-def _choose(zones: list[Manifest], namespace: str) -> Manifest:
+def _choose(zones: list[StoredZone], namespace: str) -> StoredZone:
     zones = _prefer_own(zones, namespace)
     if len(zones) > 1:
         names = ", ".join(format_keys([ObjectKey.parse(each) for each in zones], namespace))

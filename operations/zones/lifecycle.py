@@ -33,7 +33,8 @@ from operations.read.connection import RFC2136
 from operations.read.identity import has_role
 from operations.read.installation import NAME_SERVER_LABEL, find_up_address
 from operations.read.manifests import Manifest, class_key
-from operations.read.reader import Reader
+from operations.read.objects import StoredZone
+from operations.read.reader import Reader, fetch_zones
 from operations.read.setting import NAME_SERVERS, edit_spec, validate_hosted
 from operations.read.store import choose_zone
 from operations.read.switches import read_switches
@@ -117,12 +118,12 @@ async def find_zone(
     server_group: str = "",
     *,
     destructive: bool = False,
-) -> Manifest | None:
+) -> StoredZone | None:
     """Return the namespace's Zone for a domain. Without a `name`, a `server_group` selects among its views.
 
     Raises CommandError if `name` is needed or has another domain.
     """
-    zones = (await client.list(ZONES, namespace=namespace)).items
+    zones = await fetch_zones(client, namespace)
     for zone in zones:
         if zone["metadata"]["name"] == name and zone["spec"]["domainName"] != domain:
             raise CommandError(

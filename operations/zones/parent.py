@@ -20,6 +20,7 @@ from operations.read.conditions import WaitState, find_condition, is_current
 from operations.read.glue import read_zone_class
 from operations.read.location import provider_of
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.published import is_generated
 from operations.read.reader import Reader, is_partial
 from operations.read.setting import DEFAULT, parse_seconds
@@ -45,7 +46,7 @@ async def _has_parent(client: Client, zone: Manifest, new_classes: Sequence[Mani
 
     Its grants need no check. Without one, only a hand-written delegation gets the Zone accepted, and that stays.
     """
-    zones: list[Manifest] = []
+    zones: list[StoredZone] = []
     with suppress(Forbidden):
         zones = await Reader(client, zone["metadata"]["namespace"]).list_zones()
     above = ancestors(zone["spec"]["domainName"])

@@ -188,7 +188,7 @@ async def _list_zones(reader: Reader) -> tuple[list[Manifest], bool]:
         zones, sees_all = await reader.list_objects(ZONES), True
     except Forbidden:
         with suppress(Forbidden):
-            zones = await reader.list_zones()
+            zones = [*await reader.list_zones()]
     # Another tenant must not be able to divert a trace by declaring a Zone that is refused.
     accepted = [each["spec"]["domainName"] for each in zones if not is_refused(each)]
 

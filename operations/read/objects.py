@@ -1,0 +1,137 @@
+"""Typed objects as the API server stores them. Code reads their fields, and uses the manifest only to write them back."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, TypeVar
+
+from pydantic import ValidationError
+
+from controllers.api.condition import Condition, find_condition
+from controllers.api.meta import NamespacedRef
+from controllers.api.zone import ZoneSpec, ZoneStatus
+from kube.objects import ObjectKey, ObjectMeta
+from operations.output.errors import CommandError
+from operations.output.escaping import escape_line
+from operations.output.notices import warn
+from operations.read.manifests import Manifest
+from zonemodel.name import Fqdn
+
+T = TypeVar("T")
+
+
+def parse_meta(manifest: Mapping[str, Any]) -> ObjectMeta:
+    """Parse all of an object's metadata. Unlike a controller, a command keeps nothing, so it needs no size limit."""
+    return ObjectMeta.parse(manifest, all_annotations=True, limit_entries=False)
+
+
+@dataclass(frozen=True)
+class StoredZone(dict[str, Any]):
+    """A Zone and the manifest that it was parsed from."""
+
+    meta: ObjectMeta
+    spec: ZoneSpec
+    status: ZoneStatus
+    manifest: Manifest = field(repr=False)
+
+    def __post_init__(self) -> None:
+        self.update(self.manifest)
+
+    @staticmethod
+    def parse(manifest: Mapping[str, Any]) -> StoredZone:
+        """Parse a Zone that is stored or about to be. Raises ValueError if it is malformed."""
+        if isinstance(manifest, StoredZone):
+            return manifest
+        spec = ZoneSpec.model_validate(manifest.get("spec") or {})
+        status = ZoneStatus.model_validate(manifest.get("status") or {})
+        return StoredZone(parse_meta(manifest), spec, status, dict(manifest))
+
+    @property
+    def key(self) -> ObjectKey:
+        return self.meta.key
+
+    @property
+    def deleting(self) -> bool:
+        return self.meta.deleting
+
+    @property
+    def domain(self) -> Fqdn:
+        return Fqdn(self.spec.domain_name)
+
+    @property
+    def class_key(self) -> ObjectKey:
+        """The key of the Zone's ZoneClass."""
+        return self.spec.zone_class_ref.resolve_key(self.meta.namespace)
+
+    @property
+    def provider_data(self) -> Mapping[str, Any]:
+        """`status.provider.data`, whose shape the provider defines. It is empty until the provider reports."""
+        if self.status.provider is None:
+            return {}
+        return self.status.provider.data or {}
+
+    def condition(self, condition_type: str) -> Condition | None:
+        return find_condition(self.status.conditions, condition_type)
+
+
+class SharedZone(StoredZone):
+    """Another team's Zone, which the user may publish in but cannot read. Only its domain and provider are known."""
+
+    @staticmethod
+    def from_hint(key: ObjectKey, known_spec: Mapping[str, Any]) -> SharedZone:
+        """Build the Zone from `domainName` and `provider`, which the API server tells its tenants."""
+        spec = ZoneSpec.model_validate({"zoneClassRef": NamespacedRef(name=""), **known_spec})
+        manifest = {"partial": True, "metadata": key._asdict(), "spec": known_spec}
+        return SharedZone(ObjectMeta(key.name, key.namespace), spec, ZoneStatus(), manifest)
+
+    @property
+    def class_key(self) -> ObjectKey:
+        raise self.unreadable_error()
+
+    def unreadable_error(self) -> CommandError:
+        return CommandError(f"you cannot read Zone {self.key}; ask its owner to run this command")
+
+
+@dataclass(frozen=True, slots=True)
+class Malformed:
+    """A stored object that cannot be parsed. `get` and `delete` work on manifests, so they can still handle it."""
+
+    kind: str
+    key: ObjectKey
+    problem: str
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.key} is malformed ({self.problem}); correct its manifest or delete it"
+
+
+def parse_object(parse: Callable[[Manifest], T], manifest: Manifest) -> T | Malformed:
+    """Parse a stored object. `parse` raises ValueError for a malformed one."""
+    try:
+        return parse(manifest)
+    except ValidationError as error:
+        first = error.errors(include_url=False)[0]
+        problem = f"{'.'.join(map(str, first['loc']))}: {first['msg']}"
+    except ValueError as error:
+        problem = str(error)
+    return Malformed(manifest.get("kind", "object"), ObjectKey.parse(manifest), escape_line(problem))
+
+
+def parse_each(parse: Callable[[Manifest], T], manifests: Iterable[Manifest]) -> list[T]:
+    """Parse the objects of a list. A malformed one fails alone: it is left out, and a warning names it."""
+    objects = []
+    for manifest in manifests:
+        parsed = parse_object(parse, manifest)
+        if isinstance(parsed, Malformed):
+            warn(str(parsed))
+        else:
+            objects.append(parsed)
+    return objects
+
+
+def parse_required(parse: Callable[[Manifest], T], manifest: Manifest) -> T:
+    """Parse an object that an operation cannot do without. Raises CommandError if it is malformed."""
+    parsed = parse_object(parse, manifest)
+    if isinstance(parsed, Malformed):
+        raise CommandError(str(parsed))
+    return parsed
