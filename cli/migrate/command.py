@@ -194,10 +194,7 @@ def external_dns_command(
     remote_zone = next(iter(remote.zones), None)
     default = (_REMOTE_PROVIDERS[remote_zone.provider] if remote_zone else DEFAULT_PROVIDER).binding.provider
     provider_ref = parse_provider_ref(provider, f"{default.name}/{default.version}") if provider else default
-    zone_class = zone_class or provider_ref.name.partition(".")[0]
-    if policy is Policy.UPSERT_ONLY:
-        # A class of its own, so that applying the plan does not change the policy of other zones.
-        zone_class = f"{zone_class}-upsert-only"
+    zone_class = _choose_class_name(zone_class, provider_ref.name, policy)
     affix = Affix(txt_prefix.lower(), txt_suffix.lower(), txt_wildcard.lower())
     target = ImportTarget(
         parse_object_name(zone_name or zone_object_name(domain), "--zone-name"),
@@ -226,6 +223,14 @@ def external_dns_command(
     _print_summary(found)
     _print_manifests(found, target, identity, output_format)
     raise typer.Exit(EXIT_SKIPPED if found.warnings else 0)
+
+
+def _choose_class_name(requested: str | None, provider_name: str, policy: Policy) -> str:
+    name = requested or provider_name.partition(".")[0]
+    if policy is Policy.UPSERT_ONLY:
+        # A class of its own, so that applying the plan does not change the policy of other zones.
+        return f"{name}-upsert-only"
+    return name
 
 
 def _require_companion(flag: str, value: object, companion: str, companion_value: object) -> None:

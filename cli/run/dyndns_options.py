@@ -48,6 +48,12 @@ class DyndnsOptions:
             certificate = ServingCertificate(self.dyndns_certificate, self.dyndns_key)
         except CertificateError as error:
             raise typer.BadParameter(f"cannot load {error}", param_hint="--dyndns-certificate") from error
-        names = [name for name in certificate.names() if "*" not in name]
-        server_name = host if host and host in names else next(iter(names), "")
-        return DyndnsConfig(host, port, certificate, server_name)
+        return DyndnsConfig(host, port, certificate, _choose_server_name(certificate, host))
+
+
+def _choose_server_name(certificate: ServingCertificate, host: str | None) -> str:
+    """Return a name under which clients can verify the certificate, preferably the listen address, or ""."""
+    names = [name for name in certificate.names() if "*" not in name]
+    if host and host in names:
+        return host
+    return next(iter(names), "")

@@ -464,14 +464,18 @@ def server_command(
             typer.echo("warning: --peer has no effect on a server that has only local zones", err=True)
         config = replace(config, peers=tuple(Address(*parse_address(each, "--peer")) for each in peer))
     if advertise is not None:
-        if not config.register:
-            raise typer.BadParameter("requires --kubeconfig and --register", param_hint="--advertise")
-        try:
-            config = replace(config, advertise=str(ip_address(advertise)))
-        except ValueError:
-            raise typer.BadParameter(f"must be an IP address, got {advertise!r}", param_hint="--advertise") from None
+        config = _advertise(config, advertise)
     tune_gc()
     raise typer.Exit(run(config, ready_fd=ready_fd))
+
+
+def _advertise(config: ServerConfig, address: str) -> ServerConfig:
+    if not config.register:
+        raise typer.BadParameter("requires --kubeconfig and --register", param_hint="--advertise")
+    try:
+        return replace(config, advertise=str(ip_address(address)))
+    except ValueError:
+        raise typer.BadParameter(f"must be an IP address, got {address!r}", param_hint="--advertise") from None
 
 
 def parse_server_group(text: str) -> str:

@@ -159,15 +159,21 @@ def find_bindings(user: UserInfo, verb: str, target: RequestTarget) -> list[Bind
     rule = RULES.get(target.resource.storage_key)
     if rule is None or verb not in rule.verbs or target.subresource:
         return []
-    bindings = [each for each in user.bindings or () if each.role.includes(rule.verbs[verb])]
+    with_role = (each for each in user.bindings or () if each.role.includes(rule.verbs[verb]))
+    return [each for each in with_role if _scope_reaches(each, rule, verb, target)]
+
+
+def _scope_reaches(binding: Binding, rule: Rule, verb: str, target: RequestTarget) -> bool:
+    """Return whether the namespace or zone of a binding can contain objects of the target."""
     if target.resource.storage_key == _NAMESPACES:
-        return [each for each in bindings if target.name in ("", each.namespace)]
+        return target.name in ("", binding.namespace)
     if not target.resource.namespaced:
-        return bindings
-    if rule.belongs_to is None or verb in rule.needs_namespace:
-        bindings = [each for each in bindings if each.zone is None]
+        return True
+    needs_whole_namespace = rule.belongs_to is None or verb in rule.needs_namespace
+    if needs_whole_namespace and binding.zone is not None:
+        return False
     is_across_namespaces = not target.namespace and verb in ("list", "watch")
-    return [each for each in bindings if is_across_namespaces or each.namespace == target.namespace]
+    return is_across_namespaces or binding.namespace == target.namespace
 
 
 def authorize(user: UserInfo, verb: str, target: RequestTarget) -> None:

@@ -168,29 +168,23 @@ def _merge_item(
 
 
 def _merge_order(order: list[tuple[str, Any]], desired: dict[str, Any]) -> Iterator[tuple[str, Any]]:
-    """Yield (element, item) in merged order. `item` is the live item, or None if the element was applied."""
+    """Yield (element, item) in merged order. `item` is the live item, or None if the element was applied.
+
+    Applied elements keep their applied order, and the others their live order. The elements in both lists are anchors:
+    when the live list reaches the next anchor, the applied elements up to that anchor take its place.
+    """
     live_elements = {element for element, _ in order}
-    shared = iter([element for element in desired if element in live_elements])
-    next_shared = next(shared, None)
-    applied = list(desired)
-    done: set[str] = set()
-    left, right = 0, 0
-    while left < len(order) or right < len(applied):
-        if left < len(order):
-            element, item = order[left]
-            if element not in desired:
-                yield element, item
-                left += 1
-                continue
-            if element in done or (right < len(applied) and element != applied[right] and element != next_shared):
-                left += 1
-                continue
-        if right < len(applied):
-            element = applied[right]
-            done.add(element)
-            yield element, None
-            right += 1
-            if left < len(order) and order[left][0] == element:
-                left += 1
-            if element == next_shared:
-                next_shared = next(shared, None)
+    anchors = (element for element in desired if element in live_elements)
+    anchor = next(anchors, None)
+    unplaced = iter(desired)
+    for element, item in order:
+        if element not in desired:
+            yield element, item
+        elif element == anchor:
+            for applied in unplaced:
+                yield applied, None
+                if applied == anchor:
+                    break
+            anchor = next(anchors, None)
+    for applied in unplaced:
+        yield applied, None

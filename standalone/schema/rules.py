@@ -154,18 +154,35 @@ def evaluate_rules(tree: RuleNode, value: Any, old: Any, path: FieldPath | None 
         return
     rules = [rule for rule in tree.rules if not _can_skip(rule, value, old, unchanged=unchanged)]
     yield from _find_failed_rules(rules, tree, value, old, path)
-    node = tree.node
     if isinstance(value, dict):
-        for name, member in value.items():
-            if (child := node.properties.get(name, node.additional)) and child in tree.children:
-                step = FieldPath(path, name, is_key=child is node.additional)
-                yield from evaluate_rules(tree.children[child], member, correlate_property(old, name, member), step)
-    elif isinstance(value, list) and node.items and node.items in tree.children:
-        previous = correlate_items(node, value, old)
-        if previous or not unchanged:
-            for index, item in enumerate(value):
-                old_item = previous[index] if previous else ABSENT
-                yield from evaluate_rules(tree.children[node.items], item, old_item, FieldPath(path, index))
+        yield from _evaluate_properties(tree, value, old, path)
+    elif isinstance(value, list):
+        yield from _evaluate_items(tree, value, old, path, unchanged=unchanged)
+
+
+def _evaluate_properties(
+    tree: RuleNode, value: dict[str, Any], old: Any, path: FieldPath | None
+) -> Iterator[FieldError]:
+    node = tree.node
+    for name, member in value.items():
+        child = node.properties.get(name, node.additional)
+        if child is not None and child in tree.children:
+            step = FieldPath(path, name, is_key=child is node.additional)
+            yield from evaluate_rules(tree.children[child], member, correlate_property(old, name, member), step)
+
+
+def _evaluate_items(
+    tree: RuleNode, value: list[Any], old: Any, path: FieldPath | None, *, unchanged: bool
+) -> Iterator[FieldError]:
+    node = tree.node
+    if node.items is None or node.items not in tree.children:
+        return
+    previous = correlate_items(node, value, old)
+    if unchanged and not previous:
+        return  # Items that cannot be matched with their old values would count as new.
+    for index, item in enumerate(value):
+        old_item = previous[index] if previous else ABSENT
+        yield from evaluate_rules(tree.children[node.items], item, old_item, FieldPath(path, index))
 
 
 def _find_failed_rules(

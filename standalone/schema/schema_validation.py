@@ -67,15 +67,26 @@ def _validate_node(schema: Any, path: str, *, in_junctor: bool) -> Iterator[Fiel
         del schema["anyOf"]  # controller-gen adds this to every int-or-string field.
     errors = list(_validate_keywords(schema, path, _VALUE_KEYWORDS if in_junctor else _KEYWORDS))
     if not errors:
-        children = {f"properties[{name}]": child for name, child in schema.get("properties", {}).items()}
-        children |= {name: schema[name] for name in ("items", "additionalProperties", "not") if name in schema}
-        children |= {
-            f"{name}[{i}]": child for name in ("anyOf", "oneOf") for i, child in enumerate(schema.get(name, ()))
-        }
-        for step, child in children.items():
+        for step, child in _subschemas(schema):
             nested = in_junctor or step.startswith(("anyOf", "oneOf", "not"))
             errors += _validate_node(child, f"{path}.{step}", in_junctor=nested)
-    yield from errors if errors or in_junctor else _validate_structure(schema, path)
+    yield from errors
+    # The structural rules assume well-formed keywords, and a junctor only constrains values.
+    if not errors and not in_junctor:
+        yield from _validate_structure(schema, path)
+        yield from _validate_cel_rules(schema, path)
+
+
+def _subschemas(schema: Schema) -> Iterator[tuple[str, Any]]:
+    """Yield each directly nested schema with the step that leads to it."""
+    for name, child in schema.get("properties", {}).items():
+        yield f"properties[{name}]", child
+    for keyword in ("items", "additionalProperties", "not"):
+        if keyword in schema:
+            yield keyword, schema[keyword]
+    for keyword in ("anyOf", "oneOf"):
+        for index, child in enumerate(schema.get(keyword, ())):
+            yield f"{keyword}[{index}]", child
 
 
 def _validate_keywords(schema: Schema, path: str, allowed: Schema) -> Iterator[FieldError]:
@@ -116,6 +127,9 @@ def _validate_structure(schema: Schema, path: str) -> Iterator[FieldError]:
         if keyword in schema and kind != expected:
             yield invalid(f"{path}.type", kind, f"must be {expected} if {keyword} is specified")
     yield from _validate_list(schema, path)
+
+
+def _validate_cel_rules(schema: Schema, path: str) -> Iterator[FieldError]:
     for index, rule in enumerate(schema.get(_RULES, ())):
         yield from _validate_keywords(rule, f"{path}.{_RULES}[{index}]", {"rule": str, "message": str})
         if not rule.get("rule"):

@@ -74,16 +74,23 @@ def _parse_each(schemas: Sequence[Mapping[str, Any]] | None) -> tuple[SchemaNode
 def _with_derived_flags(node: SchemaNode) -> SchemaNode:
     """Precompute the flags that let defaulting and validation skip subtrees."""
     children = [child for _, child in node.children()]
-    junctors = node.any_of or node.one_of or node.not_
-    unconditional = not (node.limits or node.rules or node.format or node.enum or junctors) and len(node.types) == 1
     return replace(
         node,
-        unconstrained_type=_UNCONSTRAINED_TYPES.get(node.types[0]) if unconditional else None,
+        unconstrained_type=_find_unconstrained_type(node),
         plain_type=_find_plain_type(node),
         has_nested_defaults=any(child.has_nested_defaults or child.default is not ABSENT for child in children),
         has_keyed_lists=node.list_type is not ListType.ATOMIC or any(child.has_keyed_lists for child in children),
         has_nested_rules=any(child.has_nested_rules or child.rules for child in children),
     )
+
+
+def _find_unconstrained_type(node: SchemaNode) -> type | None:
+    """Return the Python type of which every value is valid, if there is one."""
+    has_junctors = node.any_of or node.one_of or node.not_
+    has_constraints = node.limits or node.rules or node.format or node.enum
+    if has_junctors or has_constraints or len(node.types) != 1:
+        return None
+    return _UNCONSTRAINED_TYPES.get(node.types[0])
 
 
 def _find_plain_type(node: SchemaNode) -> type | None:

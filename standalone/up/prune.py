@@ -75,14 +75,9 @@ class Pruner:
     async def prune(self, roots: Sequence[Path], declared: Container[str], blocked_reason: str) -> list[str]:
         """Delete the objects from `roots` whose UIDs are not `declared`, and return a message for each."""
         blocked_reason = blocked_reason if self.enabled else "pass --prune to delete it"
-        orphans = {
-            uid: each
-            for uid, each in self._objects.items()
-            if uid not in declared and any(each.file.is_relative_to(_absolute(root)) for root in roots)
-        }
         messages: list[str] = []
         unfinished: AppliedObject | None = None
-        for uid, orphan in sorted(orphans.items(), key=lambda item: item[1].stage):
+        for uid, orphan in self._find_orphans(roots, declared):
             reason = "delete it manually, because that also deletes its contents"
             if orphan.ref.kind not in CASCADING_KINDS:
                 reason = blocked_reason
@@ -103,6 +98,15 @@ class Pruner:
                 unfinished = unfinished or orphan
         self.pending = unfinished is not None
         return messages
+
+    def _find_orphans(self, roots: Sequence[Path], declared: Container[str]) -> list[tuple[str, AppliedObject]]:
+        """Return the objects that have lost their manifests, with their UIDs, in the order of deletion."""
+        orphans = [
+            (uid, each)
+            for uid, each in self._objects.items()
+            if uid not in declared and any(each.file.is_relative_to(_absolute(root)) for root in roots)
+        ]
+        return sorted(orphans, key=lambda orphan: orphan[1].stage)
 
     async def _prune_object(self, uid: str, orphan: AppliedObject, blocked_reason: str) -> str | None:
         """Return the outcome, or None if another object has taken the name."""

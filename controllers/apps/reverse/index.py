@@ -113,18 +113,25 @@ class AddressIndex:
         is_at_server = zone is not None and any(server.name == item.name for server in zone.servers)
         if zone is None or is_cut or is_at_server:
             _store(self._nodes, (zone_key, item.name), slot, item if is_present else None)
-        if is_cut:
+        if is_cut:  # It can hide or reveal any name.
             self.changed.update(self._records)
         if is_cut or is_at_server:
             self.changed.update(self._servers)
-        if zone is None:
+        if zone is None:  # The item is in the reverse zone itself.
             self.changed.add(item.name)
-        elif names := self._reverse_names(_host_addresses(item)):
-            record = AddressRecord(zone, OwnerName(item.name), item)
-            for name in names:
-                _store(self._records, name, slot, record if is_present else None)
-            _store(self._names_by_item, item.key, slot, names if is_present else None)
-            self.changed.update(names)
+        else:
+            self._set_addresses(zone, slot, item, is_present=is_present)
+
+    def _set_addresses(self, zone: ForwardZone, slot: _Slot, item: UnitRecordSet, *, is_present: bool) -> None:
+        """Add or remove a forward item at the reverse names of its addresses."""
+        names = self._reverse_names(_host_addresses(item))
+        if not names:
+            return
+        record = AddressRecord(zone, OwnerName(item.name), item) if is_present else None
+        for name in names:
+            _store(self._records, name, slot, record)
+        _store(self._names_by_item, item.key, slot, names if is_present else None)
+        self.changed.update(names)
 
     def _reverse_names(self, addresses: Iterable[str]) -> set[str]:
         names: set[str] = set()

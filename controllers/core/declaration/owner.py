@@ -387,13 +387,20 @@ def find_related(
     if APEX in cuts or len(above) + len(cuts) > _MAX_SUBTREE_SCANS:
         return sorted(items)
     related = {APEX, *above, *(claim.spec.name for claim in claims)}
-    if above:  # Only an ancestor that starts to exist can mask a wildcard.
-        related.update(name for name in keys_at if "*" in name)
-    for ancestor in above:
-        related.update(islice(_existing_names_below(ancestor, items, keys_at), 1))
+    related.update(_names_that_decide_masking(above, items, keys_at))
     for cut in cuts:
         related.update(_names_below(cut, keys_at))
     return sorted(key for name in related for key in keys_at.get(name, ()) if key in items)
+
+
+def _names_that_decide_masking(
+    above: Collection[str], items: Collection[ObjectKey], keys_at: Mapping[str, Collection[ObjectKey]]
+) -> Iterator[str]:
+    """Yield the wildcards, and for each ancestor in `above`, one name that shows that it exists already."""
+    if above:  # Only an ancestor that starts to exist can mask a wildcard.
+        yield from (name for name in keys_at if "*" in name)
+    for ancestor in above:
+        yield from islice(_existing_names_below(ancestor, items, keys_at), 1)
 
 
 def _existing_names_below(

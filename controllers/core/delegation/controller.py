@@ -1,12 +1,6 @@
 """The controller that keeps parent Zones delegating to their children, keyed by namespace and domain.
 
-A Zone's finalizer and annotations store how far its delegation has come, so the order survives a crash:
-
-    stored on the Zone            state                                    next step
-    nothing                       No resolver has a delegation.            Add the finalizer, and then the records.
-    finalizer, TTL                A parent may have the records.           Once they are gone, store the expiry.
-    finalizer, TTL and expiry     Only caches have them.                   At that time, remove the finalizer.
-
+A Zone gets a finalizer before its parent gets the records, and loses it once no resolver has them (see `hold`).
 The core controller does not delete the zone while the finalizer is there.
 """
 
@@ -14,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import datetime
 from typing import Any, Final
 
 from controllers.api.condition import (
@@ -31,16 +25,16 @@ from controllers.api.delegation import (
     DELEGATION_FINALIZER,
     DELEGATION_TTL_ANNOTATION,
     read_cds,
-    read_delegation_ttl_s,
     read_glue,
 )
 from controllers.api.derived import DELEGATION, DELEGATION_PREFIX, source_of
 from controllers.api.group import CORE_FINALIZERS, RECORD_SETS, UNDELETE, ZONES
 from controllers.api.record_set import RecordSet, parse_record_set
-from controllers.api.zone import MAX_DELEGATION_TTL_S, Zone
+from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.delegation.family import Family, Lookups, current_data, read_family
+from controllers.core.delegation.hold import Evidence, Hold, next_hold
 from controllers.core.delegation.plan import DelegationPlan, plan_delegations
 from controllers.core.zoneunit.inputs import (
     CHILD_INDEX,
@@ -56,7 +50,7 @@ from kube.client import Client
 from kube.errors import Conflict, NotFound
 from kube.informer import Change
 from kube.objects import ObjectKey
-from kube.timestamp import format_time, parse_time
+from kube.timestamp import format_time
 from zonemodel.name import Fqdn, relative_to
 from zonemodel.records import RecordType
 
@@ -65,21 +59,6 @@ REJECTED_RETRY_S: Final = 30.0
 _REMOVING: Final = condition_unknown(
     Reason.DELEGATION_PENDING, "Waiting for the parent to stop delegating to the zone."
 )
-
-
-@dataclass(frozen=True, slots=True)
-class _Hold:
-    """The stored state of a delegation that resolvers may have."""
-
-    ttl_s: int
-    expires: datetime | None = None
-
-    @classmethod
-    def read(cls, zone: Zone) -> _Hold | None:
-        if DELEGATION_FINALIZER not in zone.meta.finalizers:
-            return None
-        expires = parse_time(zone.meta.annotations.get(DELEGATION_EXPIRES_ANNOTATION))
-        return cls(read_delegation_ttl_s(zone.meta.annotations), expires)
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,10 +115,8 @@ class DelegationReconciler:
         """Reconcile the delegations of the Zones that `key.namespace` has for the domain `key.name`. Raises KubeError."""
         informers = self._informers
         zones = [each for each in informers.zones.by_index(DOMAIN_INDEX, key.name) if _key_of(each) == key]
-        for zone in filter(_is_undeleted, zones):  # Its ZoneUnits and its delegation wait for it to be created again.
-            if _Hold.read(zone) is not None:
-                await self._store(zone, None)
-                return None
+        if await self._release_undeleted(zones):
+            return None
         family = read_family(Lookups.from_informers(informers), key.namespace, key.name)
         leaving = {zone.key for zone in zones if self._is_leaving(zone)}
         plan = plan_delegations(family, self._find_record_sets(zones), leaving)
@@ -147,21 +124,35 @@ class DelegationReconciler:
 
         waits_s = []
         for zone in zones:
-            if (hold := await self._advance(zone, plan, family)) is not None and hold.expires is not None:
+            hold = await self._advance(zone, plan, family)
+            if hold is None:
+                continue
+            if hold.expires is not None:
                 waits_s.append((hold.expires - self._wall_clock()).total_seconds())
-            is_wanted = zone.spec.delegation is not None and zone.key not in leaving
-            if hold is not None and not is_wanted:
+            if zone.spec.delegation is None or zone.key in leaving:
                 plan.results[zone.key] = _describe_removal(hold)
-        rejections = await apply_derived(self._client, plan.changes, informers.record_sets.get)
-        if rejections:
+        if not await self._write_records(plan, key.namespace):
             waits_s.append(REJECTED_RETRY_S)
-            for source in {write.record.source for write in plan.changes.writes}:
-                plan.results[ObjectKey(key.namespace, source or "")] = condition_false(
-                    Reason.DELEGATION_FAILED, rejections[0]
-                )
         for zone in zones:
             self._publish(zone, plan.results.get(zone.key))
         return Requeue(max(min(waits_s), BATCH_DELAY_S)) if waits_s else None
+
+    async def _release_undeleted(self, zones: Sequence[Zone]) -> bool:
+        """Remove the finalizer of an undeleted Zone, and return whether there was one."""
+        for zone in filter(_is_undeleted, zones):  # Its ZoneUnits and its delegation wait for it to be created again.
+            if Hold.read(zone) is not None:
+                await self._store(zone, None)
+                return True
+        return False
+
+    async def _write_records(self, plan: DelegationPlan, namespace: str) -> bool:
+        """Apply the plan, and return whether all of it was admitted. A rejection fails every Zone that had a write."""
+        rejections = await apply_derived(self._client, plan.changes, self._informers.record_sets.get)
+        if rejections:
+            failure = condition_false(Reason.DELEGATION_FAILED, rejections[0])
+            for write in plan.changes.writes:
+                plan.results[ObjectKey(namespace, write.record.source or "")] = failure
+        return not rejections
 
     def _is_leaving(self, zone: Zone) -> bool:
         is_released = CORE_FINALIZERS.isdisjoint(zone.meta.finalizers) and not _is_undeleted(zone)
@@ -172,24 +163,18 @@ class DelegationReconciler:
         found = {each.key: each for zone in zones for each in record_sets.by_index(CHILD_INDEX, zone.key)}
         return [found[key] for key in sorted(found)]
 
-    async def _advance(self, zone: Zone, plan: DelegationPlan, family: Family) -> _Hold | None:
+    async def _advance(self, zone: Zone, plan: DelegationPlan, family: Family) -> Hold | None:
         """Store the next state of a Zone, and return it. This must precede the writes of `plan`."""
-        stored, now = _Hold.read(zone), self._wall_clock()
-        hold: _Hold | None
-        if zone.key in plan.ttls_s:
-            ttl_s = min(max(plan.ttls_s[zone.key], stored.ttl_s if stored else 0), MAX_DELEGATION_TTL_S)
-            # A finalizer cannot be added to a terminating object, which gets no new records either.
-            hold = None if stored is None and zone.deleting else _Hold(ttl_s)
-        elif stored is None:
-            return None
-        elif zone.key in plan.switching and stored.expires is None:
-            hold = stored
-        elif _is_replaced_in_place(zone, family):
-            hold = None
-        elif stored.expires is None:
-            hold = _Hold(stored.ttl_s, now + timedelta(seconds=stored.ttl_s + 1))  # The annotation has whole seconds.
-        else:
-            hold = stored if now < stored.expires else None
+        stored = Hold.read(zone)
+        if stored is None and zone.key not in plan.ttls_s:
+            return None  # Most Zones have no delegation.
+        evidence = Evidence(
+            referral_ttl_s=plan.ttls_s.get(zone.key),
+            is_terminating=zone.deleting,
+            is_parent_switching=zone.key in plan.switching,
+            is_replaced_in_place=_is_replaced_in_place(zone, family),
+        )
+        hold = next_hold(stored, evidence, self._wall_clock())
 
         has_progressed = hold is None or hold.expires is not None
         if hold != stored and has_progressed and await self._has_delegation(zone):
@@ -210,7 +195,7 @@ class DelegationReconciler:
         own = (parse_record_set(each) for each in listed.items if each["spec"].get("type") == RecordType.NS)
         return any(source_of(each) == zone.meta.name for each in own)
 
-    async def _store(self, zone: Zone, hold: _Hold | None) -> None:
+    async def _store(self, zone: Zone, hold: Hold | None) -> None:
         """Write a Zone's finalizer and annotations. Raises Conflict if it has changed."""
         finalizers = [each for each in zone.meta.finalizers if each != DELEGATION_FINALIZER]
         annotations = {
@@ -272,11 +257,9 @@ class DelegationReconciler:
         if is_replaced and unit.spec.part == 0:
             yield from self._keys_at(f".{domain}")
             return
-        before, after = _cuts_of(old), _cuts_of(new)
-        for key, item in (before | after).items():
-            if before.get(key) != after.get(key):
-                yield from self._keys_at(f"{item.name}.{domain}")
-                yield from self._keys_at(f".{item.name}.{domain}")
+        for name in _changed_cuts(old, new):
+            yield from self._keys_at(f"{name}.{domain}")
+            yield from self._keys_at(f".{name}.{domain}")
 
     def _glue_of(self, unit: ZoneUnit | None) -> list[UnitRecordSet]:
         """Return the items at the name servers of a Zone that asks for a delegation."""
@@ -326,7 +309,7 @@ def _is_replaced_in_place(zone: Zone, family: Family) -> bool:
     return child is not None and any(each.waits_to_replace(child) for each in holders)
 
 
-def _describe_removal(hold: _Hold) -> ConditionResult:
+def _describe_removal(hold: Hold) -> ConditionResult:
     if hold.expires is None:
         return _REMOVING
     message = f"The delegation has been removed, but resolvers can use it until {format_time(hold.expires)}."
@@ -350,6 +333,12 @@ def _request_of(unit: ZoneUnit | None) -> tuple[object, ...]:
         return ()
     data = current_data(unit)
     return unit.status.zone.name_servers, read_cds(data), read_glue(data)
+
+
+def _changed_cuts(old: ZoneUnit | None, new: ZoneUnit | None) -> list[str]:
+    """Return the names whose NS or DS records were added, edited or removed."""
+    before, after = _cuts_of(old), _cuts_of(new)
+    return [item.name for key, item in (before | after).items() if before.get(key) != after.get(key)]
 
 
 def _cuts_of(unit: ZoneUnit | None) -> dict[ObjectKey, UnitRecordSet]:

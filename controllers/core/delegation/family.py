@@ -254,22 +254,16 @@ def _read_class(lookups: Lookups, unit: ZoneUnit) -> ZoneClass | None:
 
 def find_lasting_delegation(informers: CoreInformers, zone: Zone) -> str:
     """Explain why a terminating Zone needs confirmation, because a delegation would outlast it. Otherwise return ""."""
-    annotations, provider = zone.meta.annotations, zone.spec.provider.name
-    is_kept_at_provider = provider != HOSTED and annotations.get(KEEP_RECORDS) == zone.meta.uid
-    is_still_served = is_kept_at_provider or provider == EXTERNAL or MOVE_TO in annotations
-    if is_still_served or annotations.get(CONFIRM_CHANGE) == zone.meta.uid:
+    is_confirmed = zone.meta.annotations.get(CONFIRM_CHANGE) == zone.meta.uid
+    if is_confirmed or _is_served_after_deletion(zone):
         return ""
     family = read_family(Lookups.from_informers(informers), zone.meta.namespace, zone.spec.domain_name)
     child = next((each for each in family.children if each.key == zone.key), None)
     if child is None or any(each.waits_to_replace(child) for each in family.children):
         return ""
     for parent in filter(child.trusts, family.parents):
-        item = parent.manual_ns or (parent.generated_ns if parent.retains_records else None)
-        children = family.children_of(parent)
-        if item is None or item.ns is None or all(each is not child for each in children):
-            continue
-        still_serving = {name for each in children if not each.zone.deleting for name in each.name_servers}
-        if child.name_servers.intersection(item.ns.name_servers) - still_serving:
+        item = _find_unremovable_ns(parent)
+        if item is not None and _would_dangle(item, child, family.children_of(parent)):
             fix = "Delete those NS records first." if parent.manual_ns else "Its record deletion policy is Retain."
             return (
                 f"{item.title} in Zone {parent.key} would still delegate to the zone's name servers, so others might "
@@ -277,3 +271,25 @@ def find_lasting_delegation(informers: CoreInformers, zone: Zone) -> str:
                 f"{CONFIRM_CHANGE}: {zone.meta.uid}"
             )
     return ""
+
+
+def _is_served_after_deletion(zone: Zone) -> bool:
+    annotations, provider = zone.meta.annotations, zone.spec.provider.name
+    is_kept_at_provider = provider != HOSTED and annotations.get(KEEP_RECORDS) == zone.meta.uid
+    return is_kept_at_provider or provider == EXTERNAL or MOVE_TO in annotations
+
+
+def _find_unremovable_ns(parent: Parent) -> UnitRecordSet | None:
+    """Return the NS records that the delegation controller cannot take out of the parent."""
+    if parent.manual_ns is not None:
+        return parent.manual_ns
+    return parent.generated_ns if parent.retains_records else None
+
+
+def _would_dangle(item: UnitRecordSet, leaving: Child, children: Sequence[Child]) -> bool:
+    """Return whether NS records name a server that has no zone for the domain once `leaving` is gone."""
+    if item.ns is None or all(each is not leaving for each in children):
+        return False
+    still_serving = {name for each in children if not each.zone.deleting for name in each.name_servers}
+    abandoned = leaving.name_servers - still_serving
+    return not abandoned.isdisjoint(item.ns.name_servers)

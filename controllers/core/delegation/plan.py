@@ -201,9 +201,7 @@ class _ParentPlanner:
         if self._find_obstacle() or (self._is_delegated_by_hand and not parent.is_ns_included):
             return None, []
         unchanged = [each.spec for each in self._referral]
-        candidates = [child for child in self._children if _asks(child) and child.is_in_view_of(parent)]
-        if any(child is incumbent for child in candidates):
-            candidates = [child for child in candidates if child is incumbent]
+        candidates = self._find_candidates()
         for child in candidates:
             if referral := self._build_referral(child):
                 return child, referral
@@ -212,6 +210,11 @@ class _ParentPlanner:
         if incumbent is not None and self._keeps_referral(incumbent, candidates):
             return incumbent, unchanged
         return None, []
+
+    def _find_candidates(self) -> list[Child]:
+        """Return the Zones that may get the delegation. None can take it from an incumbent that still asks for it."""
+        asking = [child for child in self._children if _asks(child) and child.is_in_view_of(self._parent)]
+        return [child for child in asking if child is self._incumbent] or asking
 
     def _keeps_referral(self, incumbent: Child, candidates: Sequence[Child]) -> bool:
         """Return whether the current referral stays while no candidate is ready for a new one."""
@@ -293,13 +296,22 @@ class _ParentPlanner:
             return ConditionResult(ConditionStatus.TRUE, Reason.MANUALLY_DELEGATED, message.strip())
         if not child.is_in_view_of(parent):
             return None
-        if _asks(child) and (obstacle := self._find_obstacle()):
-            return condition_false(Reason.DELEGATION_FAILED, obstacle)
-        if not _asks(child) and (parent.is_read_only or parent.is_external or not child.name_servers):
+        if _asks(child):
+            return self._evaluate_unmet_request(child, target)
+        if parent.is_read_only or parent.is_external or not child.name_servers:
             return None  # Nothing is known, or there is nothing to delegate to.
-        if _asks(child) and not child.answers:
+        return self._explain_not_delegated(target)
+
+    def _evaluate_unmet_request(self, child: Child, target: Child | None) -> ConditionResult:
+        if obstacle := self._find_obstacle():
+            return condition_false(Reason.DELEGATION_FAILED, obstacle)
+        if not child.answers:
             self._plan.awaited.add(child.key)
             return _WAITING_FOR_CHILD
+        return self._explain_not_delegated(target)
+
+    def _explain_not_delegated(self, target: Child | None) -> ConditionResult:
+        parent = self._parent
         if target is not None:
             problem = f"Zone {parent.key} delegates the domain to Zone {target.key}."
         elif parent.manual_ns is not None and self._is_delegated_by_hand:

@@ -127,11 +127,16 @@ def _validate(request: WriteRequest) -> list[FieldError]:
     spec = request.obj.get("spec")
     if not isinstance(spec, dict):
         return [required("spec")]
-    return [*_validate_names(request.obj, spec), *_validate_versions(spec), *_validate_update(request)]
+    return [
+        *_validate_names(spec.get("names") or {}),
+        *_validate_group_and_modes(spec),
+        *_validate_object_name(request.obj, spec),
+        *_validate_versions(spec),
+        *_validate_update(request),
+    ]
 
 
-def _validate_names(obj: Crd, spec: Mapping[str, Any]) -> Iterator[FieldError]:
-    names = spec.get("names") or {}
+def _validate_names(names: Mapping[str, Any]) -> Iterator[FieldError]:
     for field in ("plural", "kind"):
         if not names.get(field):
             yield required(f"spec.names.{field}")
@@ -141,6 +146,9 @@ def _validate_names(obj: Crd, spec: Mapping[str, Any]) -> Iterator[FieldError]:
     for field in ("shortNames", "categories"):
         for index, name in enumerate(names.get(field) or ()):
             yield from _validate_name(name, f"spec.names.{field}[{index}]", mixed_case=False)
+
+
+def _validate_group_and_modes(spec: Mapping[str, Any]) -> Iterator[FieldError]:
     if not spec.get("group"):
         yield required("spec.group")
     elif "." not in spec["group"]:
@@ -150,6 +158,10 @@ def _validate_names(obj: Crd, spec: Mapping[str, Any]) -> Iterator[FieldError]:
     strategy = (spec.get("conversion") or {}).get("strategy")
     if strategy not in CONVERSION_STRATEGIES:
         yield not_supported("spec.conversion.strategy", strategy, CONVERSION_STRATEGIES)
+
+
+def _validate_object_name(obj: Crd, spec: Mapping[str, Any]) -> Iterator[FieldError]:
+    names = spec.get("names") or {}
     name = obj["metadata"].get("name")
     if name and name != f"{names.get('plural')}.{spec.get('group')}":
         yield invalid("metadata.name", name, 'must be spec.names.plural+"."+spec.group')
