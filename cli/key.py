@@ -31,6 +31,7 @@ from operations.access.update_keys import (
 from operations.output.escaping import escape_line
 from operations.output.table import TableWriter
 from operations.read.installation import find_up_address
+from operations.read.objects import parse_each
 from operations.read.store import format_keys, short_name
 from operations.read.switches import find_key_warnings
 from zonemodel.name import validate_host_name
@@ -194,7 +195,7 @@ def list_command(
         if output is not OutputFormat.TABLE:
             print_objects(listing.items, output)
             return 0
-        for key in map(parse_update_key, listing.items):
+        for key in parse_each(parse_update_key, listing.items):
             spec = key.spec
             scope = (
                 format_keys([spec.zone_ref.resolve_key(key.meta.namespace)], key.meta.namespace)[0],

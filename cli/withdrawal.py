@@ -25,7 +25,9 @@ from kube.client import Client
 from kube.errors import NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
+from operations.output.notices import warn
 from operations.output.table import TableWriter
+from operations.read.objects import Malformed, parse_each, parse_object
 from operations.read.values import InputError
 from operations.records.withdrawal import Reservation, create_waiver, parse_reservation
 
@@ -112,8 +114,8 @@ def waive_command(
 
 async def _list(client: Client, namespace: str, output: OutputFormat) -> int:
     items = (await client.list(RECORD_WITHDRAWALS, namespace=namespace)).items
-    claims = list(map(parse_record_withdrawal, items))
-    if not claims and output is OutputFormat.TABLE:
+    claims = parse_each(parse_record_withdrawal, items)
+    if not items and output is OutputFormat.TABLE:
         typer.echo("no RecordWithdrawals" + (f" in namespace {namespace}" if namespace else ""), err=True)
         return 0
     header = HEADER if namespace else ("NAMESPACE", *HEADER)
@@ -126,6 +128,8 @@ async def _list(client: Client, namespace: str, output: OutputFormat) -> int:
     for zone, count in Counter(claim.spec.zone_ref.resolve_key(claim.meta.namespace) for claim in claims).items():
         if warning := limit_warning(zone, count):
             typer.echo(f"warning: {warning}", err=True)
+    if len(claims) < len(items):  # The address of a malformed one must not be released.
+        return EXIT_NOT_READY
     return 0 if all(_status(claim, WithdrawalCondition.READY) == "True" for claim in claims) else EXIT_NOT_READY
 
 
@@ -134,7 +138,10 @@ async def _archive(client: Client, namespace: str, dry_run: bool) -> int:
     objects = (await client.list(RECORD_WITHDRAWALS, namespace=namespace)).items
     archived = 0
     for obj in objects:
-        claim = parse_record_withdrawal(obj)
+        claim = parse_object(parse_record_withdrawal, obj)
+        if isinstance(claim, Malformed):
+            warn(str(claim))
+            continue
         if _status(claim, WithdrawalCondition.READY) != "True":
             continue
         own = [each for each in waivers if each["spec"]["claimRef"]["uid"] == claim.meta.uid]

@@ -436,6 +436,27 @@ spec:
                     type: object
                     description: Data reported by the provider. The Provider defines the schema.
                     x-kubernetes-preserve-unknown-fields: true
+              blockedChange:
+                type: object
+                description: Change that is held back until it is confirmed.
+                required:
+                - cause
+                - confirmation
+                - message
+                properties:
+                  cause:
+                    type: string
+                    description: ChangeGuard, DeletionProtection or LastingDelegation.
+                    enum:
+                    - ChangeGuard
+                    - DeletionProtection
+                    - LastingDelegation
+                  confirmation:
+                    type: string
+                    description: Value of the annotation dns.appthrust.io/confirm-change that confirms exactly this change.
+                  message:
+                    type: string
+                    description: What is blocked, and why.
             default:
               observedGeneration: 0
     additionalPrinterColumns:

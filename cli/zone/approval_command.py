@@ -10,7 +10,7 @@ from operations.change.records import format_diff
 from operations.change.waiting import wait_error, with_progress
 from operations.read.manifests import Manifest
 from operations.read.store import get_zone, list_records
-from operations.zones.approval import BlockedChange, approve_change, guard_hash, read_blocked_change, wait_for_approval
+from operations.zones.approval import BlockedRecords, approve_change, guard_hash, read_blocked_change, wait_for_approval
 from zonemodel.name import OwnerName, owner_fqdn
 
 
@@ -21,7 +21,7 @@ def confirm_command(name: ZoneArgument, yes: YesOption = False, *, flags: WriteF
     """
     connection = flags.connect()
     zone: Manifest = {}
-    reviewed: list[BlockedChange] = []
+    reviewed: list[BlockedRecords] = []
 
     async def review(client: Client) -> int:
         zone.update(await get_zone(client, name, connection.namespace))

@@ -53,6 +53,10 @@ def member_list(description: str) -> Any:
     return Field(min_length=1, max_length=MAX_MEMBERS, description=description, json_schema_extra=schema)
 
 
+class UnlistedValueError(ValueError):
+    """A value of the record body belongs to no member of the routing policy."""
+
+
 class StrictModel(Model):
     """A part of `options.routing`. Unknown fields are rejected."""
 
@@ -299,7 +303,7 @@ def check_members(
     listed = {value for _, values in members for value in values}
     for value in body:
         if value not in listed:
-            raise ValueError(f"{path}: no member has the value {value}; add one, or remove the value")
+            raise UnlistedValueError(f"{path}: no member has the value {value}; add one, or remove the value")
     unknown = sorted(listed.difference(body))
     if unknown and record_type is not RecordType.CNAME:
         raise ValueError(f"{path}: {unknown[0]} must also be listed in spec.{record_type.field}.addresses")

@@ -10,6 +10,7 @@ from typing import Annotated, Any, Final
 from pydantic import Field
 
 from controllers.api.condition import Conditions
+from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser, selector_matches
 from controllers.api.zone_sources import ZoneSources
 from zonemodel.hostname import hostnames_of
@@ -299,6 +300,28 @@ def describe_read_only(domain: str, secondary: Secondary | None, *, is_catalog: 
     )
 
 
+class BlockCause(StrEnum):
+    """The safeguard that holds back a change."""
+
+    CHANGE_GUARD = "ChangeGuard"
+    DELETION_PROTECTION = "DeletionProtection"
+    LASTING_DELEGATION = "LastingDelegation"
+
+
+class BlockedChange(Model):
+    """A change that waits for a user's confirmation."""
+
+    cause: Annotated[BlockCause, Field(description="ChangeGuard, DeletionProtection or LastingDelegation.")]
+    confirmation: Annotated[
+        str, Field(description=f"Value of the annotation {CONFIRM_CHANGE} that confirms exactly this change.")
+    ]
+    message: Annotated[str, Field(description="What is blocked, and why.")]
+
+    def with_instructions(self) -> str:
+        """Return the message, followed by how to confirm the change without the CLI."""
+        return f"{self.message} To confirm this change, annotate the Zone with {CONFIRM_CHANGE}: {self.confirmation}"
+
+
 class ZoneStatus(Model):
     """The observed state of a Zone."""
 
@@ -314,6 +337,9 @@ class ZoneStatus(Model):
         ),
     ] = ()
     provider: Annotated[ProviderData | None, Field(description="Provider-specific status of the zone.")] = None
+    blocked_change: Annotated[
+        BlockedChange | None, Field(description="Change that is held back until it is confirmed.")
+    ] = None
 
 
 Zone = ApiObject[ZoneSpec, ZoneStatus]

@@ -22,6 +22,7 @@ from operations.output.escaping import escape_line
 from operations.read.classless import reverse_zones
 from operations.read.installation import find_up_address
 from operations.read.manifests import Manifest
+from operations.read.objects import parse_each, parse_required
 from operations.read.reader import Reader
 from operations.read.store import Record, get_zone, is_gap_filler, list_records, require_writable
 from operations.read.switches import find_key_warnings, read_switches
@@ -222,12 +223,12 @@ def _find_lock(record: Record, key: UpdateKey) -> str | None:
 
 
 async def read_key(client: Client, key: ObjectKey) -> UpdateKey:
-    return parse_update_key(await client.get(UPDATE_KEYS, namespace=key.namespace, name=key.name))
+    return parse_required(parse_update_key, await client.get(UPDATE_KEYS, namespace=key.namespace, name=key.name))
 
 
 async def list_reverse_keys(client: Client, key: UpdateKey) -> list[UpdateKey]:
     """Return the keys for reverse zones that were created with a key."""
-    keys = map(parse_update_key, (await client.list(UPDATE_KEYS, namespace=key.meta.namespace)).items)
+    keys = parse_each(parse_update_key, (await client.list(UPDATE_KEYS, namespace=key.meta.namespace)).items)
     return [each for each in keys if each.meta.annotations.get(REVERSE_OF_ANNOTATION) == key.meta.name]
 
 

@@ -17,6 +17,7 @@ from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey
 from operations.read.manifests import Manifest, class_key
+from operations.read.objects import parse_required
 from operations.read.reader import is_partial
 from operations.read.store import Owner, Record
 from zonemodel.name import Fqdn, relative_to
@@ -31,7 +32,7 @@ async def read_zone_class(client: Client, zone: Manifest) -> ZoneClass | None:
     if is_partial(zone):
         return None
     try:
-        return parse_zone_class(await client.get(ZONE_CLASSES, **class_key(zone)._asdict()))
+        return parse_required(parse_zone_class, await client.get(ZONE_CLASSES, **class_key(zone)._asdict()))
     except (Forbidden, NotFound):
         return None
 

@@ -102,7 +102,7 @@ class Malformed:
     problem: str
 
     def __str__(self) -> str:
-        return f"{self.kind} {self.key} is malformed ({self.problem}); correct its manifest or delete it"
+        return f"{self.kind} {self.key} is malformed ({self.problem}); correct its manifest, or remove it with `dns-api delete`"
 
 
 def parse_object(parse: Callable[[Manifest], T], manifest: Manifest) -> T | Malformed:

@@ -11,6 +11,7 @@ from controllers.api.routing import (
     ROUTING,
     HealthCheck,
     HealthState,
+    UnlistedValueError,
     WeightedRouting,
     body_values,
     build_policy,
@@ -94,7 +95,7 @@ def edit_routing(kind: RecordType, old: Spec | None, body: Spec, edit: RoutingEd
         if _is_portable(routing):  # The provider checks the rest.
             build_policy(kind, bodies, parse_routing(WeightedRouting, routing))
     except ValueError as error:
-        hint = "; give each value a weight" if "no member has" in str(error) else ""
+        hint = "; give each value a weight" if isinstance(error, UnlistedValueError) else ""
         raise InputError("routing", f"{str(error).removeprefix('options.').partition('; ')[0]}{hint}") from error
     return routing
 

@@ -18,7 +18,7 @@ from controllers.api.endpoint_group import (
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
 )
-from controllers.api.group import CONFIRM_CHANGE, DESCRIPTION, HOSTED_ZONES, MOVE_FINISH, MOVE_FROM, ZONE_UNITS, ZONES
+from controllers.api.group import DESCRIPTION, HOSTED_ZONES, MOVE_FINISH, MOVE_FROM, ZONE_UNITS, ZONES
 from controllers.api.managed_by import find_tool
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
@@ -166,9 +166,10 @@ def require_writable(zone: Mapping[str, Any]) -> None:
 
 
 def guard_message(zone: Mapping[str, Any]) -> str:
-    """Return the message of the change guard, or an empty string if it does not block the Zone."""
-    message = str((find_condition(zone, "Programmed") or {}).get("message", ""))
-    return message if CONFIRM_CHANGE in message else ""
+    """Return why a Zone waits for a confirmation, or an empty string if it does not."""
+    if "blockedChange" not in (zone.get("status") or {}):
+        return ""
+    return str((find_condition(zone, "Programmed") or {}).get("message", ""))
 
 
 @dataclass(frozen=True)

@@ -21,6 +21,7 @@ from kube.client import Client
 from kube.errors import NotFound
 from kube.objects import ObjectKey
 from operations.output.errors import CommandError
+from operations.read.objects import parse_required
 from operations.read.values import InputError
 
 
@@ -63,7 +64,9 @@ async def create_waiver(
     """Waive the RecordWithdrawal `key`, and return it with its waiver. Raises CommandError."""
     namespace, name = key
     try:
-        claim = parse_record_withdrawal(await client.get(RECORD_WITHDRAWALS, name=name, namespace=namespace))
+        claim = parse_required(
+            parse_record_withdrawal, await client.get(RECORD_WITHDRAWALS, name=name, namespace=namespace)
+        )
     except NotFound as error:
         raise CommandError(f"RecordWithdrawal {namespace}/{name} does not exist") from error
     if (rejection := _find_rejection(claim)) is not None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -16,8 +15,9 @@ from kube.objects import ObjectKey
 from operations.change.records import Change, wait_for_changes
 from operations.read.conditions import WaitState, find_condition
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.reader import is_partial
-from operations.read.store import Record, guard_message
+from operations.read.store import Record
 from operations.read.waiting import wait_for
 from operations.zones.history import format_content
 
@@ -32,7 +32,7 @@ class BlockedRecord(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class BlockedChange:
+class BlockedRecords:
     records: Sequence[BlockedRecord]
     notes: Sequence[str]
     writes: Sequence[Change]
@@ -41,16 +41,17 @@ class BlockedChange:
 
 def guard_hash(zone: Manifest) -> str:
     """Return the hash of the change that awaits confirmation, if any."""
-    found = re.search(rf"{re.escape(CONFIRM_CHANGE)}: ([\w-]+)", guard_message(zone))
-    return found[1] if found else ""
+    blocked = StoredZone.parse(zone).status.blocked_change
+    return blocked.confirmation if blocked is not None else ""
 
 
 def guard_reason(zone: Manifest) -> str:
     """Return why a change is blocked, without the instructions for kubectl."""
-    return guard_message(zone).partition(" To confirm")[0]
+    blocked = StoredZone.parse(zone).status.blocked_change
+    return blocked.message if blocked is not None else ""
 
 
-async def read_blocked_change(client: Client, zone: Manifest, records: Sequence[Record]) -> BlockedChange:
+async def read_blocked_change(client: Client, zone: Manifest, records: Sequence[Record]) -> BlockedRecords:
     from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD  # Slow to import.
 
     published = {}
@@ -72,7 +73,7 @@ async def read_blocked_change(client: Client, zone: Manifest, records: Sequence[
     notes = [guard_reason(zone)]
     if hidden := sorted({each.key.namespace for each in records if is_partial(each.manifest)}):
         notes.append(f"This also approves any blocked changes in namespaces that you cannot read: {', '.join(hidden)}.")
-    return BlockedChange(blocked, notes, [each for each in writes if not is_partial(each.record.manifest)])
+    return BlockedRecords(blocked, notes, [each for each in writes if not is_partial(each.record.manifest)])
 
 
 async def approve_change(client: Client, zone: Manifest, manager: str | None = None) -> None:
@@ -81,7 +82,7 @@ async def approve_change(client: Client, zone: Manifest, manager: str | None = N
     await client.patch_merge(ZONES, patch, **ObjectKey.parse(zone)._asdict(), field_manager=manager)
 
 
-async def wait_for_approval(client: Client, zone: Manifest, change: BlockedChange, timeout_s: float) -> list[str]:
+async def wait_for_approval(client: Client, zone: Manifest, change: BlockedRecords, timeout_s: float) -> list[str]:
     """Wait until a confirmed change is served. Returns a message for each problem."""
     problems = await wait_for(client, ZONES, [zone], partial(_is_released, guard_hash(zone)), timeout_s)
     return problems or await wait_for_changes(client, change.writes, timeout_s)

@@ -18,6 +18,7 @@ from operations.output.errors import CommandError
 from operations.read.conditions import WaitState, find_condition, is_current
 from operations.read.connection import RFC2136
 from operations.read.manifests import Manifest, class_key
+from operations.read.objects import parse_required
 from operations.zones.connection import ServerConnection, parse_connection
 from operations.zones.lifecycle import (
     ZoneRequest,
@@ -132,7 +133,7 @@ async def _allow_primaries(client: Client, zone: Manifest, primaries: Sequence[s
     """Update the allow list of the zone's own ZoneClass. That of a shared class is the platform's decision."""
     key = class_key(zone)
     with suppress(Forbidden):  # The Zone's status then reports a primary that is not allowed.
-        zone_class = parse_zone_class(await client.get(ZONE_CLASSES, **key._asdict()))
+        zone_class = parse_required(parse_zone_class, await client.get(ZONE_CLASSES, **key._asdict()))
         if (refusal := find_disallowed(zone_class, primaries)) is None:
             return
         if not is_dedicated(zone_class, zone["spec"]["domainName"]):

@@ -213,13 +213,13 @@ async def test_refused_zone_of_another_tenant_is_not_inferred() -> None:
     client.list.return_value.items = parent, child = [
         {
             "metadata": {"namespace": namespace, "name": "zone"},
-            "spec": {"domainName": domain},
-            "status": {"conditions": [{"type": "Accepted", "status": accepted}]},
+            "spec": {"domainName": domain, "zoneClassRef": {"name": "c"}, "provider": {"name": "p", "version": "v1"}},
+            "status": {"conditions": [{"type": "Accepted", "status": accepted, "reason": "Decided"}]},
         }
         for namespace, domain, accepted in (("platform", "z.test", "True"), ("tenant", "www.z.test", "False"))
     ]
-    assert await infer_zone(client, "www.z.test", "default") == parent
-    assert await infer_zone(client, "www.z.test", "tenant") == child
+    assert (await infer_zone(client, "www.z.test", "default")).manifest == parent
+    assert (await infer_zone(client, "www.z.test", "tenant")).manifest == child
 
 
 @pytest.mark.slow

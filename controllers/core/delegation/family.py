@@ -267,8 +267,7 @@ def find_lasting_delegation(informers: CoreInformers, zone: Zone) -> str:
             fix = "Delete those NS records first." if parent.manual_ns else "Its record deletion policy is Retain."
             return (
                 f"{item.title} in Zone {parent.key} would still delegate to the zone's name servers, so others might "
-                f"take over the name. {fix} To confirm the deletion, annotate the Zone with "
-                f"{CONFIRM_CHANGE}: {zone.meta.uid}"
+                f"take over the name. {fix}"
             )
     return ""
 

@@ -40,7 +40,7 @@ from controllers.api.record_withdrawal import (
     RecordWithdrawalWaiver,
 )
 from controllers.api.update_key import DYNAMIC_LABEL
-from controllers.api.zone import Zone, ZoneStatus
+from controllers.api.zone import BlockCause, BlockedChange, Zone, ZoneStatus
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.declaration.authority import consent_inputs, overlap_keys
@@ -404,6 +404,7 @@ class CoreReconciler:
             yield RECORD_SETS, claim, projected
 
     def _project_zone(self, zone: Zone, inputs: ZoneInputs, composition: Composition, now: str) -> ProjectedStatus:
+        blocked_change = _blocked_change(zone, inputs, composition)
         if zone.deleting:
             return project_zone(
                 zone,
@@ -413,10 +414,18 @@ class CoreReconciler:
                 now,
                 withdrawals=[claim.key for claim in inputs.withdrawals],
                 blocked_reason=_deletion_advice(zone, inputs, composition),
+                blocked_change=blocked_change,
             )
         stuck = _blocked_result(composition) or composition.write_error
         return project_zone(
-            zone, composition.zone_result, inputs.units, (), now, stuck=stuck, read_error=self._read_error
+            zone,
+            composition.zone_result,
+            inputs.units,
+            (),
+            now,
+            stuck=stuck,
+            blocked_change=blocked_change,
+            read_error=self._read_error,
         )
 
     async def _write_status(
@@ -608,8 +617,19 @@ def _blocked_result(composition: Composition) -> ConditionResult | None:
     return composition.change_set.blocked_result if composition.change_set is not None else None
 
 
+def _blocked_change(zone: Zone, inputs: ZoneInputs, composition: Composition) -> BlockedChange | None:
+    """Return what a user has to confirm next. A zone's records are deleted before the zone, so they come first."""
+    if composition.change_set is not None and composition.change_set.report is not None:
+        return composition.change_set.report
+    if composition.awaits_delegation and inputs.lasting_delegation:
+        return BlockedChange(
+            cause=BlockCause.LASTING_DELEGATION, confirmation=zone.meta.uid, message=inputs.lasting_delegation
+        )
+    return None
+
+
 def _deletion_advice(zone: Zone, inputs: ZoneInputs, composition: Composition) -> str:
-    """Explain how to finish or cancel the deletion of a Zone. A confirmation hash must come last."""
+    """Explain how to finish or cancel the deletion of a Zone."""
     sentences = [deletion_blocked_reason(inputs)]
     if composition.awaits_delegation and not inputs.lasting_delegation:
         sentences.append("The zone stays until its delegation has been removed and has expired.")
@@ -620,10 +640,8 @@ def _deletion_advice(zone: Zone, inputs: ZoneInputs, composition: Composition) -
             f"To keep the zone, run `dns-api zone undelete {zone.key}`, or annotate the Zone with "
             f"{UNDELETE}: {zone.meta.uid} and apply its manifests again."
         )
-    if (blocked := _blocked_result(composition)) is not None:
-        sentences.append(blocked.message)
-    elif composition.awaits_delegation:
-        sentences.append(inputs.lasting_delegation)
+    if (blocked := _blocked_change(zone, inputs, composition)) is not None:
+        sentences.append(blocked.with_instructions())
     return " ".join(filter(None, sentences))
 
 

@@ -26,8 +26,8 @@ from controllers.api.condition import (
     is_condition_true,
 )
 from controllers.api.derived import gives_way, has_source_beside_it
-from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.record_set import RecordSet
+from controllers.api.zone import BlockCause, BlockedChange
 from controllers.api.zone_class import ChangeGuard
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
 from controllers.core.zoneunit.inputs import ZoneInputs
@@ -96,13 +96,20 @@ class GuardedChangeSet:
         allowed: The changes within the guard's limit, which are applied when their batch closes.
         excessive: The changes that the guard blocks.
         protected: The deletions that deletion protection blocks.
-        blocked_result: The Zone's condition, if any change is blocked.
+        report: The Zone's `status.blockedChange`, if any change is blocked.
     """
 
     allowed: Changes = frozenset()
     excessive: Changes = frozenset()
     protected: Changes = frozenset()
-    blocked_result: ConditionResult | None = None
+    report: BlockedChange | None = None
+
+    @property
+    def blocked_result(self) -> ConditionResult | None:
+        """The Zone's Programmed condition, if any change is blocked."""
+        if self.report is None:
+            return None
+        return condition_false(Reason.PROVIDER_CHANGE_PENDING, self.report.with_instructions())
 
     @property
     def blocked(self) -> Changes:
@@ -164,8 +171,12 @@ def evaluate_changes(inputs: ZoneInputs, current: MergedZoneUnit, changes: Chang
     change_set = GuardedChangeSet(counted - excessive, excessive, protected)
     if not change_set.blocked:
         return change_set
-    message = _describe_blocked(inputs, current, change_set)
-    return replace(change_set, blocked_result=condition_false(Reason.PROVIDER_CHANGE_PENDING, message))
+    report = BlockedChange(
+        cause=BlockCause.DELETION_PROTECTION if protected else BlockCause.CHANGE_GUARD,
+        confirmation=confirmation_hash(change_set.blocked),
+        message=_describe_blocked(inputs, current, change_set),
+    )
+    return replace(change_set, report=report)
 
 
 def _protected_changes(inputs: ZoneInputs, changes: Changes) -> Changes:
@@ -229,7 +240,6 @@ def _find_excessive(guard: ChangeGuard, current: MergedZoneUnit, changes: Change
 
 
 def _describe_blocked(inputs: ZoneInputs, current: MergedZoneUnit, change_set: GuardedChangeSet) -> str:
-    """Explain what is blocked and how to confirm it. Clients read the hash at the end of the message."""
     sentences = []
     if protected := change_set.protected:
         containers = sorted({_deleted_container(inputs, change.key) for change in protected})
@@ -253,8 +263,7 @@ def _describe_blocked(inputs: ZoneInputs, current: MergedZoneUnit, change_set: G
             f"The RecordSets are in namespaces {format_list(each, MAX_LISTED_NAMESPACES)}. "
             "Each hash confirms one namespace."
         )
-    confirmation = confirmation_hash(change_set.blocked)
-    return f"{' '.join(sentences)} To confirm this change, annotate the Zone with {CONFIRM_CHANGE}: {confirmation}"
+    return " ".join(sentences)
 
 
 def _programmed_keys(current: MergedZoneUnit) -> Iterator[ObjectKey]:

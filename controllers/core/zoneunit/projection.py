@@ -27,7 +27,7 @@ from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus, is_active
 from controllers.api.record_withdrawal import RecordWithdrawalStatus
 from controllers.api.ttl import read_ttl_adjustment
-from controllers.api.zone import ProviderData, Zone, ZoneStatus
+from controllers.api.zone import BlockedChange, ProviderData, Zone, ZoneStatus
 from controllers.api.zone_unit import PrivateProviderData, UnitRecordSet, UnitRecordSetStatus, ZoneUnit
 from controllers.core.zoneunit.parts import item_matches_claim
 from kube.objects import ObjectKey
@@ -240,6 +240,7 @@ def project_zone(
     stuck: ConditionResult | None = None,
     withdrawals: Iterable[ObjectKey] = (),
     blocked_reason: str = "",
+    blocked_change: BlockedChange | None = None,
     read_error: str = "",
 ) -> ProjectedStatus:
     """Return a Zone's desired status.
@@ -272,7 +273,11 @@ def project_zone(
     if reported and (result := units[0].status.zone) is not None:
         name_servers, provider = result.name_servers, _public_data(result.provider)
     status = ZoneStatus(
-        observed_generation=generation, conditions=conditions, name_servers=name_servers, provider=provider
+        observed_generation=generation,
+        conditions=conditions,
+        name_servers=name_servers,
+        provider=provider,
+        blocked_change=blocked_change,
     )
     return ProjectedStatus(status, provisional=_is_provisional(desired))
 

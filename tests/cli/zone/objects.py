@@ -8,8 +8,9 @@ from typing import Any
 from aiohttp import web
 
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
-from controllers.api.group import API_VERSION, CONFIRM_CHANGE, ENDPOINT_SLICES, HOSTED_ZONES, SECRETS
+from controllers.api.group import API_VERSION, ENDPOINT_SLICES, HOSTED_ZONES, SECRETS
 from controllers.api.include import INCLUDE_MANAGER
+from controllers.api.zone import BlockCause, BlockedChange
 from controllers.api.zone_history import CONTENT_FIELDS
 from operations.change.builder import DEDICATED_ANNOTATION
 from operations.read.manifests import Manifest
@@ -45,7 +46,8 @@ def status(failed: str = "", reason: str = "Invalid", message: str = "no", **pro
 
 
 def blocked(change: str = "abc") -> Manifest:
-    return status("Programmed", message=f"Too many changes. To confirm, set {CONFIRM_CHANGE}: {change}")
+    report = BlockedChange(cause=BlockCause.CHANGE_GUARD, confirmation=change, message="Too many changes.")
+    return status("Programmed", message=report.with_instructions()) | {"blockedChange": report.dump()}
 
 
 SERVED, REJECTED = status(), status("Accepted")

@@ -17,7 +17,7 @@ from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
 from operations.read.store import Record, find_owner
 from operations.zones import saved
-from operations.zones.approval import BlockedChange, read_blocked_change, wait_for_approval
+from operations.zones.approval import BlockedRecords, read_blocked_change, wait_for_approval
 from operations.zones.deletion import Deletion
 from operations.zones.eviction import set_eviction
 from operations.zones.lifecycle import delete_dedicated_class
@@ -287,7 +287,7 @@ async def test_confirmation_covers_only_the_reviewed_change(api: FakeApi, client
     report(api, "PATCH", "zones", blocked("def"))
     assert "another change needs confirmation" in await run("zone confirm z --yes", 1)
     store(api, zone(state=SERVED))
-    assert await wait_for_approval(client, reviewed, BlockedChange([], [], []), 60) == []
+    assert await wait_for_approval(client, reviewed, BlockedRecords([], [], []), 60) == []
 
 
 @pytest.mark.parametrize("keeps_records", [False, True])
