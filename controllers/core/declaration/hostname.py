@@ -86,15 +86,15 @@ class HostnameIndex:
         for hostname in self._hostnames.intersection(self._claimed_hostnames(item)):
             self._holders[hostname].append(holder)
 
-    def is_newcomer(self, claim: RecordSet) -> bool:
+    def is_newcomer(self, item: UnitRecordSet) -> bool:
         """Return whether a new RecordSet's hostname has records of other tenants only, even terminating ones.
 
         Admit the other RecordSets first. A tenant that replaces its last record, for example a CNAME by an A record,
         would otherwise lose the hostname to an older RecordSet that waits for it.
         """
-        names = hostnames_of(claim.spec.name, claim.spec.type)
+        names = self._claimed_hostnames(item)
         tenants = {holder.tenant for name in names for holder in self._holders.get(name, ())}
-        return bool(tenants) and self._inputs.tenant_of(claim) not in tenants
+        return bool(tenants) and item.tenant not in tenants
 
     def check(self, item: UnitRecordSet) -> ConditionResult:
         """Return RecordSetConflict if a new record set is for another tenant's hostname."""

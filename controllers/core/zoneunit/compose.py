@@ -609,6 +609,19 @@ class _ZoneComposer:
         without_item = (claim for key, claim in self.draft.claims.items() if key not in self.draft.items)
         return sort_by_age(claim for claim in without_item if is_active(claim))
 
+    def _order_valid(
+        self, additions: Sequence[RecordSet], hostnames: HostnameIndex
+    ) -> list[tuple[RecordSet, UnitRecordSet]]:
+        """Reject the invalid RecordSets, and return the others with their items in the order of their precedence."""
+        valid = []
+        for claim in additions:
+            evaluated = self.cache.evaluate(claim, self.zone, self.draft.inputs)
+            if isinstance(evaluated, ConditionResult):
+                self.draft.results[claim.key] = evaluated
+            else:
+                valid.append((claim, evaluated))
+        return sorted(valid, key=lambda pair: (gives_way(pair[0]), hostnames.is_newcomer(pair[1])))
+
     def _admit(
         self, additions: Sequence[RecordSet], hostnames: HostnameIndex, capacity: UnitCapacity
     ) -> list[ObjectKey]:
@@ -621,11 +634,7 @@ class _ZoneComposer:
         occlusion = OcclusionIndex(self.zone, draft.inputs, (draft.items[key] for key in related))
         usage = GrantUsage(self.zone, draft.inputs.labels_of, draft.items.values(), draft.inputs.authority.children)
         all_displaced = []
-        for claim in sorted(additions, key=lambda claim: (gives_way(claim), hostnames.is_newcomer(claim))):
-            evaluated = self.cache.evaluate(claim, self.zone, draft.inputs)
-            if isinstance(evaluated, ConditionResult):
-                draft.results[claim.key] = evaluated
-                continue
+        for claim, evaluated in self._order_valid(additions, hostnames):
             conflicting = [] if gives_way(claim) else owners.find_conflicting(evaluated)
             displaced = [key for key in conflicting if gives_way(self._find_claim(key))]
             result = owners.admit(evaluated, occlusion, hostnames, usage, capacity, displaced=displaced)

@@ -78,6 +78,14 @@ def test_only_an_explicit_challenge_grant_makes_a_certificate_issuer(pattern: st
         assert [zone.add(each) for each in texts] == [OK, reason]
 
 
+def test_older_challenge_of_an_issuer_goes_before_that_of_the_hostname_owner() -> None:
+    zone = SharedZone(grant("a"), grant("c", r"_acme-challenge\..*", "TXT"))
+    assert (zone.add("a shop A"), zone.add("team _acme-challenge.shop TXT")) == (OK, OK)
+    assert (zone.add("c _acme-challenge.shop TXT"), zone.add("a _acme-challenge.shop TXT")) == (CONFLICT, CONFLICT)
+    zone.delete("team _acme-challenge.shop TXT")
+    assert zone.published() == {"a shop A", "c _acme-challenge.shop TXT"}
+
+
 def test_owner_keeps_the_hostname_while_it_replaces_its_only_record() -> None:
     zone = SharedZone()
     assert (zone.add("a shop CNAME"), zone.add("b shop AAAA")) == (OK, CONFLICT)
