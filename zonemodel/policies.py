@@ -81,7 +81,8 @@ def parse_spf(text: str) -> SpfPolicy:
     """Parse a value that matches SPF_POLICY (RFC 7208 section 12). Terms after `all` are never evaluated."""
     if _SPF_MISSING_SPACE.search(text):
         return SpfPolicy("two terms of the SPF policy have no space between them")
-    lookups, references, has_all, modifiers = 0, list[str](), False, dict[str, str]()
+    mechanisms: list[tuple[str, str]] = []
+    modifiers: dict[str, str] = {}
     for term in _spf_terms(text.lower()):
         if modifier := _SPF_MODIFIER.fullmatch(term):
             is_defined = modifier[1] in ("redirect", "exp")
@@ -92,16 +93,27 @@ def parse_spf(text: str) -> SpfPolicy:
         mechanism = _SPF_MECHANISM.fullmatch(term)
         if mechanism is None or not _is_valid_mechanism(mechanism[1], mechanism[2] or ""):
             return SpfPolicy(f"the SPF term {quote(term)} is invalid")
-        has_all = has_all or mechanism[1] == "all"
-        if not has_all and mechanism[1] not in ("ip4", "ip6"):
-            lookups += 1
-            if mechanism[1] == "include":
-                references.append(mechanism[2][1:])
-    if "redirect" in modifiers and not has_all:
-        lookups += 1
-        references.append(modifiers["redirect"])
+        mechanisms.append((mechanism[1], (mechanism[2] or "")[1:]))
+    lookups = list(_spf_lookups(mechanisms, modifiers.get("redirect")))
+    return SpfPolicy("", len(lookups), _spf_references(lookups))
+
+
+def _spf_lookups(mechanisms: Iterable[tuple[str, str]], redirect: str | None) -> Iterator[tuple[str, str]]:
+    """Yield the name and argument of each term that counts against the lookup limit (RFC 7208 section 4.6.4)."""
+    for name, argument in mechanisms:
+        if name == "all":
+            return  # It always matches, so neither a later term nor the redirect is evaluated.
+        if name not in ("ip4", "ip6"):
+            yield name, argument
+    if redirect is not None:
+        yield "redirect", redirect
+
+
+def _spf_references(lookups: Iterable[tuple[str, str]]) -> tuple[str, ...]:
+    """Return the domains whose policies are evaluated too."""
+    domains = (argument for name, argument in lookups if name in ("include", "redirect"))
     # What a macro expands to depends on the message.
-    return SpfPolicy("", lookups, tuple(each.removesuffix(".") for each in references if "%" not in each))
+    return tuple(each.removesuffix(".") for each in domains if "%" not in each)
 
 
 def _spf_terms(text: str) -> list[str]:

@@ -367,14 +367,14 @@ def with_health(
     The result changes only when its inputs do, so it needs no status write of its own. `before` is the stored list.
     """
     primary = without_health(conditions)
-    required = [each for each in (*primary, *dependencies) if each.type not in list(AdvisoryType)]
-    unmet = [each for each in required if each.status is not _T or each.observed_generation != generation]
+    unmet = [each for each in (*primary, *dependencies) if _is_unmet(each, generation)]
     if not unmet:
         return primary
     current = [each for each in unmet if each.observed_generation == generation]
     current.sort(key=lambda each: each.status is not _F)  # False explains more than Unknown.
-    failed = [each for each in current if each.status is _F and each.reason not in _SELF_RESOLVING_REASONS]
-    cause, kind = (failed or current or unmet)[0], STALLED if failed else RECONCILING
+    failed = [each for each in current if _needs_intervention(each)]
+    cause = (failed or current or unmet)[0]
+    kind = STALLED if failed else RECONCILING
     health = Condition(
         type=kind,
         status=_T,
@@ -384,6 +384,16 @@ def with_health(
         message=cause.message if current else f"{cause.type} describes an earlier generation.",
     )
     return *primary, health
+
+
+def _is_unmet(condition: Condition, generation: int | None) -> bool:
+    if condition.type in list(AdvisoryType):
+        return False
+    return condition.status is not _T or condition.observed_generation != generation
+
+
+def _needs_intervention(condition: Condition) -> bool:
+    return condition.status is _F and condition.reason not in _SELF_RESOLVING_REASONS
 
 
 def build_condition(kind: ConditionType | AdvisoryType, result: ConditionResult, generation: int) -> Condition:

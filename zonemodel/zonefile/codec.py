@@ -140,20 +140,14 @@ def _recover_apex(
     """
     valid_owners = [owner for owner, rdtype in sets if rdtype == SOA]
     invalid_soas = [each for each in unparsed if each.type == "SOA"]
-    owners = list(valid_owners)
-    for record in invalid_soas:
-        owner = record.owner or explicit_origin  # If even the owner is unreadable, assume that it is the origin.
-        if owner is not None:
-            owners.append(owner)
+    owners = valid_owners + _presumed_owners(invalid_soas, explicit_origin)
 
     apex = explicit_origin or _topmost(owners)
     if apex is not None and apex in owners:
-        for owner in valid_owners:
-            if owner != apex:
-                error = sets.pop((owner, SOA)).location.error(
-                    f"an SOA record must be at the origin {_format_name(apex)}"
-                )
-                unparsed.append(UnparsedRecord(owner, "SOA", error))
+        misplaced = [owner for owner in valid_owners if owner != apex]
+        for owner in misplaced:
+            error = sets.pop((owner, SOA)).location.error(f"an SOA record must be at the origin {_format_name(apex)}")
+            unparsed.append(UnparsedRecord(owner, "SOA", error))
         return apex
 
     # "The zone has no SOA record" would hide the real mistake. If nothing was parsed, any error can be the cause.
@@ -161,6 +155,12 @@ def _recover_apex(
     if causes and not valid_owners:
         raise causes[0].error
     return None
+
+
+def _presumed_owners(records: list[UnparsedRecord], origin: WireName | None) -> list[WireName]:
+    """Return the owners of invalid records. If even the owner is unreadable, assume that it is the origin."""
+    owners = (record.owner or origin for record in records)
+    return [owner for owner in owners if owner is not None]
 
 
 def _topmost(names: list[WireName]) -> WireName | None:

@@ -44,10 +44,15 @@ def with_stand_ins(copies: DerivedPlan, target: ZoneState, *, in_order: bool = T
             stand_ins.add(name, original, types_at.get(name, ()))
     plan = plan_derived(WILDCARD, stand_ins.desired, existing, stand_ins.undecided)
 
-    evaluated = {(each.spec.name, each.spec.type) for each in existing if not each.deleting and accepted_reason(each)}
-    awaited = {each.spec.name for each in stand_ins.desired if (each.spec.name, each.spec.type) not in evaluated}
-    writes = [each for each in (*plan.writes, *copies.writes) if not (in_order and _must_wait(each, awaited))]
+    awaited = _find_awaited(stand_ins.desired, existing) if in_order else set()
+    writes = [each for each in (*plan.writes, *copies.writes) if not _must_wait(each, awaited)]
     return DerivedPlan(writes, copies.deletions + plan.deletions, copies.problems + stand_ins.problems)
+
+
+def _find_awaited(desired: Iterable[DerivedRecord], existing: Iterable[RecordSet]) -> set[str]:
+    """Return the names with a stand-in that the core controller has neither accepted nor rejected yet."""
+    evaluated = {(each.spec.name, each.spec.type) for each in existing if not each.deleting and accepted_reason(each)}
+    return {each.spec.name for each in desired if (each.spec.name, each.spec.type) not in evaluated}
 
 
 def _must_wait(write: DerivedWrite, awaited: Collection[str]) -> bool:

@@ -188,11 +188,9 @@ def parse_settings(settings: Iterable[tuple[str, str]], supported: Container[str
     for key, text in sorted(settings, reverse=True):
         name = key.partition("/")[2] if key.startswith(PREFIXES) else key.replace("/", "-")
         quoted = f"{key[:MAX_QUOTED_CHARS]}: {text[:MAX_QUOTED_CHARS]!r}"
-        is_property = name.startswith(_WEBHOOK_PREFIX)
-        # Properties apply wherever the other options of records do.
-        if (is_property or name in _FIELDS) and ("alias" if is_property else name) not in supported:
+        if _is_misplaced(name, supported):
             ignored.append(f"{quoted} has no effect on this kind of object. Move or remove it.")
-        elif is_property:
+        elif name.startswith(_WEBHOOK_PREFIX):
             if error := _store_property(properties, key, text):
                 blockers.append(f"{quoted} {error}. {_UNCHANGED_NOTICE}")
         elif error := _store(values, name, text):
@@ -209,6 +207,13 @@ def parse_settings(settings: Iterable[tuple[str, str]], supported: Container[str
     except ValueError as error:
         blockers.append(f"{error}. {_UNCHANGED_NOTICE}")
     return Annotations(**values, options=EndpointOptions(**options), ignored=tuple(ignored), blockers=tuple(blockers))
+
+
+def _is_misplaced(name: str, supported: Container[str]) -> bool:
+    """Return whether a setting is known, but not on this kind of object."""
+    if name.startswith(_WEBHOOK_PREFIX):
+        return "alias" not in supported  # Properties apply wherever the other options of records do.
+    return name in _FIELDS and name not in supported
 
 
 def _store_property(properties: dict[str, ProviderProperty], key: str, text: str) -> str | None:

@@ -80,27 +80,28 @@ class HostnameEvents:
         live = {name: each for name, each in states.items() if each.is_live}
         problems = {name: each for name, each in states.items() if name not in live and name not in waits_s}
 
-        delays_s = list(waits_s.values())
         current = list(_describe(problems))[:MAX_PROBLEMS]
-        for event in current:
-            if now >= sent.get(event, -math.inf) + REPEAT_S:
-                kind = EventType.NORMAL if event.state is HostnameState.WAITING else EventType.WARNING
-                self._context.recorder.event(regarding, kind, event.reason, event.message)
-                sent[event] = now
-            delays_s.append(sent[event] + REPEAT_S - now)
+        repeats_s = [self._repeat_if_due(regarding, event, sent, now) for event in current]
         if waits_s:
             # The live hostnames are announced together, once the change has settled.
-            superseded = [each for each in sent if each not in current]
-            _drop(sent, superseded[:-MAX_PROBLEMS])
-            return min(delays_s)
+            _drop(sent, _superseded(sent, current)[:-MAX_PROBLEMS])
+            return min([*waits_s.values(), *repeats_s])
 
         for event in _describe(live):
             current.append(event)
             if event not in sent:
                 self._announce(regarding, event, live, ends_problem=ends_problem)
                 sent[event] = now
-        _drop(sent, [each for each in sent if each not in current])
-        return min(delays_s, default=math.inf)
+        _drop(sent, _superseded(sent, current))
+        return min(repeats_s, default=math.inf)
+
+    def _repeat_if_due(self, regarding: ObjectReference, problem: _StateEvent, sent: _Sent, now: float) -> float:
+        """Record a problem at most once in REPEAT_S, and return the seconds until it is due again."""
+        if now >= sent.get(problem, -math.inf) + REPEAT_S:
+            kind = EventType.NORMAL if problem.state is HostnameState.WAITING else EventType.WARNING
+            self._context.recorder.event(regarding, kind, problem.reason, problem.message)
+            sent[problem] = now
+        return sent[problem] + REPEAT_S - now
 
     def _announce(self, regarding: ObjectReference, event: _StateEvent, live: States, *, ends_problem: bool) -> None:
         # A new leader must not announce every hostname in the cluster again.
@@ -119,6 +120,10 @@ class HostnameEvents:
     def _age_s(self, publication: Publication) -> float:
         since = parse_time(publication.since)
         return math.inf if since is None else (self._context.wall_clock() - since).total_seconds()
+
+
+def _superseded(sent: _Sent, current: Sequence[_StateEvent]) -> list[_StateEvent]:
+    return [each for each in sent if each not in current]
 
 
 def _drop(sent: _Sent, events: Iterable[_StateEvent]) -> None:

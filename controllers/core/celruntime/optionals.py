@@ -43,19 +43,29 @@ def check_optionals(node: Node, variables: frozenset[str] = frozenset(), *, allo
             for index, element in enumerate(node.elements):
                 check_optionals(element, variables, allowed=index in node.optional_indices)
         case Call():
-            accepted = _OPTIONAL_PARAMETERS.get(node.function, ())
-            found = [check_optionals(each, variables, allowed=i in accepted) for i, each in enumerate(node.arguments)]
-            optional = node.function in _PRODUCERS or (node.function in _PROPAGATORS and any(found))
+            optional = _check_call(node, variables)
         case Comprehension():
-            check_optionals(node.source, variables)
-            binds_optional = check_optionals(node.initial, variables, allowed=True)  # cel.bind() is a comprehension.
-            variables = variables | {node.accumulator} if binds_optional else variables - {node.accumulator}
-            for each in (node.condition, node.step):
-                check_optionals(each, variables.difference(node.variables), allowed=binds_optional)
-            optional = check_optionals(node.result, variables, allowed=True)
+            optional = _check_comprehension(node, variables)
     if optional and not allowed:
         raise OptionalError(
             "an optional cannot be a list item, a map value or a function argument; "
             "use orValue(), `[?item]` or `{?key: value}`"
         )
     return optional
+
+
+def _check_call(node: Call, variables: frozenset[str]) -> bool:
+    accepted = _OPTIONAL_PARAMETERS.get(node.function, ())
+    found = [check_optionals(each, variables, allowed=i in accepted) for i, each in enumerate(node.arguments)]
+    return node.function in _PRODUCERS or (node.function in _PROPAGATORS and any(found))
+
+
+def _check_comprehension(node: Comprehension, variables: frozenset[str]) -> bool:
+    check_optionals(node.source, variables)
+    binds_optional = check_optionals(node.initial, variables, allowed=True)  # cel.bind() is a comprehension.
+    # The accumulator and the loop variables shadow outer variables of the same name.
+    in_result = variables | {node.accumulator} if binds_optional else variables - {node.accumulator}
+    in_loop = in_result.difference(node.variables)
+    for each in (node.condition, node.step):
+        check_optionals(each, in_loop, allowed=binds_optional)
+    return check_optionals(node.result, in_result, allowed=True)

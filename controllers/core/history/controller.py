@@ -233,28 +233,33 @@ class HistoryRecorder:
         is_local = claim is None or zone_key_of(claim).namespace == key.namespace
         derivation = find_derivation(meta.labels, (new or old or {})["type"], is_local=is_local)
         source = _find_source(meta, derivation)
-        is_disabled = new is None and claim is not None and bool(claim.spec.disabled) and not claim.deleting
-        is_requested = meta.generation == generation if new is not None else is_disabled or meta.deleting
-        user = meta.annotations.get(CHANGED_BY_ANNOTATION) if self._trusts_users and is_requested else None
+        is_disabled = new is None and _is_disabled(claim)
         if new is None:
             author = self._find_remover(claim, meta, source, is_disabled=is_disabled)
-        elif derivation is None:
-            author = _find_editor(meta, old or {}, new)
+            user = self._find_user(meta, is_requested=is_disabled or meta.deleting)
         else:
-            author = source or ""
-        has_lost_user = self._trusts_users and new is not None and not is_requested
-        if has_lost_user or self._resembles_user(author):
-            author = ""
+            is_requested = meta.generation == generation
+            author = _find_editor(meta, old or {}, new) if derivation is None else source or ""
+            user = self._find_user(meta, is_requested=is_requested)
+            if self._trusts_users and not is_requested:
+                author = ""  # The metadata describes another edit, which may be another user's.
         return RecordChange(
             namespace=key.namespace,
             record_set=key.name,
-            author=author[:MAX_AUTHOR_CHARS],
-            user=user and user[:MAX_AUTHOR_CHARS],
+            author="" if self._resembles_user(author) else author[:MAX_AUTHOR_CHARS],
+            user=user,
             source=source and source[:MAX_AUTHOR_CHARS],
             old=old,
             new=new,
             disabled=is_disabled or None,
         )
+
+    def _find_user(self, meta: ObjectMeta, *, is_requested: bool) -> str | None:
+        """Return the authenticated user who last wrote a RecordSet, but only if that write requested the change."""
+        if not self._trusts_users or not is_requested:
+            return None
+        user = meta.annotations.get(CHANGED_BY_ANNOTATION)
+        return user and user[:MAX_AUTHOR_CHARS]
 
     def _resembles_user(self, author: str) -> bool:
         """Return whether a name that a client has chosen could be taken for an authenticated one.
@@ -426,6 +431,10 @@ async def _records_before(
 
 def _checksum_delta(changes: Iterable[RecordChange]) -> int:
     return reduce(xor, (record_checksum(each.key, content) for each in changes for content in (each.old, each.new)), 0)
+
+
+def _is_disabled(claim: RecordSet | None) -> bool:
+    return claim is not None and bool(claim.spec.disabled) and not claim.deleting
 
 
 def _find_editor(meta: ObjectMeta, old: Content, new: Content) -> str:

@@ -6,76 +6,28 @@ Informers replace objects and never mutate them, so an identical object is known
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from controllers.api.condition import ConditionResult, ConditionStatus, ConditionType, find_condition
+from controllers.api.condition import ConditionResult
 from controllers.api.derived import possible_tenants
 from controllers.api.group import CORE_FINALIZER
-from controllers.api.record_set import RecordSet, RecordSetStatus
+from controllers.api.record_set import RecordSet
 from controllers.api.ttl import minimum_ttl_s
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec
+from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.declaration.name_servers import name_server_names
 from controllers.core.declaration.owner import PairRules, PairValidator, validate_cname_exclusivity
 from controllers.core.declaration.payload_rule import AcceptanceResult, resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_record_set
 from controllers.core.declaration.zone_rule import evaluate_and_convert_payload
 from controllers.core.providercontract.conversion import ConversionOutcome, ConversionRequest, Converted
-from controllers.core.zoneunit.guard import GuardedChange
 from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
 from controllers.core.zoneunit.parts import MergedZoneUnit, build_item, with_minimum_ttl
+from controllers.core.zoneunit.progress import WriteProgress
 from kube.objects import ObjectKey
 from zonemodel.name import ancestors
 from zonemodel.records import RecordType
-
-
-@dataclass(frozen=True, slots=True)
-class StaleResult:
-    """A marker that hides an item's result until the provider has observed `part` past `generation`.
-
-    A re-created RecordSet can have the same name and generation as the previous one. Only the ZoneUnit's generation
-    then shows which of the two a result belongs to.
-    """
-
-    part: int
-    generation: int
-
-    def applies_to(self, unit: ZoneUnit) -> bool:
-        """Return whether the new item has been written to `unit`, but the provider has not observed it yet."""
-        is_written = unit.meta.generation > self.generation
-        # If a provider does not report the generation, waiting for it would hide the result for ever.
-        observed = unit.status.observed_generation
-        is_observed = bool(unit.status.record_sets) if observed is None else observed > self.generation
-        return unit.spec.part == self.part and is_written and not is_observed
-
-
-def _recover_stale_results(claims: Iterable[RecordSet], units: Sequence[ZoneUnit]) -> dict[ObjectKey, StaleResult]:
-    """Conservatively rebuild the markers that were lost in a restart or leader change.
-
-    A RecordSet gets one if it has no result yet and the provider has not observed the latest spec of its part.
-    """
-    unobserved = {
-        item.key: StaleResult(unit.spec.part, unit.meta.generation - 1)
-        for unit in units
-        if (unit.status.observed_generation or 0) < unit.meta.generation
-        for item in unit.spec.record_sets
-    }
-    return {
-        claim.key: unobserved[claim.key]
-        for claim in claims
-        if claim.key in unobserved and not _has_current_result(claim)
-    }
-
-
-def _has_current_result(claim: RecordSet) -> bool:
-    programmed = find_condition(claim.status.conditions, ConditionType.PROGRAMMED)
-    return (
-        programmed is not None
-        and programmed.observed_generation == claim.meta.generation
-        and programmed.status is not ConditionStatus.UNKNOWN
-    )
-
 
 CacheKey = tuple[object, ...]
 ClaimResult = ConditionResult | UnitRecordSet
@@ -95,28 +47,17 @@ class _CacheEntry:
 
 @dataclass(slots=True)
 class CompositionCache:
-    """The cached evaluations, up-to-date statuses and stale results of one zone.
-
-    `confirmed` contains changes that a user confirmed to the change guard and that are not written yet. If it is
-    lost, the user must confirm the remaining changes again. `is_crd_terminating` is the API server's last answer on
-    whether the RecordSet CRD is being deleted. `postponed` lists the changes that exceeded their namespace's share.
+    """The cached evaluations and up-to-date statuses of one zone. All fields but `progress` only save work.
 
     `converged` contains accepted RecordSets whose item, finalizer and status are up to date. They are left out of
     compositions until one of their inputs changes. The zone's other RecordSets are `pending`. `namespaces` counts both,
-    under their own namespace and their tenant's. `sent_statuses` has the final statuses that the latest reconcile has
-    written, and `sent_specs` the parts that need no further step, until their events arrive.
+    under their own namespace and their tenant's.
     """
 
     namespaces: Counter[str] = field(default_factory=Counter)
     pending: dict[ObjectKey, RecordSet] = field(default_factory=dict)
     converged: dict[ObjectKey, RecordSet] = field(default_factory=dict)
-    confirmed: frozenset[GuardedChange] = frozenset()
-    is_crd_terminating: bool = False
-    postponed: tuple[ObjectKey, ...] = ()
-    stale_results: dict[ObjectKey, StaleResult] = field(default_factory=dict)
-    sent_statuses: dict[ObjectKey, RecordSetStatus] = field(default_factory=dict)
-    sent_specs: dict[int, ZoneUnitSpec] = field(default_factory=dict)
-    _is_recovered: bool = False
+    progress: WriteProgress = field(default_factory=WriteProgress)
     _cache_key: CacheKey = ()
     _zone: tuple[Zone, AcceptanceResult] | None = None
     _entries: dict[ObjectKey, _CacheEntry] = field(default_factory=dict)
@@ -139,33 +80,13 @@ class CompositionCache:
             if not self.namespaces[namespace]:
                 del self.namespaces[namespace]
 
-    def take_echo(self, old: RecordSet | None, new: RecordSet | None) -> bool:
-        """Return whether a change is only a final status that the latest reconcile has written, and forget that status."""
-        if old is None or new is None:
-            return False
-        sent = self.sent_statuses.pop(new.key, None)
-        return sent == new.status and replace(old.meta, resource_version=new.meta.resource_version) == new.meta
-
-    def take_spec_echo(self, old: ZoneUnit | None, new: ZoneUnit | None) -> bool:
-        """Return whether a change to a part is only one of `sent_specs`, and forget that spec."""
-        if old is None or new is None:
-            return False
-        sent = self.sent_specs.pop(new.spec.part, None)
-        meta = replace(old.meta, resource_version=new.meta.resource_version, generation=old.meta.generation + 1)
-        return meta == new.meta and sent == new.spec and old.status == new.status
-
-    def forget_sent(self) -> None:
-        """Let the events of earlier writes cause a reconcile, because one that starts now does not see those writes."""
-        self.sent_statuses.clear()
-        self.sent_specs.clear()
-
     def fork(self) -> CompositionCache:
         """Return a copy for a trial composition, which leaves this cache as it is. It has no confirmed changes."""
         return CompositionCache(
             namespaces=self.namespaces.copy(),
             pending=self.pending.copy(),
             converged=self.converged.copy(),
-            _is_recovered=True,
+            progress=WriteProgress.for_trial(),
             _cache_key=self._cache_key,
             _zone=self._zone,
             _entries={key: replace(self._entries[key]) for key in self.pending if key in self._entries},
@@ -204,23 +125,9 @@ class CompositionCache:
         if claim.deleting or CORE_FINALIZER not in claim.meta.finalizers:
             return
         is_stored = item is not None and entry.result is item
-        if is_stored and claim.key not in self.stale_results:
+        if is_stored and claim.key not in self.progress.stale_results:
             self.converged[claim.key] = self.pending.pop(claim.key)
             self._up_to_date.pop(claim.key, None)
-
-    def mark_result_stale(self, key: ObjectKey, part: int, units: Sequence[ZoneUnit]) -> None:
-        """Hide the result of an item that the next write to `part` changes."""
-        generation = next(unit.meta.generation for unit in units if unit.spec.part == part)
-        self.stale_results[key] = StaleResult(part, generation)
-
-    def refresh_stale_results(self, claims: Iterable[RecordSet], units: Sequence[ZoneUnit]) -> None:
-        """Drop expired markers. On the first call, also rebuild those of a previous leader."""
-        self.stale_results = {
-            key: stale for key, stale in self.stale_results.items() if any(map(stale.applies_to, units))
-        }
-        if not self._is_recovered:
-            self._is_recovered = True
-            self.stale_results |= _recover_stale_results(claims, units)
 
     def precheck_zone(self, zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
         """Return the cached result of `evaluate_and_convert_payload`."""

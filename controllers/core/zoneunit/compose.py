@@ -132,13 +132,13 @@ def _affects_every_record_set(inputs: ZoneInputs, cache: CompositionCache) -> bo
 def compose(inputs: ZoneInputs, cache: CompositionCache | None = None) -> Composition:
     """Compute the desired state of one zone. Pass the same `cache` on each reconcile to reuse earlier work."""
     cache = cache or CompositionCache()
-    cache.refresh_stale_results(inputs.record_sets, inputs.units)
+    cache.progress.refresh_stale_results(inputs.record_sets, inputs.units)
     composition = _compose_committed(inputs, cache)
     composition = _with_evictions(composition, inputs)
     composition = _with_withdrawals(composition, inputs)
     composition = _with_freeze(composition, inputs)
     results = {**composition.record_results, **_foreign_finalizer_results(inputs, composition.current)}
-    stale_results = composition.stale_results.union(cache.stale_results)
+    stale_results = composition.stale_results.union(cache.progress.stale_results)
     return replace(composition, stale_results=stale_results, record_results=results)
 
 
@@ -317,6 +317,12 @@ def _compose_terminating(
                 current, None, {}, zone_needs_finalizer=True, needs_finalizer=draft.owners, awaits_delegation=True
             )
         return _compose_kept(zone, draft, zone_deleting)
+    return _compose_erased(zone, draft, cache, zone_deleting)
+
+
+def _compose_erased(zone: Zone, draft: Draft, cache: CompositionCache, zone_deleting: ConditionResult) -> Composition:
+    """Compose a Zone that goes with its records: after the change guard, its RecordSets and its delegation allow it."""
+    inputs, current = draft.inputs, draft.stored
     owners = [claim for claim in inputs.record_sets if claim.key in current.items]
     for claim in owners:
         # Deletion increments the generation, so a terminating RecordSet never matches its item.
@@ -469,14 +475,14 @@ def _unconfirmed_changes(draft: Draft, cache: CompositionCache) -> GuardedChange
     # The UID confirms the deletion of the whole Zone in advance. Unlike a constant, it cannot be part of a manifest.
     is_zone_deletion_confirmed = zone.deleting and annotation == zone.meta.uid
     if not is_guarded or is_zone_deletion_confirmed:
-        cache.confirmed = frozenset()
+        cache.progress.confirmed = frozenset()
         return None
     changes = find_changes(draft.stored, draft.items, draft.claims)
-    cache.confirmed &= changes
-    change_set = evaluate_changes(inputs, draft.stored, changes - cache.confirmed)
+    cache.progress.confirmed &= changes
+    change_set = evaluate_changes(inputs, draft.stored, changes - cache.progress.confirmed)
     if change_set is not None and (confirmed := change_set.confirmed_by(annotation)):
-        cache.confirmed |= confirmed
-        return evaluate_changes(inputs, draft.stored, changes - cache.confirmed)
+        cache.progress.confirmed |= confirmed
+        return evaluate_changes(inputs, draft.stored, changes - cache.progress.confirmed)
     return change_set
 
 
@@ -688,7 +694,7 @@ class _ZoneComposer:
                 continue
             # The tenant comes from labels, which change without a new generation. It does not affect the provider.
             if stored.model_copy(update={"tenant_namespace": item.tenant_namespace}) != item:
-                self.cache.mark_result_stale(key, self.current.part_of[key], self.draft.inputs.units)
+                self.cache.progress.mark_result_stale(key, self.current.part_of[key], self.draft.inputs.units)
 
     def _build_parts(self, pending: Iterable[ObjectKey], additions: Iterable[RecordSet]) -> dict[int, ZoneUnitSpec]:
         """Return the desired spec of every part that is still needed."""

@@ -242,7 +242,7 @@ class CoreReconciler:
             # The Zone exists, so nothing may treat it as deleted. Its deletion would cause no event either.
             return Requeue(POLL_S)
         cache = self._caches[key]
-        cache.forget_sent()
+        cache.progress.forget_sent()
         if not self._expectations.satisfied(key, self._informers.zone_units.by_index(ZONE_INDEX, key)):
             return Requeue(POLL_S)
 
@@ -280,17 +280,17 @@ class CoreReconciler:
         corrected = await read_cascades(self._client, plan.inputs, plan.composition)
         if corrected is plan.inputs:
             return plan
-        cache.is_crd_terminating = corrected.is_crd_terminating
+        cache.progress.is_crd_terminating = corrected.is_crd_terminating
         return self._decide(corrected, cache)
 
     async def _write_units(self, plan: _Plan, cache: CompositionCache) -> tuple[Composition, Mapping[ObjectKey, str]]:
         """Write one share of each tenant's changes. Return what was stored, and the finalizers that could not be added."""
         inputs = plan.inputs
-        composition = postpone_excess(inputs, plan.composition, cache.postponed)
-        cache.postponed = composition.postponed
+        composition = postpone_excess(inputs, plan.composition, cache.progress.postponed)
+        cache.progress.postponed = composition.postponed
         finalizer_failures = await self._writer.add_finalizers(inputs, composition)
         composition = apply_finalizer_failures(composition, finalizer_failures)
-        cache.sent_specs = find_plain_edits(inputs, composition)
+        cache.progress.sent_specs = find_plain_edits(inputs, composition)
         if write_failures := await self._writer.write_zone_units(inputs, composition):
             composition = apply_write_failures(composition, write_failures)
         return composition, finalizer_failures
@@ -307,7 +307,7 @@ class CoreReconciler:
         if inputs.included_zone is not None:
             inputs = replace(inputs, find_included=partial(find_included, self._informers, inputs.included_zone))
         cutoff = format_time(self._wall_clock() - REPLACEMENT_GRACE)
-        return replace(inputs, replacement_cutoff=cutoff, is_crd_terminating=cache.is_crd_terminating)
+        return replace(inputs, replacement_cutoff=cutoff, is_crd_terminating=cache.progress.is_crd_terminating)
 
     def _record_sets_of(self, zone: ObjectKey) -> list[RecordSet]:
         cache = self._caches[zone]
@@ -375,7 +375,7 @@ class CoreReconciler:
                 delays_s.append(BATCH_DELAY_S)
                 continue
             if isinstance(projected.status, RecordSetStatus) and _is_final(projected.status):
-                cache.sent_statuses[claim.key] = projected.status
+                cache.progress.sent_statuses[claim.key] = projected.status
             is_bulk = backlog[claim.meta.namespace] > SHARE_OBJECTS
             writes.append(self._write_status(ref, claim, projected, inputs, is_bulk=is_bulk))
             written.append(object_id)
@@ -502,13 +502,13 @@ class CoreReconciler:
         for zone in keys_for_record_set(change):
             is_member = change.new is not None and zone_key_of(change.new) == zone
             self._caches[zone].observe(change.key, change.new if is_member else None)
-            if self._caches[zone].take_echo(change.old, change.new):
+            if self._caches[zone].progress.take_echo(change.old, change.new):
                 continue
             yield zone
 
     def _observe_zone_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
         for zone in keys_for_zone_unit(change):
-            is_echo = zone in self._caches and self._caches[zone].take_spec_echo(change.old, change.new)
+            is_echo = zone in self._caches and self._caches[zone].progress.take_spec_echo(change.old, change.new)
             if not is_echo:
                 yield zone
 

@@ -77,18 +77,26 @@ def postpone_excess(inputs: ZoneInputs, composition: Composition, waiting: Seque
         if key in changes and not _is_enforced_by_owner(changes[key], inputs):
             changes_by_tenant[inputs.tenant_of(claims[key])].append(changes[key])
     postponed = [key for queue in changes_by_tenant.values() for key in _find_excess(queue, composition.current)]
-    if not postponed:
-        return composition
+    return _postpone(composition, postponed, changes) if postponed else composition
 
+
+def _postpone(
+    composition: Composition, postponed: Sequence[ObjectKey], changes: Mapping[ObjectKey, _Change]
+) -> Composition:
+    """Leave the items, statuses and finalizers of the `postponed` RecordSets as they are."""
     skipped = frozenset(postponed)
-    # A finalizer stays as it is: a terminating RecordSet is not released, and another one does not get it yet.
-    kept = {key for key in skipped if claims[key].deleting or CORE_FINALIZER in claims[key].meta.finalizers}
+    kept = {key for key in skipped if _keeps_finalizer_while_postponed(changes[key].claim)}
     return replace(
         revert_changes(composition, {key for key in skipped if changes[key].item is not None}),
         record_results={key: result for key, result in composition.record_results.items() if key not in skipped},
         needs_finalizer=(composition.needs_finalizer - skipped) | kept,
         postponed=tuple(postponed),
     )
+
+
+def _keeps_finalizer_while_postponed(claim: RecordSet) -> bool:
+    # A terminating RecordSet is not released, and another one does not get the finalizer yet.
+    return claim.deleting or CORE_FINALIZER in claim.meta.finalizers
 
 
 class StatusShares:

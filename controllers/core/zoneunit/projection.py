@@ -74,18 +74,7 @@ def project_record_set(
     """
     generation = claim.meta.generation
     in_unit = _StoredRecords.match(item, result) if item is not None else None
-    provider_conditions = _current_record_conditions(claim, acceptance, in_unit) if in_unit is not None else ()
-    accepted_condition = _accepted_condition(acceptance, provider_conditions, generation)
-    if in_unit is None and not acceptance.accepted:
-        programmed = None  # Nothing is published or about to be.
-    elif in_unit is None and claim.spec.disabled:
-        accepted_condition = build_condition(ConditionType.ACCEPTED, acceptance, generation)
-        programmed = build_condition(ConditionType.PROGRAMMED, DISABLED, generation)
-    elif in_unit is not None and blocked and not _is_from_previous_claim(in_unit.item, claim):
-        programmed = _programmed_while_blocked(claim, in_unit)
-    else:
-        default = _pending_result(claim, acceptance, item)
-        programmed = _project_condition(provider_conditions, ConditionType.PROGRAMMED, generation, default)
+    accepted_condition, programmed = _record_set_conditions(claim, acceptance, in_unit, blocked=blocked)
 
     before: Sequence[Condition] = claim.status.conditions
     if programmed is None:
@@ -109,6 +98,24 @@ def project_record_set(
     removes_condition = len(before) < len(claim.status.conditions)
     is_provisional = _is_provisional(desired) or _is_on_its_way(claim, accepted_condition, programmed)
     return ProjectedStatus(status, provisional=is_provisional and not removes_condition)
+
+
+def _record_set_conditions(
+    claim: RecordSet, acceptance: ConditionResult, in_unit: _StoredRecords | None, *, blocked: bool
+) -> tuple[Condition, Condition | None]:
+    """Return the Accepted condition, and the Programmed condition unless nothing is published or about to be."""
+    generation = claim.meta.generation
+    provider_conditions = _current_record_conditions(claim, acceptance, in_unit) if in_unit is not None else ()
+    accepted = _accepted_condition(acceptance, provider_conditions, generation)
+    if in_unit is None and not acceptance.accepted:
+        return accepted, None
+    if in_unit is None and claim.spec.disabled:  # No provider will see it, so the core controller's result is final.
+        accepted = build_condition(ConditionType.ACCEPTED, acceptance, generation)
+        return accepted, build_condition(ConditionType.PROGRAMMED, DISABLED, generation)
+    if in_unit is not None and blocked and not _is_from_previous_claim(in_unit.item, claim):
+        return accepted, _programmed_while_blocked(claim, in_unit)
+    pending = _pending_result(claim, acceptance, in_unit.item if in_unit is not None else None)
+    return accepted, _project_condition(provider_conditions, ConditionType.PROGRAMMED, generation, pending)
 
 
 def _is_on_its_way(claim: RecordSet, accepted: Condition, programmed: Condition | None) -> bool:

@@ -285,15 +285,12 @@ class _PartStatusBuilder:
         self._state = _merge_state(self._old.provider, zone.unit_state)
         generation = self._unit.spec.zone.observed_generation
         desired = [build_condition(ConditionType.ACCEPTED, zone.accepted, generation)]
-        previous = find_condition(old.conditions, ConditionType.PROGRAMMED)
-        unchanged = previous is not None and _condition_matches(previous, zone.programmed, generation)
         provider_data = _merge_provider_data(old.provider, zone.data, zone.state)
         # The stored Programmed condition describes the stored name servers, so they change together.
         name_servers = old.name_servers if zone.name_servers is None else _admissible(zone.name_servers)
         name_servers_changed = bool(old.name_servers and name_servers) and name_servers != old.name_servers
         urgent = name_servers_changed or (provider_data is not old.provider and not zone.deferrable)
-        current = (previous,) if previous is not None and previous.observed_generation == generation else ()
-        if unchanged or urgent or self._select_delay(zone.programmed, current) is None:
+        if urgent or not self._delays_zone_condition(old, zone.programmed):
             desired.append(build_condition(ConditionType.PROGRAMMED, zone.programmed, generation))
         elif not old.conditions:
             return
@@ -302,6 +299,15 @@ class _PartStatusBuilder:
             name_servers=name_servers,
             provider=provider_data,
         )
+
+    def _delays_zone_condition(self, old: UnitZoneStatus, programmed: ConditionResult) -> bool:
+        """Return whether a new Programmed condition waits for a later write. Only a change can wait."""
+        generation = self._unit.spec.zone.observed_generation
+        previous = find_condition(old.conditions, ConditionType.PROGRAMMED)
+        if previous is not None and _condition_matches(previous, programmed, generation):
+            return False
+        current = (previous,) if previous is not None and previous.observed_generation == generation else ()
+        return self._select_delay(programmed, current) is not None
 
     def set_aggregate(self, result: ConditionResult, *, delayed: bool) -> None:
         """Set the aggregate condition, unless it would expose a delayed transient condition."""

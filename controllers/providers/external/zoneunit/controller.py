@@ -16,7 +16,7 @@ from controllers.api.condition import ACCEPTED, ConditionResult, Reason, conditi
 from controllers.api.group import RECONCILE_REQUEST
 from controllers.api.record_withdrawal import ClassBinding, UnitWithdrawalStatus
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
-from controllers.probe.answer import ProbeRecord, build_question
+from controllers.probe.answer import Answer, ProbeRecord, build_question
 from controllers.probe.prober import ProbePlan, Prober, ProbeResult, ProbeScheduler
 from controllers.probe.round import ProbeRound
 from controllers.providers.external.comparison import (
@@ -106,13 +106,8 @@ def _build_item_result(ctx: ReconcileContext, item: UnitRecordSet) -> ItemResult
         desired = build_desired(item, ctx.domain)
     except ValueError as error:
         return invalid_item_result(f"{body_field(item.type, item)}: {error}")
-    probe_round = ctx.probe_round
-    answers = []
-    if probe_round is not None:
-        answers = probe_round.answers_for(build_question(item.name, item.type.code, ctx.domain, probe_round.label))
-    if probe_round is None or (probe_round.servers and not answers):
-        return ItemResult(PROBE_PENDING)
-    if item.key in ctx.unprobed_deletions:  # The records may have been added since the round.
+    answers = _current_answers(ctx, item)
+    if answers is None:
         return ItemResult(PROBE_PENDING)
     if item.deletion_requested:
         blocked_reason = check_removed(desired, answers)
@@ -126,6 +121,18 @@ def _build_item_result(ctx: ReconcileContext, item: UnitRecordSet) -> ItemResult
         return ItemResult(observation.programmed, data=_pending_data(lines))
     # The probe was inconclusive, so keep the previously reported pending lines.
     return ItemResult(observation.programmed)
+
+
+def _current_answers(ctx: ReconcileContext, item: UnitRecordSet) -> list[tuple[str, Answer]] | None:
+    """Return what each server answered about an item, or None if the item needs another probe round."""
+    probe_round = ctx.probe_round
+    if probe_round is None:
+        return None
+    if item.key in ctx.unprobed_deletions:  # The records may have been added since the round.
+        return None
+    answers = probe_round.answers_for(build_question(item.name, item.type.code, ctx.domain, probe_round.label))
+    is_newer_than_round = bool(probe_round.servers) and not answers
+    return None if is_newer_than_round else answers
 
 
 def _pending_data(lines: Iterable[str]) -> dict[str, Any]:

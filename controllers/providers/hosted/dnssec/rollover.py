@@ -180,20 +180,19 @@ class _Step:
         return None
 
     def _holds(self, evidence: Evidence, key: Key) -> bool:
-        parent, offered = self.parent, self.ring.offered
         match evidence:
             case Evidence.SERVED:
                 return True  # The precondition of `advance`.
             case Evidence.KNOWN_ALGORITHM:
-                return key.algorithm in _algorithms(offered)
+                return key.algorithm in _algorithms(self.ring.offered)
             case Evidence.IMPORTED_DS:
-                return parent is not None and parent.all_refer_to(key) and not offered
+                return self._parent_has_ds(key) and not self.ring.offered
             case Evidence.DS_PRESENT:
-                return parent is not None and parent.all_refer_to(key)
+                return self._parent_has_ds(key)
             case Evidence.DS_MISSING:
-                return parent is not None and not parent.all_refer_to(key)
+                return self._parent_lacks_ds(key)
             case Evidence.DS_REPLACED:
-                return parent is not None and parent.all_refer_to(*offered) and not parent.any_refers_to(key)
+                return self._parent_has_replaced_ds(key)
             case Evidence.NEWER_KSK:
                 return bool(self._newer_promoted(KSK, READY))
             case Evidence.NEWER_ZSK:
@@ -204,6 +203,18 @@ class _Step:
                 return key.algorithm not in _algorithms(remaining_ksks)
             case _:
                 assert_never(evidence)
+
+    # A parent that does not answer is no evidence: it neither has nor lacks a DS record.
+
+    def _parent_has_ds(self, key: Key) -> bool:
+        return self.parent is not None and self.parent.all_refer_to(key)
+
+    def _parent_lacks_ds(self, key: Key) -> bool:
+        return self.parent is not None and not self.parent.all_refer_to(key)
+
+    def _parent_has_replaced_ds(self, key: Key) -> bool:
+        parent = self.parent
+        return parent is not None and parent.all_refer_to(*self.ring.offered) and not parent.any_refers_to(key)
 
     def _newer_promoted(self, role: Role, target: KeyState) -> list[Key]:
         """Return the keys that have moved from Published to `target` in this step.

@@ -85,13 +85,7 @@ class SerialAllocator:
         has_secondaries = spec.transfer is not None and bool(spec.transfer.allow)
         if is_unverified and has_secondaries:
             used += [spec.serial, self._now_s() + (spec.serial_offset or 0)]
-
-        leads = [_lead(serial, spec.serial) for serial in used]
-        # The next serial is one higher, and must still count as ahead of the manifest's.
-        usable = [lead for lead in leads if lead < MAX_INCREMENT]
-        if not usable:
-            return None
-        return (spec.serial + max(usable)) % SERIAL_MODULUS
+        return _furthest_ahead(used, spec.serial)
 
     def _accept_report(self, domain: str, serial: int, published: int, offset: int) -> bool:
         """Return whether a serial that a name server reports is plausible. A stolen credential can forge reports."""
@@ -134,6 +128,16 @@ def supersedes(manifest: ManifestObject | None, replaced: ManifestObject) -> boo
 def _lead(serial: int, other: int) -> int:
     """Return the number of increments from `other` to `serial`."""
     return (serial - other) % SERIAL_MODULUS
+
+
+def _furthest_ahead(serials: list[int], base: int) -> int | None:
+    """Return the serial with the greatest lead over `base`, or None if the zone can continue after none of them."""
+    leads = [_lead(serial, base) for serial in serials]
+    # The next serial is one higher, and must still count as ahead of `base`.
+    usable = [lead for lead in leads if lead < MAX_INCREMENT]
+    if not usable:
+        return None
+    return (base + max(usable)) % SERIAL_MODULUS
 
 
 def _serves_other_version(report: ServerStatus, manifest: ManifestObject) -> bool:

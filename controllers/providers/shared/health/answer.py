@@ -60,28 +60,43 @@ def _select_members(
 
 
 def summarize_health(values: Sequence[ValueHealth], config_file: str | None) -> ConditionResult:
-    """Return the Healthy condition of a RecordSet. `config_file` is as in HealthConfig."""
-    unhealthy = [each for each in values if each.state is HealthState.UNHEALTHY]
-    not_checked = [each for each in values if each.state is HealthState.NOT_CHECKED]
-    unknown = [each for each in values if each.state is HealthState.UNKNOWN]
-    problem = f"Unhealthy: {_describe(unhealthy)}."
-    if any(each.served for each in unhealthy):
+    """Return the Healthy condition of a RecordSet. `config_file` is as in HealthConfig.
+
+    The worst state decides. A problem with a value in the answer goes before one with a value that is left out.
+    """
+    by_state: dict[HealthState, list[ValueHealth]] = {state: [] for state in HealthState}
+    for each in values:
+        by_state[each.state].append(each)
+    served_states = {each.state for each in values if each.served}
+    problem = f"Unhealthy: {_describe(by_state[HealthState.UNHEALTHY])}."
+
+    if HealthState.UNHEALTHY in served_states:
         return condition_false(Reason.ALL_UNHEALTHY, f"{problem} Nothing is healthy, so the answer stays as it was.")
-    if any(each.served for each in unknown) or (unknown and not unhealthy):
-        advice = "These values neither enter nor leave the answer. Check the servers and the manager's network."
-        return condition_unknown(Reason.HEALTH_UNKNOWN, f"Unknown: {_describe(unknown)}. {advice}")
-    if unhealthy:
+    if HealthState.UNKNOWN in served_states:
+        return _report_unknown(by_state[HealthState.UNKNOWN])
+    if by_state[HealthState.UNHEALTHY]:
         if any(each.served and each.backup for each in values):
             return condition_false(Reason.FAILED_OVER, f"{problem} The backup is served.")
         return condition_false(Reason.DEGRADED, f"{problem} The healthy primaries are served.")
-    if not_checked:
-        is_over_limit = all((each.message or "").startswith(LIMIT_REACHED) for each in not_checked)
-        switch = HEALTH_CHECK_LIMIT if is_over_limit else HEALTH_CHECKS
-        advice = f"These values count as healthy. To check them, {switch.advice(config_file)}."
-        return condition_unknown(Reason.HEALTH_CHECK_DENIED, f"Not checked: {_describe(not_checked)}. {advice}")
-    if any(each.state is HealthState.PENDING for each in values):
+    if by_state[HealthState.UNKNOWN]:
+        return _report_unknown(by_state[HealthState.UNKNOWN])
+    if by_state[HealthState.NOT_CHECKED]:
+        return _report_not_checked(by_state[HealthState.NOT_CHECKED], config_file)
+    if by_state[HealthState.PENDING]:
         return AWAITING_RESULTS
     return ALL_HEALTHY
+
+
+def _report_unknown(values: Sequence[ValueHealth]) -> ConditionResult:
+    advice = "These values neither enter nor leave the answer. Check the servers and the manager's network."
+    return condition_unknown(Reason.HEALTH_UNKNOWN, f"Unknown: {_describe(values)}. {advice}")
+
+
+def _report_not_checked(values: Sequence[ValueHealth], config_file: str | None) -> ConditionResult:
+    is_over_limit = all((each.message or "").startswith(LIMIT_REACHED) for each in values)
+    switch = HEALTH_CHECK_LIMIT if is_over_limit else HEALTH_CHECKS
+    advice = f"These values count as healthy. To check them, {switch.advice(config_file)}."
+    return condition_unknown(Reason.HEALTH_CHECK_DENIED, f"Not checked: {_describe(values)}. {advice}")
 
 
 def _describe(values: Sequence[ValueHealth]) -> str:

@@ -80,7 +80,7 @@ def test_record_set_that_was_edited_since_its_evaluation_stays_pending() -> None
 
 def test_record_set_with_a_stale_result_stays_pending() -> None:
     cache, given = evaluated(WWW)
-    cache.mark_result_stale(WWW.key, 0, given.units)
+    cache.progress.mark_result_stale(WWW.key, 0, given.units)
     converge(cache, given)
     assert pending(cache, given) == {"www"}
 

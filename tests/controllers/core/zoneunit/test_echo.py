@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from controllers.api.record_set import RecordSet, RecordSetStatus
-from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose
+from controllers.core.zoneunit.progress import WriteProgress
 from controllers.core.zoneunit.writer import find_plain_edits
 from tests.controllers.core.build import deleting, inputs, record_set, units, zone
 
@@ -19,21 +19,21 @@ ECHO = replace(OLD, meta=replace(OLD.meta, resource_version="99"), status=SENT)
 
 
 @pytest.fixture
-def cache() -> CompositionCache:
-    return CompositionCache(sent_statuses={OLD.key: SENT})
+def progress() -> WriteProgress:
+    return WriteProgress(sent_statuses={OLD.key: SENT})
 
 
-def test_status_is_an_echo_only_once(cache: CompositionCache) -> None:
-    assert [cache.take_echo(OLD, ECHO), cache.take_echo(OLD, ECHO)] == [True, False]
+def test_status_is_an_echo_only_once(progress: WriteProgress) -> None:
+    assert [progress.take_echo(OLD, ECHO), progress.take_echo(OLD, ECHO)] == [True, False]
 
 
-def test_status_of_another_client_is_no_echo(cache: CompositionCache) -> None:
-    assert not cache.take_echo(OLD, replace(ECHO, status=RecordSetStatus(observed_generation=7)))
+def test_status_of_another_client_is_no_echo(progress: WriteProgress) -> None:
+    assert not progress.take_echo(OLD, replace(ECHO, status=RecordSetStatus(observed_generation=7)))
 
 
 @pytest.mark.parametrize("edit", [{"generation": 2}, {"labels": {"a": "b"}}, {"finalizers": ("a/b",)}, {"uid": "new"}])
-def test_status_that_arrives_with_another_change_is_no_echo(cache: CompositionCache, edit: dict[str, Any]) -> None:
-    assert not cache.take_echo(OLD, replace(ECHO, meta=replace(ECHO.meta, **edit)))
+def test_status_that_arrives_with_another_change_is_no_echo(progress: WriteProgress, edit: dict[str, Any]) -> None:
+    assert not progress.take_echo(OLD, replace(ECHO, meta=replace(ECHO.meta, **edit)))
 
 
 @pytest.mark.parametrize("other", ["nothing", "spec", "status", "metadata", "reconcile"])
@@ -42,15 +42,15 @@ def test_spec_is_an_echo_only_if_nothing_else_has_happened(other: str) -> None:
     new = replace(
         old, meta=replace(old.meta, resource_version="99", generation=old.meta.generation + 1), spec=edited.spec
     )
-    cache = CompositionCache(sent_specs={0: edited.spec})
+    progress = WriteProgress(sent_specs={0: edited.spec})
     if other == "reconcile":
-        cache.forget_sent()
+        progress.forget_sent()
     variants = {
         "spec": replace(new, spec=old.spec),
         "status": replace(new, status=edited.status),
         "metadata": replace(new, meta=replace(new.meta, finalizers=("a/b",))),
     }
-    assert cache.take_spec_echo(old, variants.get(other, new)) is (other == "nothing")
+    assert progress.take_spec_echo(old, variants.get(other, new)) is (other == "nothing")
 
 
 @pytest.mark.parametrize(
