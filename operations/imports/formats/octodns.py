@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -57,6 +58,9 @@ _OLD_DS_FIELDS: Final = {
 }
 _KNOWN_SETTINGS: Final = frozenset({"cloudflare", "healthcheck", "ignored", "lenient"})
 _TARGET_FILTERS: Final = frozenset({"included", "excluded"})
+_TEXT_TYPES: Final = ("TXT", "SPF")
+_UNJOINED_STRINGS: Final = re.compile(r'[^"]+(?:"\s*"[^"]+)+')
+"""Text whose only quotes look like the end of one string and the start of the next."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,6 +179,8 @@ def _add_entry(source: SourceZone, entry: Entry, kind: str) -> None:
     else:
         code = type_code(kind)
         source.add(owner, code, entry.ttl_s, (_rdata(kind, code, each, entry.settings) for each in entry.values))
+        if kind in _TEXT_TYPES:
+            _report_unjoined_strings(source, entry)
 
     options = dict(dict(entry.data.get("octodns", {})).get("cloudflare", {}))
     settings = cloudflare.Settings(
@@ -202,11 +208,25 @@ def _rdata(kind: str, code: int, value: object, settings: YamlSettings) -> bytes
         return parse_rdata(code, _format_fields(kind, value), dns.name.root)
     if not isinstance(value, str):
         raise ValueError(f"invalid {kind} value {value!r:.60}")
-    if kind in ("TXT", "SPF"):
-        # octoDNS joins a value that is written as quoted strings.
-        text = (value[1:-1] if value.startswith('"') and value.endswith('"') else value).replace('" "', "")
+    if kind in _TEXT_TYPES:
+        text = _join_strings(value)
         return encode_text(text.replace("\\;", ";") if settings.escaped_semicolons else text)
     return parse_rdata(code, _ascii_name(value), dns.name.root)
+
+
+def _join_strings(value: str) -> str:
+    """Join quoted strings as octoDNS does: only where exactly one space separates them."""
+    is_quoted = value.startswith('"') and value.endswith('"')
+    return (value[1:-1] if is_quoted else value).replace('" "', "")
+
+
+def _report_unjoined_strings(source: SourceZone, entry: Entry) -> None:
+    # octoDNS hands these quotes to its provider, so the file does not show whether they are served or divide the value.
+    if any(_UNJOINED_STRINGS.fullmatch(_join_strings(each)) for each in entry.values):
+        source.assumptions.append(
+            f'{entry.name or "@"} {entry.type}: assuming that the quotes ("") inside the value are to be served; '
+            "if they only divide a long value, delete them"
+        )
 
 
 def _format_fields(kind: str, value: Mapping[str, Any]) -> str:

@@ -25,6 +25,7 @@ from operations.read.registrar import Delegation
 from operations.read.setting import _canonical_address
 from operations.read.views import build_sources_patch
 from ownership.naming import MARKER_LABEL
+from tests.cli.command import Cli
 from tests.cli.zone.objects import (
     DOMAIN,
     HOSTED,
@@ -127,6 +128,28 @@ DIGEST = "ab" * 32
 )
 def test_octodns_record(tmp_path: Path, entry: dict[str, Any], expected: str) -> None:
     assert expected in describe(read(tmp_path, {"z.test.yaml": {"www": entry}}))
+
+
+@pytest.mark.parametrize(
+    ("value", "is_ambiguous"),
+    [
+        (r'v=DKIM1\; p=one""two', True),
+        ('"one""two""three"', True),
+        ('"one" "two"  "three"', True),
+        ('"one"\n"two"', True),
+        ('one" "two', False),
+        ('{"key":""}', False),
+        ('key=""', False),
+    ],
+)
+def test_octodns_quotes_that_may_divide_a_value_fail_a_strict_import(
+    tmp_path: Path, value: str, is_ambiguous: bool
+) -> None:
+    path = tmp_path / "z.test.yaml"
+    path.write_text(json.dumps({"www": {"type": "TXT", "ttl": 60, "value": value}}))
+    result = Cli({}).run("zone", "import", str(path), "--strict")
+    assert (result.code != 0) is is_ambiguous, result
+    assert ("www TXT: assuming that the quotes" in result.stderr) is is_ambiguous
 
 
 def dynamic(*values: dict[str, Any], check: dict[str, Any] | None = None) -> dict[str, Any]:
