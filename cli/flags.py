@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import inspect
 import re
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import is_dataclass
 from enum import StrEnum
@@ -39,7 +40,10 @@ _METAVARS: Final = {
 
 
 class RootGroup(TyperGroup):
-    """The top-level command. It escapes all output, and removes Python type names from help and validation errors."""
+    """The top-level command, which applies the rules that all commands share.
+
+    It escapes all output, rejects repeated options, and removes Python type names from help and validation errors.
+    """
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
         # Without `color`, Typer would silently drop ANSI sequences from a pipe before they can be escaped.
@@ -49,8 +53,11 @@ class RootGroup(TyperGroup):
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:  # Typer's types are private.
         command = super().get_command(ctx, cmd_name)
+        if command is None:
+            return None
         for each in (command, *getattr(command, "commands", {}).values()):
-            for parameter in getattr(each, "params", ()):
+            reject_repeated_options(each)
+            for parameter in each.params:
                 _set_metavar(parameter, ctx)
         return command
 
@@ -60,6 +67,43 @@ class RootGroup(TyperGroup):
         except typer.BadParameter as error:
             error.message = describe_bad_parameter(error)
             raise
+
+
+def reject_repeated_options(command: Any) -> None:
+    """Make it a usage error to give an option two values if it takes one. Typer would silently use the last."""
+    command.make_parser = functools.partial(_StrictParser, command)
+
+
+class _StrictParser:
+    """A wrapper for Typer's private parser, which is the only part that sees each occurrence of an option."""
+
+    def __init__(self, command: Any, ctx: Any) -> None:
+        self._parser = type(command).make_parser(command, ctx)
+        self._ctx = ctx
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._parser, name)
+
+    def parse_args(self, args: list[str]) -> Any:
+        given = set(args)  # The parser consumes the list.
+        values, rest, occurrences = self._parser.parse_args(args=args)
+        is_completing = self._ctx.resilient_parsing
+        for option, count in Counter(occurrences).items():
+            if count > 1 and not is_completing and (problem := _describe_repetition(option, given)):
+                self._ctx.fail(problem)
+        return values, rest, occurrences
+
+
+def _describe_repetition(option: TyperOption, args: set[str]) -> str:
+    """Return why an option cannot be repeated, or "" if no input is lost by that."""
+    name = max(option.opts, key=len)
+    if option.multiple or option.count:
+        return ""
+    if not option.is_flag:
+        return f"{name} takes one value, but is given more than once. Keep only one."
+    if args.intersection(option.opts) and args.intersection(option.secondary_opts):
+        return f"{name} and {option.secondary_opts[0]} contradict each other. Keep only one."
+    return ""
 
 
 def describe_bad_parameter(error: typer.BadParameter) -> str:

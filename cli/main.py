@@ -16,57 +16,97 @@ import sys
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
 from types import FrameType
-from typing import Annotated, Final, NoReturn
+from typing import Annotated, Any, Final, NoReturn
 
 import typer
 
 from cli.flags import RootGroup
+from cli.run.help_sections import HelpAllOption, is_full_help
 from cli.run.process import GC_THRESHOLDS
 from cli.startup import QUICK_COMMANDS, prepare_quick_command
 from zonemodel.extras import exit_on_missing_extra
 
-COMMANDS: Final = {
-    "up": ("cli.run.up", "Run the API server, manager and name server in one process."),
-    "zone": ("cli.zone.command", "Create, configure, import and export zones."),
-    "record": ("cli.record.command", "Add, set, delete and list records."),
-    "name-server": ("cli.name_server_command", "Add, list and remove name servers."),
-    "token": ("cli.token_command", "Give people and scripts access to `dns-api up`."),
-    "console": ("cli.console.command", "Serve the web console for any cluster."),
-    "apply": ("cli.objects.apply", "Apply manifests."),
-    "plan": ("cli.plan.command", "Preview the changes that manifests would make."),
-    "get": ("cli.objects.get", "List objects."),
-    "describe": ("cli.objects.describe", "Show an object, its conditions and its events."),
-    "delete": ("cli.objects.delete", "Delete objects."),
-    "wait": ("cli.objects.wait", "Wait for a condition or for deletion."),
-    "events": ("cli.objects.events", "List events."),
-    "key": ("cli.key", "Manage keys for dynamic updates (RFC 2136, dyndns2, PowerDNS API)."),
-    "dnssec": ("cli.dnssec", "Sign zones and manage their keys."),
-    "check-zone": ("cli.check_zone", "Check a zone file for errors."),
-    "query": ("cli.query", "Query a name server, or compare two servers."),
-    "trace": ("cli.trace", "Find out whether a name works and, if not, why."),
-    "verify": ("cli.verify", "Compare live DNS answers with a Zone's RecordSets."),
-    "doctor": ("cli.doctor.command", "Diagnose an installation and suggest fixes."),
-    "withdrawal": ("cli.withdrawal", "List address withdrawals, or waive their verification."),
-    "ownership": ("cli.ownership.command", "Inspect and manage record ownership."),
-    "migrate": ("cli.migrate.command", "Migrate records from another DNS controller."),
-    "backup": ("cli.backup", "Save all DNS objects and their ownership to a file."),
-    "restore": ("cli.restore", "Restore a backup."),
-    "uninstall": ("cli.uninstall", "Remove the finalizers that are left after `helm uninstall`."),
-    "server": ("cli.run.server", "Run the name server."),
-    "manager": ("cli.run.manager", "Run the controller manager."),
-    "update-gateway": ("cli.run.update_gateway", "Run the gateway for dynamic updates."),
+EVERYDAY_TASKS: Final = {
+    "Get started": {
+        "up": ("cli.run.up", "Run the API server, manager and name server in one process."),
+        "console": ("cli.console.command", "Serve the web console for any cluster."),
+        "migrate": ("cli.migrate.command", "Migrate records from another DNS controller."),
+    },
+    "Manage DNS": {
+        "zone": ("cli.zone.command", "Create, configure, import and export zones."),
+        "record": ("cli.record.command", "Add, set, delete and list records."),
+        "dnssec": ("cli.dnssec", "Sign zones and manage their keys."),
+        "name-server": ("cli.name_server_command", "Add, list and delete name servers."),
+    },
+    "Work with manifests": {
+        "plan": ("cli.plan.command", "Preview the changes that manifests would make."),
+        "apply": ("cli.objects.apply", "Apply manifests."),
+        "get": ("cli.objects.get", "List objects."),
+        "describe": ("cli.objects.describe", "Show an object, its conditions and its events."),
+        "wait": ("cli.objects.wait", "Wait for a condition or for deletion."),
+        "delete": ("cli.objects.delete", "Delete objects."),
+    },
+    "Find problems": {
+        "doctor": ("cli.doctor.command", "Diagnose an installation and suggest fixes."),
+        "trace": ("cli.trace", "Find out whether a name works and, if not, why."),
+        "verify": ("cli.verify", "Compare live DNS answers with a Zone's RecordSets."),
+        "query": ("cli.query", "Query a name server, or compare two servers."),
+    },
+    "Give access": {
+        "token": ("cli.token_command", "Give people and scripts access to `dns-api up`."),
+        "key": ("cli.key", "Manage update keys (RFC 2136, dyndns2, PowerDNS API)."),
+    },
 }
+"""The module and the summary of each command, under the headings of the help."""
+RARE_TASKS: Final = {
+    "Inspect": {
+        "check-zone": ("cli.check_zone", "Check a zone file for errors."),
+        "events": ("cli.objects.events", "List events."),
+    },
+    "Back up and repair": {
+        "backup": ("cli.backup", "Save all DNS objects and their ownership to a file."),
+        "restore": ("cli.restore", "Restore a backup."),
+        "ownership": ("cli.ownership.command", "Inspect and manage record ownership."),
+        "withdrawal": ("cli.withdrawal", "List address withdrawals, or waive their verification."),
+        "uninstall": ("cli.uninstall", "Remove the finalizers that are left after `helm uninstall`."),
+    },
+    "Run one component": {
+        "server": ("cli.run.server", "Run the name server."),
+        "manager": ("cli.run.manager", "Run the controller manager."),
+        "update-gateway": ("cli.run.update_gateway", "Run the gateway for dynamic updates."),
+    },
+}
+"""The commands that only --help-all lists."""
+ALL_TASKS: Final = EVERYDAY_TASKS | RARE_TASKS
+COMMANDS: Final = {name: command for commands in ALL_TASKS.values() for name, command in commands.items()}
 
 EXIT_INTERRUPTED: Final = 128 + signal.SIGINT
 COMMAND_EXTRAS: Final = {"manager": "standalone"}
 """Commands that use several extras, and the extra that installs all of them."""
 
 
+class _TaskGroup(RootGroup):
+    """The top-level command, whose help lists the commands by task."""
+
+    def format_options(self, ctx: Any, formatter: Any) -> None:  # Typer's types are private.
+        tasks = ALL_TASKS if is_full_help(ctx) else EVERYDAY_TASKS
+        width = max(map(len, COMMANDS))
+        for title, commands in tasks.items():
+            with formatter.section(title):
+                formatter.write_dl([(name.ljust(width), summary) for name, (_, summary) in commands.items()])
+        if is_full_help(ctx):
+            with formatter.section("Options"):
+                formatter.write_dl([record for each in self.get_params(ctx) if (record := each.get_help_record(ctx))])
+        else:
+            formatter.write_paragraph()
+            formatter.write_text("For backups, repairs, daemons and shell completion, see `dns-api --help-all`.")
+
+
 def build_app(command_name: str | None, subcommand: str = "") -> typer.Typer:
     """Build the CLI, loading only `command_name`. The other commands are placeholders for the help output."""
     app = typer.Typer(
         name="dns-api",
-        cls=RootGroup,
+        cls=_TaskGroup,
         no_args_is_help=True,
         add_completion=True,
         pretty_exceptions_enable=False,
@@ -96,6 +136,7 @@ def _global_options(
     show_version: Annotated[
         bool, typer.Option("--version", is_eager=True, callback=_print_version, help="Show the version and exit.")
     ] = False,
+    help_all: HelpAllOption = False,
 ) -> None:
     """Manage DNS with Kubernetes resources and serve it from an authoritative name server."""
 

@@ -1,4 +1,4 @@
-"""`dns-api name-server`: add, list and remove name servers on other machines."""
+"""`dns-api name-server`: add, list and delete name servers on other machines."""
 
 from __future__ import annotations
 
@@ -59,8 +59,8 @@ class RecordFlags:
 
 
 def register(app: typer.Typer) -> None:
-    commands = typer.Typer(name="name-server", help="Add, list and remove name servers.", no_args_is_help=True)
-    for name, command in (("add", add_command), ("list", list_command), ("remove", remove_command)):
+    commands = typer.Typer(name="name-server", help="Add, list and delete name servers.", no_args_is_help=True)
+    for name, command in (("add", add_command), ("list", list_command), ("delete", delete_command)):
         commands.command(name)(with_option_groups(command))
     app.add_typer(commands)
 
@@ -95,7 +95,7 @@ def add_command(
         code = await issue_credential(client, new, flags.system_namespace, rotate=rotate)
         typer.echo(f"Run this on {new.name}. It contains the credential, which is not shown again:\n", err=True)
         typer.echo(format_command(new, code))
-        typer.echo(f"\nTo revoke the credential, run `dns-api name-server remove {new.name}`.", err=True)
+        typer.echo(f"\nTo revoke the credential, run `dns-api name-server delete {new.name}`.", err=True)
         return 0
 
     run_with_client(connection, issue)
@@ -149,13 +149,13 @@ def list_command(output: OutputFormatOption = OutputFormat.TABLE, *, flags: ApiF
     run_with_client(flags.connect(), show)
 
 
-def remove_command(
+def delete_command(
     name: Annotated[str, typer.Argument(metavar="NAME", help="Name of the server.")],
     *,
     records: RecordFlags,
     flags: ApiFlags,
 ) -> None:
-    """Revoke a name server's credential, and offer to remove it from the NS records.
+    """Delete a name server's credential, and offer to remove it from the NS records.
 
     The server keeps answering from its cache until you stop it.
     """

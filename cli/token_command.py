@@ -18,7 +18,7 @@ NameArgument = Annotated[str, typer.Argument(metavar="NAME", help="Name of the t
 
 def register(app: typer.Typer) -> None:
     commands = typer.Typer(name="token", help="Give people and scripts access to `dns-api up`.", no_args_is_help=True)
-    for name, command in (("create", create_command), ("list", list_command), ("revoke", revoke_command)):
+    for name, command in (("create", create_command), ("list", list_command), ("delete", delete_command)):
         commands.command(name)(command)
     app.add_typer(commands)
 
@@ -102,8 +102,8 @@ def _to_json(token: Token) -> dict[str, Any]:
     }
 
 
-def revoke_command(name: NameArgument, kubeconfig: KubeconfigOption = None, context: ContextOption = None) -> None:
-    """Revoke a token. This ends its watches and console logins, and keeps its records."""
+def delete_command(name: NameArgument, kubeconfig: KubeconfigOption = None, context: ContextOption = None) -> None:
+    """Delete a token. This ends its watches and console logins, and keeps its records."""
 
     async def revoke(client: Client) -> int:
         await revoke_token(client, name)

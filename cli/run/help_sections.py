@@ -17,6 +17,10 @@ def format_full_help(context: Any) -> str:  # Typer's types are private.
     return str(context.command.get_help(context))
 
 
+def is_full_help(context: Any) -> bool:
+    return bool(context.meta.get(_META_KEY))
+
+
 def _print_full_help(context: typer.Context, requested: bool) -> None:
     if requested:
         typer.echo(format_full_help(context))
@@ -24,7 +28,7 @@ def _print_full_help(context: typer.Context, requested: bool) -> None:
 
 
 HelpAllOption = Annotated[
-    bool, typer.Option("--help-all", is_eager=True, callback=_print_full_help, help="Show all options and exit.")
+    bool, typer.Option("--help-all", is_eager=True, callback=_print_full_help, help="Show the complete help and exit.")
 ]
 
 
@@ -40,7 +44,7 @@ def format_sections(
     """Write the options in `summaries` with that text or, for the full help, each under `section_of(its name)`."""
     records = {str(each.name): each.get_help_record(context) for each in command.get_params(context)}
     sections: dict[str, list[tuple[str, str]]] = {title: [] for title in titles}
-    if context.meta.get(_META_KEY):
+    if is_full_help(context):
         for name, record in records.items():
             if record:
                 sections[section_of(name)].append(record)

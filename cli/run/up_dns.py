@@ -19,7 +19,7 @@ from typing import Annotated
 import typer
 from typer.main import get_command
 
-from cli.flags import with_option_groups
+from cli.flags import reject_repeated_options, with_option_groups
 from cli.run.config_file import DEFAULT_DATA_DIR, ConfigFileCommand, ConfigOption
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from cli.run.server import ServerOptions, parse_addresses, parse_server_group
@@ -132,6 +132,7 @@ def _parse_dns_options(args: list[str]) -> tuple[DnsOptions, NameServers] | None
     settings = {"ignore_unknown_options": True, "allow_extra_args": True}
     app.command(cls=_PartialCommand, context_settings=settings)(with_option_groups(collect))
     command = get_command(app)
+    reject_repeated_options(command)
     try:
         with command.make_context("up", list(args)) as context:
             command.invoke(context)

@@ -444,7 +444,7 @@ class ServerFinder:
             return f"{repair}, or remove it from the zone's NS records at the primary server or provider"
         joined = next((each for each in self._joined or () if each.name == name and each.credential), None)
         if joined is not None and state.verdict is Verdict.SILENT:  # Without a credential, it would still answer.
-            return f"start it and check its firewall, or retire it with `dns-api name-server remove {name}`"
+            return f"start it and check its firewall, or retire it with `dns-api name-server delete {name}`"
         if joined is not None:
             command = format_add_command(joined, rotate=True)
             return f"check that it reaches the API; if it lost its credential, run `{command}`"

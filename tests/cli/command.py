@@ -8,7 +8,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import cache
@@ -32,6 +32,12 @@ def load_command(name: str) -> Any:
     return get_command(build_app(name))
 
 
+def with_defaults(args: Sequence[str], defaults: Mapping[str, str]) -> list[str]:
+    """Append each of the default options that `args` does not set, because an option cannot be repeated."""
+    given = {each.partition("=")[0] for each in args}
+    return [*args, *(f"{name}={value}" for name, value in defaults.items() if name not in given)]
+
+
 @dataclass(frozen=True, slots=True)
 class Result:
     code: int
@@ -41,7 +47,7 @@ class Result:
 
 @dataclass(frozen=True, slots=True)
 class Cli:
-    """A CLI runner with a fixed environment. `namespace`, if set, is passed as `-n`."""
+    """A CLI runner with a fixed environment. `namespace`, if set, is the default of `-n`."""
 
     environment: Mapping[str, str]
     namespace: str | None = None
@@ -84,7 +90,8 @@ class Cli:
             yield process
 
     def _arguments(self, args: tuple[str, ...]) -> list[str]:
-        return [*args, "-n", self.namespace] if self.namespace else list(args)
+        names_one = any(each.partition("=")[0] in ("-n", "--namespace") for each in args)
+        return [*args, "-n", self.namespace] if self.namespace and not names_one else list(args)
 
 
 class Process:

@@ -42,10 +42,9 @@ def test_boolean_flag_accepts_an_explicit_value(flag: TyperOption, value: str, e
     assert parse_args(f"{flag.opts[0]}={value}")[flag.name] is expected
 
 
-def test_last_occurrence_of_a_flag_wins() -> None:
-    args = ["--hosted-controller-enabled=true", "--no-hosted-controller-enabled", "--external-controller-enabled"]
-    params = parse_args(*args)
-    assert (params["hosted_controller_enabled"], params["external_controller_enabled"]) == (False, True)
+def test_contradicting_values_are_a_usage_error() -> None:
+    args = ["--hosted-controller-enabled=true", "--hosted-controller-enabled=false"]
+    assert "contradict each other" in Cli({}).fails("manager", *args, code=2)
 
 
 def test_flag_overrides_environment_variable(monkeypatch: pytest.MonkeyPatch) -> None:

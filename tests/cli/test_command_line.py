@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 import typer
+from typer.core import TyperOption
 
 from cli.main import COMMANDS, main
-from tests.cli.command import load_command
+from tests.cli.command import Cli, load_command
 
 
 @pytest.mark.parametrize("name", COMMANDS)
@@ -24,6 +25,43 @@ def _subcommands(name: str) -> list[str]:
     group = load_command(name)
     command = group.get_command(typer.Context(group), name)
     return [*getattr(command, "commands", ())]
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_delete_is_the_only_verb_for_deleting(name: str) -> None:
+    assert {name, *_subcommands(name)}.isdisjoint({"remove", "rm", "revoke", "drop", "destroy", "erase", "purge"})
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_second_value_of_any_single_option_is_a_usage_error(name: str) -> None:
+    top = load_command(name).commands[name]
+    for subcommand, command in getattr(top, "commands", {"": top}).items():
+        for option in command.params:
+            if not isinstance(option, TyperOption) or option.multiple:
+                continue
+            flag = max(option.opts, key=len)
+            if not option.is_flag:
+                args, problem = [f"{flag}=1", option.opts[-1], "2"], f"{flag} takes one value"
+            elif option.secondary_opts:
+                args, problem = [flag, option.secondary_opts[0]], "contradict each other"
+            else:
+                continue
+            # With --help, a command that wrongly accepts the line does not run.
+            assert problem in Cli({}).fails(name, *subcommand.split(), *args, "--help", code=2)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "apply -h -f a -f b",
+        "get -h -A -A",
+        "server -h --no-register --no-register",
+        "server -h --name --name",
+        "record add -h --ttl 1 -- a TXT --ttl --ttl",
+    ],
+)
+def test_repetition_that_loses_no_input_is_accepted(line: str) -> None:
+    assert "Usage: " in Cli({}).ok(*line.split())
 
 
 @pytest.mark.parametrize(

@@ -32,7 +32,7 @@ def test_help_lists_commands_without_importing_them() -> None:
 import sys
 from cli.main import main
 try:
-    main(["--help"])
+    main(["--help-all"])
 finally:
     print(sorted(name for name in sys.modules if name.startswith("cli.")))
 """
@@ -41,6 +41,16 @@ finally:
         assert f" {name} " in done.stdout
     assert "cli.main" in done.stdout
     assert "cli.run.up" not in done.stdout
+
+
+def test_short_help_leaves_out_daemons_and_repairs(capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit):
+        main(["--help"])
+    output = capsys.readouterr().out
+    listed = {line.split()[0] for line in output.splitlines() if line.startswith("  ")}
+    assert {"up", "zone", "record", "doctor"} <= listed
+    assert listed.isdisjoint({"server", "manager", "update-gateway", "ownership", "withdrawal", "uninstall"})
+    assert "--help-all" in output
 
 
 @pytest.mark.parametrize("name", COMMANDS)

@@ -17,7 +17,7 @@ import yaml
 
 from controllers.providers.shared.ownership import OWNER_PATTERN, OwnershipParameter
 from operations.imports.external_dns import Affix, parse_txt_name, parse_txt_value, txt_names
-from tests.cli.command import ROOT, Cli, Result, spawn
+from tests.cli.command import ROOT, Cli, Result, spawn, with_defaults
 from zonemodel.records import RecordType
 
 REGISTRY = "heritage=external-dns,external-dns/owner=prod,external-dns/resource"
@@ -44,7 +44,7 @@ a-gone TXT "{REGISTRY}=service/default/gone"
 
 
 def run(*arguments: str) -> Result:
-    return Cli({}).run("migrate", "external-dns", "--zone", "example.com", *arguments)
+    return Cli({}).run("migrate", "external-dns", *with_defaults(arguments, {"--zone": "example.com"}))
 
 
 @pytest.fixture

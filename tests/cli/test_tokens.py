@@ -60,7 +60,7 @@ def test_token_for_a_zone(cluster_cli: Cli, cli: Cli, served_zone: str, namespac
         each for each in orjson.loads(cluster_cli.ok("token", "list", "-o", "json"))["items"] if each["name"] == "alice"
     )
     assert (listed["role"], listed["zone"]) == ("edit", f"{namespace}/zone")
-    cluster_cli.ok("token", "revoke", "alice")
+    cluster_cli.ok("token", "delete", "alice")
     assert "was revoked" in alice.fails("record", "list", served_zone)
 
 

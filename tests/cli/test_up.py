@@ -24,7 +24,7 @@ import yaml
 
 from server.config import Address
 from standalone.up.install import query_address
-from tests.cli.command import ROOT, TIMEOUT_S, Cli, Process, run_process, spawn
+from tests.cli.command import ROOT, TIMEOUT_S, Cli, Process, run_process, spawn, with_defaults
 from tests.cli.manifest import config_map, to_yaml
 from tests.product.product import Product
 from tools.polling import poll_until
@@ -52,7 +52,9 @@ def busy_address() -> Iterator[str]:
 
 @contextmanager
 def running(*args: str, environment: dict[str, str]) -> Iterator[Process]:
-    with spawn("up", *ANY_PORTS, *args, environment=environment) as process:
+    with spawn(
+        "up", "--dns=127.0.0.1:0", *with_defaults(args, {"--api": "127.0.0.1:0"}), environment=environment
+    ) as process:
         process.stdout.read_until("dns-api is up")
         yield process
 
@@ -170,7 +172,9 @@ def test_invalid_manifest_is_reported_and_applied_once_fixed(tmp_path: Path, env
 @pytest.mark.parametrize("option", ["--api", "--dns", "--http"])
 @pytest.mark.slow
 def test_port_in_use_is_reported(tmp_path: Path, environment: dict[str, str], busy_address: str, option: str) -> None:
-    args = [*ANY_PORTS, option, busy_address, "--dns", "127.0.0.1:0", "--data-dir", str(tmp_path / "d")]
+    args = with_defaults(
+        [option, busy_address, "--dns=127.0.0.1:0"], {"--api": "127.0.0.1:0", "--data-dir": str(tmp_path / "d")}
+    )
     result = run_process("up", *args, environment=environment)
     assert result.code == 1
     assert result.stderr.startswith("error: ")

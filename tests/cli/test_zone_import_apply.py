@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cli.command import Cli, Result
+from tests.cli.command import Cli, Result, with_defaults
 from tests.cli.manifest import record_set, to_yaml, zone_class
 from tests.cli.test_record import resolve
 from tests.product.product import Up
@@ -20,7 +20,7 @@ def run_import(cli: Cli, domain: str, tmp_path: Path) -> Import:
     def run(records: str, *flags: str, serial: int = 1, server: str = "ns.example.net.") -> Result:
         head = f"$ORIGIN {domain}.\n$TTL 300\n@ SOA {server} admin {serial} 7200 900 86400 60\n@ NS {server}\n"
         (tmp_path / "zone").write_text(head + records.replace(", ", "\n") + "\n")
-        return cli.run("zone", "import", str(tmp_path / "zone"), "--apply", "--timeout=60s", *flags)
+        return cli.run("zone", "import", str(tmp_path / "zone"), "--apply", *with_defaults(flags, {"--timeout": "60s"}))
 
     return run
 

@@ -53,7 +53,7 @@ def test_outside_server_serves_a_secondary_zone(programs: Path, tmp_path: Path) 
         with pytest.raises(Forbidden):
             asyncio.run(read_secrets(JoinCode.decode(text)))
         assert "NotMonitored" in cli.ok("name-server", "list")
-        assert cli.run("name-server", "remove", "ns2.example.net").code == 0
+        assert cli.run("name-server", "delete", "ns2.example.net").code == 0
         assert "ns2" not in cli.ok("name-server", "list")
     finally:
         bind.stop()

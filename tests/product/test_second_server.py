@@ -52,7 +52,7 @@ async def test_added_server_is_published_survives_an_outage_and_is_removed(own_p
         assert server.dns.query("second.test", "SOA").answer
 
         await asyncio.to_thread(own_product.start)
-        await dns_api("name-server", "remove", NAME, "--update-zones")
+        await dns_api("name-server", "delete", NAME, "--update-zones")
         assert name_servers("first.test") == {"ns1.first.test."}
         assert NAME not in await dns_api("name-server", "list")
         await dns_api("zone", "create", "third.test")

@@ -8,7 +8,7 @@ from contextlib import redirect_stdout
 from functools import partial
 from pathlib import Path
 
-from tests.cli.command import load_command
+from tests.cli.command import load_command, with_defaults
 from tests.server.client import DnsClient
 from tests.simulation.world import LOOPBACK, TIMEOUT_S, Process, World
 
@@ -43,9 +43,10 @@ class SimulatedUp:
 
     def launch(self) -> Process:
         """Start the process without waiting for it."""
-        arguments = ["up", "--data-dir", str(self.data_dir), "--console", "off", "--endpoint-deletion-delay", "1"]
+        arguments = ["up", "--data-dir", str(self.data_dir)]
         arguments += ["--api", f"{LOOPBACK}:{self.api_port}", "--dns", f"{self.dns.host}:{self.dns.port}"]
-        command = partial(load_command("up").main, [*arguments, *self._options], standalone_mode=False)
+        arguments += with_defaults(self._options, {"--console": "off", "--endpoint-deletion-delay": "1"})
+        command = partial(load_command("up").main, arguments, standalone_mode=False)
         self._output = io.StringIO()
         with redirect_stdout(self._output):
             self.process = self.world.spawn_command(self.name, command, disk=self.data_dir)

@@ -124,7 +124,7 @@
       summary: A name server has stopped loading the changes of Zone {{ $labels.zone }}.
       description: >-
         The Zone's Programmed condition names the server. Clients that still reach it get old data. Restore its connection to the
-        API server, or stop it. For a server on another machine that is gone for good, run `dns-api name-server remove`.
+        API server, or stop it. For a server on another machine that is gone for good, run `dns-api name-server delete`.
   - alert: DnsApiRecordUnhealthy
     expr: max by (record_set) (dns_api_record_set_unhealthy) > 0
     for: 5m

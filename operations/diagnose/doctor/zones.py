@@ -150,7 +150,7 @@ async def _check_absent_servers(client: Client, namespace: str, unready: Sequenc
     for server in await list_name_servers(client, namespace):
         if server.state == NOT_CONNECTED:
             reported.add(server.name)
-            remedy = f"start it and check that it reaches the API, or run `dns-api name-server remove {server.name}`"
+            remedy = f"start it and check that it reaches the API, or run `dns-api name-server delete {server.name}`"
             yield warning(
                 "servers", f"{server.name} {server.address}", "not connected, so it may serve old data", remedy
             )

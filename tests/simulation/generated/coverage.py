@@ -31,7 +31,7 @@ _READING: Final = (
 LEAVE_DNS_ALONE: Final = {
     **dict.fromkeys(_READING, "It only reads, or writes local files."),
     **dict.fromkeys(("up", "server", "manager", "update-gateway"), "It starts a component that every run has."),
-    **dict.fromkeys(("token create", "token revoke", "key create", "key delete"), "It changes only credentials."),
+    **dict.fromkeys(("token create", "token delete", "key create", "key delete"), "It changes only credentials."),
     **dict.fromkeys(("withdrawal archive", "withdrawal waive"), "A withdrawal only observes records."),
     "uninstall": "It removes only finalizers, and refuses to while a manager runs.",
     "console": "It starts a web server, whose pages call the same operations as the commands.",

@@ -71,7 +71,7 @@ def restore_zone(run: Run, dice: Dice) -> None:
         run.abandon(zone, "command_can_be_repeated", "restore", result.stderr)
 
 
-@step(0.7, "name-server add", "name-server remove")
+@step(0.7, "name-server add", "name-server delete")
 def add_and_remove_name_server(run: Run, dice: Dice) -> None:
     """Every public hosted zone gets another NS record. All other answers stay."""
     dice.pick("any", [] if run.moves else run.open_zones)
@@ -87,7 +87,7 @@ def add_and_remove_name_server(run: Run, dice: Dice) -> None:
         "--update-zones",
         interruption=interruption,
     )
-    run.command("name-server", "remove", name, "--update-zones")
+    run.command("name-server", "delete", name, "--update-zones")
 
 
 @step(1.5, "ownership migrate", "ownership restore", "ownership release")
