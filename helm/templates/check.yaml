@@ -89,21 +89,12 @@
 {{- fail (printf "providers.hosted.server.service.clusterIP: %s must be an %s address to match ipFamilies[0]" $service.clusterIP (first $service.ipFamilies)) }}
 {{- end }}
 {{- end }}
-{{- /* Extra flags, variables and volumes must not override the chart's, because other objects depend on them. Listen flags are repeatable. */}}
+{{- /* Extra flags, variables and volumes must not override the chart's, because other objects depend on them. */}}
+{{- include "dns-api.check-extra-args" (list "manager" $manager.extraArgs (include "dns-api.manager-arguments" $)) }}
+{{- include "dns-api.for-server-groups" (list $ "dns-api.check-server-args") }}
 {{- $variables := dict "manager" (list "POD_NAME" "POD_NAMESPACE") "providers.hosted.server" (list "POD_NAME") }}
 {{- $ownVolumes := dict "manager" (list "webhook-certificate" "no-token") "providers.hosted.server" (list "cache" "tls" "tsig" "cookie") }}
 {{- range $path, $part := dict "manager" $manager "providers.hosted.server" $server }}
-{{- $own := list "--namespace" "--identity" }}
-{{- range $arg := include (ternary "dns-api.manager-arguments" "dns-api.server-arguments" (eq $path "manager")) $ | fromYamlArray }}
-{{- $own = append $own (splitList "=" $arg | first) }}
-{{- end }}
-{{- $own = without $own "--listen" "--tls-listen" }}
-{{- range $arg := $part.extraArgs }}
-{{- $option := splitList "=" $arg | first }}
-{{- if or (has $option $own) (has (regexReplaceAll "^--no-" $option "--") $own) }}
-{{- fail (printf "%s.extraArgs: %s is managed by the chart; set the corresponding chart value instead" $path $option) }}
-{{- end }}
-{{- end }}
 {{- range $variable := $part.extraEnv }}
 {{- if has $variable.name (get $variables $path) }}
 {{- fail (printf "%s.extraEnv: %s is managed by the chart and cannot be overridden" $path $variable.name) }}

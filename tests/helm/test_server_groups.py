@@ -47,6 +47,7 @@ def test_group_has_its_own_objects_and_is_not_exposed_like_the_default_group() -
         (f"{GROUP}.replica=1", "replica"),
         (f"{GROUP}.watchNamespace=a", "applies to all groups"),
         (f"{GROUP}.extraArgs={{--server-group=other}}", "managed by the chart"),
+        (f"{GROUP}.extraArgs={{--http=:1}}", f"{GROUP}.extraArgs: --http is managed by the chart"),
     ],
 )
 def test_invalid_group_is_rejected(setting: str, problem: str) -> None:
