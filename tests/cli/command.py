@@ -38,6 +38,16 @@ def with_defaults(args: Sequence[str], defaults: Mapping[str, str]) -> list[str]
     return [*args, *(f"{name}={value}" for name, value in defaults.items() if name not in given)]
 
 
+def with_overrides(args: Sequence[str], overrides: Sequence[str]) -> list[str]:
+    """Append options in place of those of the same name, which `args` must spell as one word, as the chart does."""
+
+    def name_of(arg: str) -> str:
+        return arg.partition("=")[0].replace("--no-", "--", 1)
+
+    replaced = {name_of(each) for each in overrides if each.startswith("--")}
+    return [*(each for each in args if name_of(each) not in replaced), *overrides]
+
+
 @dataclass(frozen=True, slots=True)
 class Result:
     code: int

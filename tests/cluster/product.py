@@ -21,6 +21,7 @@ from kube.client import Client
 from kube.config import connect
 from standalone.up.config import SERVER_NAME
 from standalone.up.install import publish_server_endpoint
+from tests.cli.command import with_overrides
 from tests.cluster.audit import new_log_path
 from tests.cluster.installation import Installation, host_address
 from tests.product.product import Product
@@ -88,7 +89,7 @@ class ClusterProduct(Product):
     def replace_manager(self, entry: Sequence[str], *extra_args: str) -> None:
         """Restart the manager with a different entry point and additional arguments."""
         self._programs[0].stop()
-        args = [sys.executable, *entry, *self._manager_args, *extra_args]
+        args = [sys.executable, *entry, *with_overrides(self._manager_args, extra_args)]
         self._programs[0] = ManagedProcess(args, self.log, self._environment)
         self._programs[0].start()
         poll_until(self._is_ready, "the manager to become ready", START_TIMEOUT_S)
@@ -128,7 +129,7 @@ class ClusterProduct(Product):
         self._http_ports = [http_port]
         installation.publish_webhook_endpoints(webhook_port)
         args = [each for each in self._options if each not in ONLY_UP]
-        self._manager_args = [*installation.manager_args(MANAGER, webhook_port), *args]
+        self._manager_args = with_overrides(installation.manager_args(MANAGER, webhook_port), args)
         servers = installation.server_args(SERVER_NAME, self.dns.port, http_port, self.data_dir / "snapshots")
         servers.append(f"--listen={host_address()}:{self.dns.port}")  # The address in the EndpointSlice.
         self._environment = {"POD_NAME": MANAGER, "POD_NAMESPACE": NAMESPACE}
@@ -137,7 +138,7 @@ class ClusterProduct(Product):
         if any(each.startswith("--update-gateway=") for each in servers):
             dns_port, http_port = free_port(), free_port()
             self._http_ports.append(http_port)
-            servers.append(f"--update-gateway=localhost:{dns_port}")
+            servers = with_overrides(servers, [f"--update-gateway=localhost:{dns_port}"])
             command = [*self.entry, *installation.update_gateway_args(dns_port, http_port)]
             gateways.append(ManagedProcess(command, folder / "update-gateway.log"))
         self._programs = [

@@ -22,6 +22,7 @@ from standalone.apiserver.security import load_security_config
 from standalone.up.config import SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
 from standalone.up.install import install, publish_server_endpoint
 from standalone.up.kubeconfig import write_kubeconfig
+from tests.cli.command import with_overrides
 from tests.cluster.audit import new_log_path
 from tests.cluster.installation import Installation, host_address
 from tests.product.availability import small_history
@@ -180,7 +181,7 @@ class Cluster:
         own = self.api.manager_args(name, api_port) if words is None else words
         environment = self._environment | {"POD_NAME": name, "POD_NAMESPACE": SYSTEM_NAMESPACE}
         port = self.metrics_ports[name] = free_port()
-        line = [sys.executable, *entry, *own, *self._args, f"--metrics-listen=127.0.0.1:{port}"]
+        line = [sys.executable, *entry, *with_overrides(own, self._args), f"--metrics-listen=127.0.0.1:{port}"]
         self.managers[name] = ManagedProcess(line, self.folder / f"{name}.log", environment, fork=True)
         self.managers[name].start()
 
