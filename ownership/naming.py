@@ -102,8 +102,13 @@ def state_hash(name: Fqdn, zone: Fqdn) -> str | None:
 
 def is_ownership_name(name: Fqdn, zone: Fqdn) -> bool:
     """Return whether `name` is reserved for a manifest, page or marker."""
+    return is_snapshot_name(name, zone) or is_marker_name(name, zone)
+
+
+def is_snapshot_name(name: Fqdn, zone: Fqdn) -> bool:
+    """Return whether `name` is reserved for a manifest or page."""
     is_page = name.startswith(tuple(f"{each.page_label}." for each in Layout)) and name.endswith(f".{zone}")
-    return is_page or is_marker_name(name, zone) or state_hash(name, zone) is not None
+    return is_page or state_hash(name, zone) is not None
 
 
 def is_marker_name(name: Fqdn, zone: Fqdn) -> bool:

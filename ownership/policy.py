@@ -181,7 +181,7 @@ class RecordSetPolicy:
     def find_risk(self, desired: Set[Member]) -> str:
         """Return why another owner may still remove the desired records although they exist, or "" if none can.
 
-        The view must be from the listing that showed the records.
+        The view must not be newer than the listing that showed the records.
         """
         shares = self._shares()
         if owners := [each.owner for each in shares if each.is_leaving or each.withdrawn & desired]:

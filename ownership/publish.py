@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
-from ownership.backends.protocol import Backend, TxtRecord, add_and_verify, delete_and_verify
+from ownership.backends.protocol import Backend, TxtRecord, add_and_verify, delete_all_and_verify
 from ownership.codec.encoding import Digest, compute_digest
 from ownership.codec.snapshot import EncodedManifest, Page, Snapshot, next_snapshot
 from ownership.entry import Entry
@@ -30,7 +30,7 @@ from ownership.state import ZoneState, group_manifests, list_states, read_state,
 
 @dataclass(frozen=True, slots=True)
 class CleanupResult:
-    """The number of manifests and pages deleted. `incomplete_reason` is set if some remain."""
+    """The manifests and pages of the revisions that were deleted whole. `incomplete_reason` is set if some remain."""
 
     manifests: int = 0
     pages: int = 0
@@ -47,29 +47,36 @@ async def clean_up(backend: Backend, state: ZoneState, owner: OwnerID, layout: L
     manifests = pages = 0
     for predecessor in found.chain.predecessors:
         try:
+            unused: list[TxtRecord] = []
             for digest in unused_pages(predecessor, found.chain.selected):
-                pages += await remove_page(backend, owner, digest, layout)
-            await remove_manifest(backend, state, predecessor, layout)
+                unused += await _find_page(backend, owner, digest, layout)
+            await delete_all_and_verify(backend, [*unused, *_find_manifest(state, predecessor, layout)])
         except BackendError as error:
             return CleanupResult(manifests, pages, f"revision {predecessor.manifest.revision}: {error}")
         manifests += 1
+        pages += len(unused)
     return CleanupResult(manifests, pages)
 
 
 async def remove_page(backend: Backend, owner: OwnerID, digest: Digest, layout: Layout) -> int:
     """Delete a page, keeping other TXT values at its name. Return the number deleted. Raises BackendError."""
+    texts = await _find_page(backend, owner, digest, layout)
+    await delete_all_and_verify(backend, texts)
+    return len(texts)
+
+
+async def _find_page(backend: Backend, owner: OwnerID, digest: Digest, layout: Layout) -> list[TxtRecord]:
     name = page_name(backend.zone, owner, digest, layout)
-    values = [value for value in await backend.read_txt(name) if compute_digest(value) == digest]
-    for value in values:
-        await delete_and_verify(backend, name, value)
-    return len(values)
+    return [TxtRecord(name, value) for value in await backend.read_txt(name) if compute_digest(value) == digest]
 
 
 async def remove_manifest(backend: Backend, state: ZoneState, encoded: EncodedManifest, layout: Layout) -> None:
     """Delete a manifest at every name where it was seen; raises BackendError."""
-    for text in state.listing:
-        if text.value == encoded.value and Layout.of(text.name) is layout:
-            await delete_and_verify(backend, text.name, text.value)
+    await delete_all_and_verify(backend, _find_manifest(state, encoded, layout))
+
+
+def _find_manifest(state: ZoneState, encoded: EncodedManifest, layout: Layout) -> list[TxtRecord]:
+    return [text for text in state.listing if text.value == encoded.value and Layout.of(text.name) is layout]
 
 
 async def remove_empty_manifests(backend: Backend, owner: OwnerID) -> str:

@@ -67,31 +67,51 @@ class LegacyDiscovery(Protocol):
         """Add the entries' markers to the index and verify the write. Raises BackendError."""
 
 
+@runtime_checkable
+class AtomicDeletion(Protocol):
+    """A backend that can delete values at several names in one transaction."""
+
+    async def delete_txts(self, texts: Collection[TxtRecord]) -> None:
+        """Delete all of the values that exist, or none. Raises OutcomeUnknownError if there is no response."""
+
+
 async def add_and_verify(backend: Backend, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
     """Add a value and confirm it by reading back. The write is never retried.
 
     If the value is missing afterwards, raises the write's own error, or OutcomeUnknownError if it had none.
     """
-    await _write_and_verify(backend, name, value, backend.add_txt(name, value, seen), present=True)
+    await _write_and_verify(backend, [TxtRecord(name, value)], backend.add_txt(name, value, seen), present=True)
 
 
 async def delete_and_verify(backend: Backend, name: Fqdn, value: bytes) -> None:
     """Delete a value and confirm it by reading back. Raises BackendError if it may still exist."""
-    await _write_and_verify(backend, name, value, backend.delete_txt(name, value), present=False)
+    await _write_and_verify(backend, [TxtRecord(name, value)], backend.delete_txt(name, value), present=False)
+
+
+async def delete_all_and_verify(backend: Backend, texts: Sequence[TxtRecord]) -> None:
+    """Delete values so that none is gone before those that precede it. Raises BackendError if one may still exist."""
+    if isinstance(backend, AtomicDeletion):
+        await _write_and_verify(backend, texts, backend.delete_txts(texts), present=False)
+        return
+    for text in texts:
+        await delete_and_verify(backend, text.name, text.value)
 
 
 async def _write_and_verify(
-    backend: Backend, name: Fqdn, value: bytes, write: Awaitable[None], *, present: bool
+    backend: Backend, texts: Sequence[TxtRecord], write: Awaitable[None], *, present: bool
 ) -> None:
     write_error: BackendError | None = None
     try:
         await write
     except (ConflictError, OutcomeUnknownError) as error:
         write_error = error
-    try:
-        values = await backend.read_txt(name)
-    except BackendError as error:
-        raise OutcomeUnknownError(f"{name}: could not read back the write: {error}") from (write_error or error)
-    if (value in values) != present:
-        problem = "is missing after it was written" if present else "still exists after it was deleted"
-        raise write_error or OutcomeUnknownError(f"{name}: the TXT value {problem}")
+    for text in texts:
+        try:
+            values = await backend.read_txt(text.name)
+        except BackendError as error:
+            raise OutcomeUnknownError(f"{text.name}: could not read back the write: {error}") from (
+                write_error or error
+            )
+        if (text.value in values) != present:
+            problem = "is missing after it was written" if present else "still exists after it was deleted"
+            raise write_error or OutcomeUnknownError(f"{text.name}: the TXT value {problem}")

@@ -53,4 +53,5 @@ def test_route53_and_cloudflare_use_the_same_file_names() -> None:
     )
     routing_policies = {Path("routing.py"), Path("record_group.py")}
     aliases = {Path("alias.py")}  # At Cloudflare, an alias is an ordinary CNAME.
-    assert route53 - routing_policies - aliases == cloudflare
+    searches = {Path("ownership_scan.py")}  # Cloudflare has filters instead
+    assert route53 - routing_policies - aliases - searches == cloudflare

@@ -46,6 +46,7 @@ from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from kube.timestamp import format_micro_time, parse_time
+from ownership.naming import COMMON_PREFIX
 from zonemodel.name import Fqdn
 
 MAX_CHANGES_PER_REQUEST: Final = 200
@@ -161,6 +162,10 @@ class ZoneBackend(Backend):
             listings = [await self.account.client.list_name(zone.id, name) for name in sorted(names)]
             records = tuple(record for listing in listings for record in listing.records)
             return await self._add_unlisted(zone, RecordListing(records, listings[0].listed_at), expected_ids)
+
+    async def list_ownership(self, zone: RemoteZone, names: Collection[str]) -> Sequence[CloudflareRecord]:
+        with _translate_listing_errors():
+            return (await self.account.client.list_txt_records(zone.id, COMMON_PREFIX)).records
 
     async def _add_unlisted(
         self, zone: RemoteZone, listing: RecordListing, expected_ids: Sequence[tuple[str, ...]]

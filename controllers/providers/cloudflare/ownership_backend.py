@@ -74,8 +74,10 @@ class CloudflareBackend:
             await self._client.submit_batch(self._zone_id, ApiChange(posts=(body,)))
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
-        records = await self._list_name(name)
-        record_ids = tuple(each.id for each in records if each.values and each.values[0] == value)
+        await self.delete_txts([TxtRecord(name, value)])
+
+    async def delete_txts(self, texts: Collection[TxtRecord]) -> None:
+        record_ids = tuple(each.id for each in await self._list() for text in _extract_txt([each]) if text in texts)
         if not record_ids:
             return
         listed, self._listed = self._listed, None

@@ -41,9 +41,11 @@ from controllers.runtime.recorder import EventType
 from kube import system
 from kube.objects import ObjectKey
 from kube.ratelimit import KeyedRateLimiter
+from ownership.naming import marker_name
 from zonemodel.name import Fqdn
 
 COMMENT: Final = "Managed by dns-api"
+MAX_NAME_CHARS: Final = 253
 LIMITS: Final = BatchLimits(MAX_BATCH, MAX_BATCH, "1,000 values or 32,000 characters")
 NAME_IN_USE: Final = (
     "The AWS account already has a public hosted zone with this name. Set spec.adoption.hostedZoneId to adopt it."
@@ -160,6 +162,14 @@ class HostedZoneBackend(Backend):
         for name in sorted(names):
             records += await self.client.list_name(zone.id, name)
         return Listing(records)
+
+    async def list_ownership(self, zone: RemoteZone, names: Collection[str]) -> Sequence[Route53Record]:
+        records = await self.client.list_snapshots(zone.id, self.spec.domain_name)
+        for name in sorted(names):
+            marker = marker_name(Fqdn(name))
+            if len(marker) <= MAX_NAME_CHARS:
+                records += await self.client.list_name(zone.id, marker)
+        return records
 
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
         changes = order_by_target(changes, zone.id)

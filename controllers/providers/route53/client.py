@@ -30,12 +30,15 @@ from controllers.providers.route53.errors import (
     NotFoundError,
     ServiceUnavailableError,
 )
+from controllers.providers.route53.ownership_scan import skip_to_snapshots
 from controllers.providers.route53.session import CredentialChain, SessionCache, translate_errors
 from controllers.providers.shared.lifecycle.errors import Scope
 from controllers.providers.shared.lifecycle.paging import repeat_throttled
 from controllers.runtime.metrics import provider_call
 from kube.fencing import assert_leading
 from kube.ratelimit import RateLimiter
+from ownership.naming import is_snapshot_name
+from zonemodel.name import Fqdn
 
 if TYPE_CHECKING:
     from mypy_boto3_route53.type_defs import HostedZoneTypeDef
@@ -152,6 +155,25 @@ class Route53Api:
             if not response["IsTruncated"]:
                 return group_by_key(records)
             cursor = dict(_next_page_cursor(response))
+
+    @_translate_parse_errors
+    async def list_snapshots(self, zone_id: str, zone: str) -> list[Route53Record]:
+        """Return the record sets at the names of all owners' manifests and pages."""
+        records: list[Route53Record] = []
+        cursor: dict[str, str] = {}
+        guard = _PaginationGuard("record sets")
+        while True:
+            guard.visit(cursor)
+            response = await self._get_page(zone_id, RECORDS_PER_PAGE, cursor)
+            page = map(parse_record, response["ResourceRecordSets"])
+            records += [each for each in page if is_snapshot_name(Fqdn(each.name), Fqdn(zone))]
+            if not response["IsTruncated"]:
+                return records
+            reached = parse_name(response["NextRecordName"])
+            start = skip_to_snapshots(zone, reached)
+            if start is None:
+                return records
+            cursor = dict(_next_page_cursor(response)) if start == reached else {"StartRecordName": format_name(start)}
 
     @_translate_parse_errors
     async def list_name(self, zone_id: str, name: str) -> list[Route53Record]:

@@ -19,6 +19,7 @@ from controllers.providers.route53.codec import (
     RecordKey,
     Route53Record,
     build_record,
+    group_by_key,
     quote_octets,
     raw_values,
     txt_values,
@@ -39,7 +40,7 @@ from kube.ratelimit import RateLimiter, RateLimitPolicy
 from kube.timestamp import utc_now
 from ownership.backends.protocol import TxtRecord
 from ownership.errors import ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
-from ownership.naming import Layout, OwnerID, is_marker_name, owner_hash, owner_state_name, state_hash
+from ownership.naming import Layout, OwnerID, is_marker_name, is_snapshot_name, owner_hash, owner_state_name, state_hash
 from zonemodel.name import Fqdn
 
 TXT: Final = "TXT"
@@ -56,10 +57,13 @@ class Route53Backend:
     enumerates: Final = True
 
     def __init__(self, client: Route53Api, zone_id: str, zone: Fqdn, observed: ObservedRecords | None = None) -> None:
-        """Create a backend. A fresh listing in `observed` saves the first list request."""
+        """Create a backend. `observed` is a fresh listing with all snapshots and the markers that the caller needs.
+
+        It saves the first request, and is the only source of markers.
+        """
         self._client = client
         self._zone_id = zone_id
-        self._initial_listing = observed
+        self._observed = self._initial_listing = observed
         self._listed: ObservedRecords | None = None
         self.zone = zone
 
@@ -73,16 +77,17 @@ class Route53Backend:
         return convert_record_sets(self.zone, record_sets, self._zone_id.rpartition("/")[2])
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        """List the zone again and return the TXT records of all ownership manifests."""
+        """Search the zone again and return the TXT records of all ownership manifests."""
         self._listed, self._initial_listing = self._initial_listing, None
         return extract_txt(await self._listing(), lambda name: state_hash(name, self.zone) is not None)
 
     async def list_markers(self) -> Sequence[TxtRecord]:
-        return extract_txt(await self._listing(), lambda name: is_marker_name(name, self.zone))
+        records = await self.list_all_records() if self._observed is None else self._observed
+        return extract_txt(records, lambda name: is_marker_name(name, self.zone))
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
         """Return the TXT values at a name, using the last listing unless a write invalidated it."""
-        if self._listed is not None:
+        if self._listed is not None and is_snapshot_name(name, self.zone):
             records = self._listed.get(RecordKey(name, TXT), ())
             return [octets for each in records for octets, _ in txt_values(each)]
         record = await self._get_txt_record(name)
@@ -128,7 +133,8 @@ class Route53Backend:
 
     async def _listing(self) -> ObservedRecords:
         if self._listed is None:
-            self._listed = await self.list_all_records()
+            with translate_read_errors():
+                self._listed = group_by_key(await self._client.list_snapshots(self._zone_id, self.zone))
         return self._listed
 
     async def _get_txt_record(self, name: Fqdn) -> Route53Record | None:

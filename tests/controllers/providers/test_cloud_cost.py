@@ -6,7 +6,7 @@ import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, suppress
-from itertools import cycle
+from itertools import cycle, product
 from pathlib import Path
 from random import Random
 from types import ModuleType
@@ -19,8 +19,13 @@ from controllers.providers.cloudflare import config as cloudflare_config
 from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint
 from controllers.providers.route53.config import REQUESTS_PER_S, Route53Config
+from controllers.providers.route53.ownership_backend import open_route53_backend
 from kube import system
 from kube.ratelimit import RateLimiter
+from ownership.entry import build_entry
+from ownership.naming import OwnerID
+from ownership.publish import Publisher
+from ownership.state import read_state
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind as CloudflareFault
 from tests.controllers.providers.route53 import harness as route53
@@ -228,6 +233,37 @@ async def test_an_edit_takes_as_many_requests_in_twenty_pages_as_in_one(cloud: C
         assert large == small <= 7
 
 
+async def test_a_tracked_edit_takes_as_many_requests_in_twenty_pages_as_in_one(cloud: Cloud) -> None:
+    await cloud.create_zones(2, TRACKED)
+    await cloud.add_pages("z1", 19)
+
+    for owner, address in (("www", "192.0.2.2"), ("new", "192.0.2.3"), ("new", None)):
+        small = await cloud.count_edit("z0", owner, address)
+        large = await cloud.count_edit("z1", owner, address)
+        print("FIG", type(cloud).__name__, small, large)
+        assert large == small
+
+
+@only(Route53)
+async def test_a_deletion_spares_the_share_of_an_owner_that_is_newer_than_the_last_listing(
+    cloud: Route53, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cloud.create_zones(1, TRACKED)
+    for prefix, number in product(("0-", "_x", "app", "db-", "web"), range(PAGE_SIZE + 1)):
+        cloud.add_foreign("z0", f"{prefix}{number}")
+    other = OwnerID("elsewhere")
+    monkeypatch.setenv("AWS_ENDPOINT_URL", cloud.aws.url)
+    async with open_route53_backend(next(iter(cloud.aws.route53.zones))) as backend:
+        (ours,) = (await read_state(backend)).claims
+        await Publisher(backend, other).add([build_entry(other, ours.fqdn, ours.marker.member)])
+
+        await cloud.env.delete(RECORD_SETS, "z0-www")
+        await cloud.settle()
+
+        assert [entry.owner for entry in (await read_state(backend)).claims] == [other]
+    assert cloud.addresses("z0", "www") == ["192.0.2.1"]
+
+
 @pytest.mark.timeout(3000)
 async def test_drift_checks_of_many_zones_leave_room_for_edits_and_other_tools(cloud: Cloud) -> None:
     count = effort(60, full=1000)
@@ -305,9 +341,9 @@ async def test_requests_for_an_edit_with_ownership_tracking(cloud: Cloudflare) -
     await cloud.create_zones(1, TRACKED)
 
     # One revision adds the new value before it is written, and another removes the old one afterwards. Each takes
-    # two listings, a page and a manifest with their readbacks, one more listing, and two deletions. The other
-    # requests are the change itself and two reads of the zone.
-    assert await cloud.count_edit("z0", "www", "192.0.2.2") == 2 * 9 + 3
+    # two listings, a page and a manifest with their readbacks, one more listing, and one deletion. The other
+    # requests are the change itself, and two reads each of the zone and the name.
+    assert await cloud.count_edit("z0", "www", "192.0.2.2") == 2 * 8 + 5
 
 
 @only(Cloudflare)

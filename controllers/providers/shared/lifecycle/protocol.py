@@ -18,7 +18,15 @@ from controllers.api.zone_unit import UnitRecordSet, UnitZone
 from controllers.providers.shared.api import CreationPolicy, DeletionPolicy
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.events import ZoneEvents
-from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone, ZoneSearch
+from controllers.providers.shared.lifecycle.model import (
+    Change,
+    Item,
+    Listing,
+    Receipt,
+    RemoteRecord,
+    RemoteZone,
+    ZoneSearch,
+)
 from controllers.providers.shared.lifecycle.state import DefaultFormat, StateFormat, ZoneChange
 from controllers.providers.shared.ownership import OwnershipParameter
 from kube.objects import ObjectKey
@@ -135,6 +143,10 @@ class Backend(Protocol):
         It is called only if `ApiProvider.records_per_page` is set.
         """
         return await self.list_records(zone, expected_ids)
+
+    async def list_ownership(self, zone: RemoteZone, names: Collection[str]) -> Sequence[RemoteRecord]:
+        """Return at least all owners' manifests and pages, and the legacy markers of `names`. It precedes `list_names`."""
+        return (await self.list_records(zone, ())).records
 
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
         """Apply all changes or none. Deletions come first. An error of the scope RECORD gets the batch narrowed down."""

@@ -30,7 +30,7 @@ from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
 from controllers.runtime.metrics import DRIFT_REPAIRS
 from kube.objects import ObjectKey
-from ownership.naming import OwnerID
+from ownership.naming import OwnerID, is_ownership_name
 from zonemodel.name import Fqdn
 
 SENDING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The change is about to be sent.")
@@ -155,7 +155,12 @@ class RecordSetSyncer:
     async def _list_names(self, items: Sequence[Item], names: Collection[str]) -> Listing:
         if not names:
             return Listing(())
-        return await self.backend.list_names(self.zone, names, self._expected_ids(items))
+        # Ownership goes first: entries that are newer than the records could hide a withdrawal that ended in between.
+        found = await self.backend.list_ownership(self.zone, names) if self.owner is not None else ()
+        ownership = [each for each in found if is_ownership_name(Fqdn(each.name), self.domain)]
+        named = await self.backend.list_names(self.zone, names, self._expected_ids(items))
+        records = [*named.records, *(each for each in ownership if not named.with_ids([each.id]))]
+        return Listing(records, named.listed_at, named.unverified_ids, named.unverified_sets)
 
     def _expected_ids(self, items: Sequence[Item]) -> list[tuple[str, ...]]:
         return [self.store.record_sets[item.key].ids for item in items if item.deleting]

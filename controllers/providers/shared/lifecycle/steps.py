@@ -222,9 +222,6 @@ class Steps:
         baseline = self.memory.baseline
         if baseline is None or baseline.zone_id != syncer.zone.id or self.main.deleting:
             return None
-        # Only a listing finds the manifests of owners that have joined, and shows them together with the records.
-        if syncer.owner is not None:
-            return None
         if self.memory.backoff.awaits_room():
             return None
         return NameSelector(self.provider, syncer.domain, self.store, baseline).select(items)

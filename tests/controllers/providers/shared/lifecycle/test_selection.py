@@ -120,14 +120,14 @@ def test_linked_names_are_read_together(edited: str, monkeypatch: pytest.MonkeyP
     assert cluster.service.searched == {"alias", "www"}
 
 
-def test_an_edit_with_ownership_tracking_lists_the_zone(cluster: SearchingCluster) -> None:
+def test_an_edit_with_ownership_tracking_searches_for_its_name(cluster: SearchingCluster) -> None:
     cluster.zone_class = zone_class(ownership={"mode": "Snapshot", "ownerID": "prod"})
     cluster.settle()
     assert cluster.service.ownership.content.texts
 
     cluster.apply(EDITED, OTHER)
 
-    assert not cluster.service.searched
+    assert cluster.service.searched == {"www"}
 
 
 def test_a_reconcile_request_lists_the_zone_without_waiting_for_a_turn(cluster: SearchingCluster) -> None:
