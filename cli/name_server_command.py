@@ -8,25 +8,29 @@ from typing import Annotated, Final
 
 import typer
 
+from cli.change import show_plan
 from cli.connection import Connection, ContextOption, KubeconfigOption, SystemNamespaceOption, connect, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_data, with_option_groups
 from cli.run.server import parse_server_group
-from cli.zone.settings_command import format_plan
-from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
+from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES
 from controllers.api.server_group import group_in
 from controllers.providers.hosted.parameters import NOTIFY_DESCRIPTION, parse_address_port
 from kube.client import Client
 from kube.objects import ObjectKey
 from operations.access.name_server import NewServer, find_credential, issue_credential, revoke_credential
-from operations.change.waiting import wait_error, with_progress
+from operations.change.plan import Plan, apply, review
+from operations.change.proposal import WriteContext
+from operations.change.waiting import with_progress
 from operations.output.errors import CommandError
+from operations.output.notices import listen, warn
 from operations.output.table import TableWriter
 from operations.read.manifests import Manifest, class_key
 from operations.read.name_servers import list_name_servers
 from operations.read.published import is_generated
+from operations.read.reader import CachingReader, fetch_zones
 from operations.read.setting import NAME_SERVERS, ListMode
 from operations.read.values import parse_name
-from operations.zones.settings import SettingsPlan, apply_settings, check_settings, plan_settings, wait_for_settings
+from operations.zones.settings import EditClass, edit_classes, propose_settings
 from server.credential import JOIN_VARIABLE, JoinCode
 from server.registration import NAMESPACE
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
@@ -184,19 +188,25 @@ class _NsEdit:
 
 def _offer_records(edit: _NsEdit, records: RecordFlags, flags: ApiFlags) -> None:
     """Show the change to the NS records of the group's zones, and make it if the user agrees."""
-    plans: list[SettingsPlan] = []
+    plans: list[Plan] = []
+
+    async def make_plan(client: Client) -> Plan:
+        proposal = propose_settings(await _edit_classes(client, edit), flags.system_namespace)
+        return await review(CachingReader(client, flags.system_namespace), proposal, is_thorough=True)
 
     async def prepare(client: Client) -> int:
-        plans.extend(await _plan_records(client, edit))
-        for line in (line for plan in plans for line in format_plan(plan)):
-            typer.echo(line, err=True)
+        plan = await make_plan(client)
+        show_plan(plan, lambda text: typer.echo(text, err=True))
+        if not plan.is_empty:
+            plans.append(plan)
         return 0
 
     async def write(client: Client) -> int:
         timeout_s = parse_duration(records.timeout, "--timeout")
-        for applied in [await apply_settings(client, plan) for plan in plans]:
-            if problems := await with_progress(wait_for_settings(client, applied, timeout_s, flags.system_namespace)):
-                raise wait_error(problems)
+        with listen(lambda _: None):  # The first review has shown its notices.
+            current = await make_plan(client)
+        outcome = await apply(WriteContext(client, timeout_s), current, confirmed=plans[0].token)
+        await with_progress(outcome.wait(timeout_s))
         typer.echo("The NS records are served. Update them at your registrar too; see `dns-api zone show`.", err=True)
         return 0
 
@@ -219,26 +229,26 @@ def _ask(edit: _NsEdit) -> bool:
         return False
 
 
-async def _plan_records(client: Client, edit: _NsEdit) -> list[SettingsPlan]:
+async def _edit_classes(client: Client, edit: _NsEdit) -> list[EditClass]:
     """Plan one ZoneClass at a time, so that a class that cannot be changed does not hold up the others."""
-    zones = (await client.list(ZONES)).items
-    plans = []
+    zones = await fetch_zones(client)
+    steps = []
     for zone_class in (await client.list(ZONE_CLASSES)).items:
         key = ObjectKey.parse(zone_class)
         members = [each for each in zones if class_key(each) == key and not is_generated(each)]
         if not members or not _is_affected(zone_class, edit):
             continue
         try:
-            (plan,) = await plan_settings(client, members, {NAME_SERVERS.name: [edit.entry]}, edit.mode)
-            if plan.owner is not None:
-                raise CommandError(f"it is managed by {plan.owner.name}; {plan.owner.hint}")
-            await check_settings(client, plan)
+            (step,) = await edit_classes(client, members, {NAME_SERVERS.name: [edit.entry]}, edit.mode)
+            if step.owner is not None:
+                raise CommandError(f"it is managed by {step.owner.name}; {step.owner.hint}")
+            await step.validate(client, is_thorough=True)
         except CommandError as error:
-            typer.echo(f"warning: skipped ZoneClass {key}: {error}", err=True)
+            warn(f"skipped ZoneClass {key}: {error}")
             continue
-        if not plan.is_empty:
-            plans.append(plan)
-    return plans
+        if not step.is_empty:
+            steps.append(step)
+    return steps
 
 
 def _is_affected(zone_class: Manifest, edit: _NsEdit) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -11,6 +10,7 @@ from typing import Final, NamedTuple
 
 from cli.console.cluster import zone_path
 from cli.console.pages import PAGE_SIZE, paginate, search_records
+from cli.console.review import Dialog, review_change
 from cli.console.routing import read_routing_form, routing_form
 from cli.console.server import Page, Redirect, Request
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
@@ -18,27 +18,15 @@ from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_withdrawal import ADDRESS_LABEL, RECORD_WITHDRAWALS, address_label
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
-from controllers.api.zone import Eviction
-from controllers.api.zone_history import content_of
 from controllers.providers.shared.source_zone import SkipReason
-from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, KubeError, NotFound
+from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
-from operations.change.audit import find_change_warnings
 from operations.change.builder import ImportTarget, ZoneImportError
-from operations.change.occlusion import ZoneAfterChanges
-from operations.change.predict.report import PlanReport
-from operations.change.records import (
-    Change,
-    ZoneEditor,
-    apply_changes,
-    discard_rejected,
-    is_served,
-    plan_changes,
-    wait_for_changes,
-)
+from operations.change.proposal import Proposal
+from operations.change.records import Change, ZoneEditor
 from operations.change.rejection import rephrase
-from operations.change.retention import find_retention_warnings, require_removal
+from operations.change.steps import propose_edit
 from operations.imports.convergence import plan_records
 from operations.imports.formats.master_file import read_pasted_text
 from operations.imports.importer import format_problems, import_zone
@@ -47,10 +35,10 @@ from operations.read.classless import reverse_zones
 from operations.read.connection import RFC2136
 from operations.read.glue import glue_of, read_glue, read_zone_class
 from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.objects import StoredZone
 from operations.read.reader import Reader, is_partial
 from operations.read.routing import RoutingEdit
 from operations.read.store import Record, is_overridable, record_namespace, relative_name
-from operations.read.switches import find_health_warnings
 from operations.read.values import (
     ALIAS,
     EXAMPLES,
@@ -62,22 +50,18 @@ from operations.read.values import (
     parse_type,
     parse_value,
 )
-from operations.read.waiting import wait_for
 from operations.records.withdrawal import create_waiver, parse_reservation
 from operations.zones import lifecycle
-from operations.zones.approval import approve_change, guard_hash, read_blocked_change, wait_for_approval
+from operations.zones.approval import propose_approval
+from operations.zones.creation import CreateZone, describe_network
 from operations.zones.eviction import (
     describe_eviction,
     evictions_of,
-    find_evicted,
     parse_eviction,
-    set_eviction,
-    wait_until_evicted,
+    propose_eviction,
 )
-from operations.zones.history import apply_rollback, format_content, plan_rollback
-from operations.zones.parent import with_delegation
-from operations.zones.secondary import create_with_key, has_tried_transfer, with_primaries
-from operations.zones.waiting import wait_for_new_zone
+from operations.zones.history import format_content, propose_rollback
+from operations.zones.secondary import with_primaries
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import APEX, Fqdn, OwnerName
 from zonemodel.records import BODY_FIELDS, CORE_TYPES, RecordType
@@ -85,8 +69,6 @@ from zonemodel.records.address import format_address
 from zonemodel.zonefile.codec import ZoneFileError, single_line
 
 FIELD_MANAGER: Final = "dns-api-console"
-WAIT_S: Final = 3
-"""How long a request waits for a change to be served. After that, the live status takes over."""
 CONNECT_WAIT_S: Final = 30
 _FORM_FIELDS: Final = {"domainName": "zone", **dict.fromkeys(BODY_FIELDS, "values")}
 
@@ -128,39 +110,39 @@ def record_lines(record: Record | None) -> list[str]:
 async def create_zone(request: Request) -> Page | Redirect:
     client, errors = request.cluster.client, dict[str, str]()
     namespace = request.field("namespace") or request.cluster.namespace
-    reverse = reverse_zones(request.field("zone"))
-    several = reverse if len(reverse) > 1 else []
-    if request.is_post and (not several or request.field("all") == request.field("zone")):
+    if request.is_post and "back" not in request.form:
         with collect_errors(errors):
-            return await _create_zones(request, several or [parse_domain(request.field("zone"))], namespace)
+            return await _create_zones(request, namespace)
     try:
         classes = [str(ObjectKey.parse(each)) for each in await Reader(client, namespace).list_visible(ZONE_CLASSES)]
     except Forbidden:
         classes = []
-    shown = {"classes": classes, "default_namespace": namespace, "several": several}
+    shown = {"classes": classes, "default_namespace": namespace}
     return Page("create_zone", 422 if errors else 200, errors=errors, **shown)
 
 
-async def _create_zones(request: Request, domains: Sequence[str], namespace: str) -> Redirect:
-    client = request.cluster.client
+async def _create_zones(request: Request, namespace: str) -> Page | Redirect:
+    client, text = request.cluster.client, request.field("zone")
+    reverse = reverse_zones(text)
+    domains = reverse if len(reverse) > 1 else [parse_domain(text)]
     zones = await Reader(client, namespace).list_visible(ZONES)
     requests = [_zone_request(request, Fqdn(each), namespace) for each in domains]
     missing = [wanted for wanted in requests if not any(_stands_in_for(zone, wanted) for zone in zones)]
     if not missing:
         raise InputError("zone", f"a Zone for {domains[0]} already exists; open it from the list of zones")
+    delegate = False if "no-delegate" in request.form else None
     key_text = request.field("tsig") or None
-    created = []
-    for wanted in missing:
-        delegate = False if "no-delegate" in request.form else None
-        manifests = await with_delegation(client, await lifecycle.build_zone(client, wanted), delegate)
-        zone = await create_with_key(client, manifests, key_text, wanted.connection)
-        if wanted.connection:  # A wrong address or key is shown in the form, where it can be corrected.
-            await wait_for_new_zone(client, zone, is_served, CONNECT_WAIT_S)
-        created.append(zone)
-    await wait_for(client, ZONES, created, has_tried_transfer, WAIT_S)
-    if len(domains) > 1:
-        return Redirect("/", f"Created {pluralize(len(created), 'reverse zone')}.")
-    return Redirect(zone_path(created[0]), f"Created {domains[0]}.")
+    steps = [await CreateZone.build(client, each, delegate=delegate, key_text=key_text) for each in missing]
+    proposal = Proposal(steps, notes=describe_network(text, domains) or [f"This creates {steps[0]}."])
+
+    dialog = Dialog(Redirect("/", f"Created {pluralize(len(steps), 'reverse zone')}."), verb="Create all of them")
+    if len(domains) == 1:
+        dialog = Dialog(
+            Redirect(zone_path(steps[0].zone), f"Created {domains[0]}."), verb="Create zone", always_asks=False
+        )
+    if missing[0].connection:  # A wrong address or key is shown in the form, where it can be corrected.
+        dialog = replace(dialog, wait_s=CONNECT_WAIT_S)
+    return await review_change(request, proposal, replace(dialog, heading=f"Create {text}", has_form=True))
 
 
 def _zone_request(request: Request, domain: Fqdn, namespace: str) -> lifecycle.ZoneRequest:
@@ -176,21 +158,12 @@ def _zone_request(request: Request, domain: Fqdn, namespace: str) -> lifecycle.Z
         raise InputError("primaries", "enter the server that the TSIG key is for")
     if primaries and "dnssec" in request.form:
         raise InputError("primaries", "a zone on another server is signed there; clear the DNSSEC option")
-    provider = lifecycle.parse_provider(request.field("provider"))
-    if request.field("role") == "connect":
-        if not primaries:
-            raise InputError("primaries", "enter the address of the server that keeps the zone")
-        if not request.field("tsig"):
-            raise InputError("tsig", "enter the key that may transfer and update the zone")
-        if provider not in (None, RFC2136):
-            raise InputError("provider", "a zone that stays on your server uses rfc2136; leave this empty")
-        provider = RFC2136
     wanted = lifecycle.ZoneRequest(
         domain,
         namespace,
         name=request.field("name") or None,
         zone_class=request.field("class") or None,
-        provider=provider,
+        provider=_read_provider(request),
         name_servers=request.field("servers").split(),
         dnssec="dnssec" in request.form,
         server_group=group,
@@ -198,6 +171,20 @@ def _zone_request(request: Request, domain: Fqdn, namespace: str) -> lifecycle.Z
         derives_pointers=True,
     )
     return with_primaries(wanted, primaries, request.field("tsig") or None)
+
+
+def _read_provider(request: Request) -> ProviderRef | None:
+    """Return the chosen provider. A zone that stays on the user's server implies one, and needs an address and a key."""
+    provider = lifecycle.parse_provider(request.field("provider"))
+    if request.field("role") != "connect":
+        return provider
+    if not request.field("primaries"):
+        raise InputError("primaries", "enter the address of the server that keeps the zone")
+    if not request.field("tsig"):
+        raise InputError("tsig", "enter the key that may transfer and update the zone")
+    if provider not in (None, RFC2136):
+        raise InputError("provider", "a zone that stays on your server uses rfc2136; leave this empty")
+    return RFC2136
 
 
 def _stands_in_for(zone: Manifest, wanted: lifecycle.ZoneRequest) -> bool:
@@ -229,16 +216,15 @@ async def edit_record(request: Request) -> Page | Redirect:
     if "delete" in request.form:
         if not old:
             return Redirect(zone_path(zone), "The record has already been deleted.")
-        return await _review(request, zone, editor.delete(old.name, old.type))
+        return await _review_records(request, zone, editor.delete(old.name, old.type))
 
-    included = (each for each in records if is_overridable(each.manifest))
-    overridden = next((each for each in included if str(each.key) == request.field("override")), None)
+    overridden = _find_overridden(request, records)
     form, errors = _record_form(request, old or overridden), dict[str, str]()
     conflict = _was_changed_meanwhile(request, old)
     is_submitted = request.is_post and "back" not in form
     if is_submitted and not conflict and (fields := _parse_record_form(form, zone, errors)):
         with collect_errors(errors):
-            return await _review(request, zone, _build_changes(editor, fields, old, overridden))
+            return await _review_records(request, zone, _build_changes(editor, fields, old, overridden))
 
     status = 422 if errors else 200
     shown = {
@@ -255,6 +241,12 @@ async def edit_record(request: Request) -> Page | Redirect:
         "ptr_choices": list(PtrChoice),
     }
     return Page("record", 409 if conflict else status, zone=zone, errors=errors, **choices, **shown)
+
+
+def _find_overridden(request: Request, records: Sequence[Record]) -> Record | None:
+    """Return the derived record that the user wants to replace with one of the zone's own."""
+    derived = (each for each in records if is_overridable(each.manifest))
+    return next((each for each in derived if str(each.key) == request.field("override")), None)
 
 
 def _record_form(request: Request, old: Record | None) -> dict[str, str]:
@@ -345,89 +337,25 @@ async def edit_selection(request: Request) -> Page | Redirect:
             changes.append(editor.switch(record, disabled="disable" in request.form))
         else:
             changes.append(editor.set_ttl(record, parse_ttl(request.field("ttl"))))
-    await require_removal(request.cluster.client, zone, changes)
     skipped = len(selected) - len(editable)
     notes = [f"{pluralize(skipped, 'read-only record set')} will not change."] if skipped else []
-    return await _review(request, zone, changes, notes)
+    return await _review_records(request, zone, changes, notes)
 
 
-async def _review(
-    request: Request, zone: Manifest, changes: list[Change], notes: Sequence[str] = ()
+async def _review_records(
+    request: Request, zone: StoredZone, changes: list[Change], warnings: Sequence[str] = (), *, is_linted: bool = False
 ) -> Page | Redirect:
-    """Show the plan for `changes`, or apply them if the request confirms that plan."""
     changes = [each for each in changes if each.old != each.new]
-    token = hashlib.sha256(
-        repr([(record_version(each.old), each.format_lines()) for each in changes]).encode()
-    ).hexdigest()
-    if request.is_post and request.field("confirm") == token:
-        return await _apply(request, zone, changes)
-    report = await plan_changes(request.cluster, changes)
-    warnings, rejected = _predicted_problems(report, changes)
-    result = ZoneAfterChanges(await request.cluster.records(zone), changes)
-    mistakes = await find_change_warnings(request.cluster, changes)
-    notes = list(dict.fromkeys([*notes, *mistakes, *result.warnings(), *_owner_warnings(changes), *warnings]))
-    notes += await find_retention_warnings(request.cluster.client, zone, changes)
-    notes += await find_health_warnings(request.cluster.client, (each.new.manifest for each in changes if each.new))
-    rows = [
-        (each.record.name, each.record.type, record_lines(each.served_before), record_lines(each.served_after))
-        for each in changes
-    ]
-    derived = list(report.format_derived()) if report else []
-    return plan_page(request, zone, token, rows=rows, notes=notes, rejected=rejected, report=report, derived=derived)
-
-
-async def _apply(request: Request, zone: Manifest, changes: Sequence[Change]) -> Redirect:
-    result = ZoneAfterChanges(await request.cluster.records(zone), changes)
-    state = await _await_outcome(request, await apply_changes(request.cluster.client, changes, FIELD_MANAGER))
-    if any(result.find_occlusion(each.new) for each in changes if each.new):
-        state = "A delegation or DNAME hides the change."
-    verb = "Saved" if any(each.new for each in changes) else "Deleted"
-    if len(changes) != 1:
-        return Redirect(zone_path(zone), f"{verb} {pluralize(len(changes), 'record set')}. {state}")
-    record, path = changes[0].record, zone_path(zone)
-    if len(await request.cluster.records(zone)) > PAGE_SIZE:  # The record may not be on the first page.
-        path += f"?q={record.fqdn}"
-    return Redirect(path, f"{verb} {record}. {state}")
-
-
-def _owner_warnings(changes: Sequence[Change]) -> Iterator[str]:
-    for old in (each.old for each in changes):
-        if old and old.owner:
-            yield f"{old} is managed by {old.owner.name}, which may undo this change; {old.owner.hint}."
-
-
-def _predicted_problems(report: PlanReport | None, changes: Sequence[Change]) -> tuple[list[str], list[str]]:
-    """Return warnings, and the reasons for which the written RecordSets would be rejected."""
-    if report is None:
-        return ["The change is valid, but your permissions do not allow checking grants and conflicts in advance."], []
-    written = {each.new.key for each in changes if each.new}
-    warnings, rejections = [], []
-    for zone in report.plan.zones:
-        if zone.guard_result:
-            warnings.append("The change guard will block this change until you approve it.")
-        for each in zone.record_sets:
-            if each.result is None or each.result.status != "False":
-                continue
-            message = f"{each.owner} {each.type}: {each.result.message}"
-            if each.key in written:
-                rejections.append(message)
-            else:
-                warnings.append(message)
-    return warnings, rejections
-
-
-async def _await_outcome(request: Request, written: list[Change]) -> str:
-    with suppress(KubeError):  # The write succeeded even if the user cannot watch it.
-        if not (problems := await wait_for_changes(request.cluster.client, written, WAIT_S)):
-            return "The change is live."
-        if len(written) == 1 and await discard_rejected(request.cluster.client, written):
-            raise CommandError(f"The change was rejected. {problems[0]}")
-    return "Check the status below for progress."
-
-
-def plan_page(request: Request, zone: Manifest, token: str, **context: object) -> Page:
-    conflict = "confirm" in request.form
-    return Page("plan", 409 if conflict else 200, zone=zone, token=token, conflict=conflict, **context)
+    proposal = replace(propose_edit(zone, changes, FIELD_MANAGER), warnings=warnings, is_linted=is_linted)
+    subject, path = pluralize(len(changes), "record set"), zone_path(zone)
+    if len(changes) == 1:
+        subject = str(changes[0].record)
+        if len(await request.cluster.records(zone)) > PAGE_SIZE:  # The record may not be on the first page.
+            path += f"?q={changes[0].record.fqdn}"
+    verb, result = ("Delete", "Deleted") if "delete" in request.form else ("Apply", "Saved")
+    has_form = "values" in request.form or "text" in request.form
+    dialog = Dialog(Redirect(path, f"{result} {subject}."), zone, verb=verb, has_form=has_form)
+    return await review_change(request, proposal, dialog)
 
 
 async def import_records(request: Request) -> Page | Redirect:
@@ -440,7 +368,7 @@ async def import_records(request: Request) -> Page | Redirect:
             if request.user and "$GENERATE" in text.upper():  # A few lines could exhaust the server's memory.
                 fix = "run `dns-api zone import` on your own machine"
                 raise InputError("text", "only the owner can use $GENERATE in the console", fix)
-            return await _review(request, zone, *_read_import(text, zone, editor))
+            return await _review_records(request, zone, *_read_import(text, zone, editor), is_linted=True)
     return Page("import", 422 if errors else 200, zone=zone, errors=errors)
 
 
@@ -459,40 +387,22 @@ def _read_import(text: str, zone: Manifest, editor: ZoneEditor) -> tuple[list[Ch
 
 
 async def rollback(request: Request) -> Page | Redirect:
-    client, zone = request.cluster.client, await request.cluster.zone(request.path)
+    zone = await request.cluster.zone(request.path)
     if not re.fullmatch("[0-9]{1,18}", request.field("to")):
         raise CommandError("Select a revision on the History page.")
-    plan = await plan_rollback(client, ObjectKey.parse(zone), int(request.field("to")))
-    if request.is_post and request.field("confirm") == plan.token:
-        state = await _await_outcome(request, await apply_rollback(client, plan))
-        return Redirect(zone_path(zone), f"Saved the rollback to revision {plan.revision}. {state}")
-    rows = [
-        (each.name, each.type, format_content(each.type, each.old), format_content(each.type, each.new))
-        for each in (step.served for step in plan.steps)
-    ]
-    notes = [
-        f"{prefix}{step.change.name} {step.change.type}: {step.note}"
-        for prefix, steps in (("skipped: ", plan.skipped), ("", plan.steps))
-        for step in steps
-        if step.note
-    ]
-    notes += plan.warnings
-    return plan_page(
-        request, zone, plan.token, rows=rows, notes=notes, heading=f"Roll back to revision {plan.revision}"
-    )
+    revision = int(request.field("to"))
+    proposal = await propose_rollback(request.cluster, zone.key, revision)
+    done = Redirect(zone_path(zone), f"Saved the rollback to revision {revision}.")
+    return await review_change(request, proposal, Dialog(done, zone, f"Roll back to revision {revision}"))
 
 
 async def approve(request: Request) -> Page | Redirect:
     zone = await request.cluster.zone(request.path)
-    if not (token := guard_hash(zone)):
+    proposal = await propose_approval(request.cluster.client, zone, await request.cluster.records(zone))
+    if not proposal.steps:
         return Redirect(zone_path(zone), "No change is waiting for approval.")
-    change = await read_blocked_change(request.cluster.client, zone, await request.cluster.records(zone))
-    if request.is_post and request.field("confirm") == token:
-        await approve_change(request.cluster.client, zone, FIELD_MANAGER)
-        await wait_for_approval(request.cluster.client, zone, change, WAIT_S)
-        return Redirect("/" if "deletionTimestamp" in zone["metadata"] else zone_path(zone), "Approved the change.")
-    heading = "Approve the blocked change"
-    return plan_page(request, zone, token, rows=change.records, notes=change.notes, heading=heading, verb="Approve")
+    done = Redirect("/" if zone.deleting else zone_path(zone), "Approved the change.")
+    return await review_change(request, proposal, Dialog(done, zone, "Approve the blocked change", "Approve"))
 
 
 async def evictions(request: Request) -> Page | Redirect:
@@ -502,25 +412,13 @@ async def evictions(request: Request) -> Page | Redirect:
     if request.is_post:
         with collect_errors(errors):
             entry = parse_eviction(zone, request.field("namespace"), request.field("name"), request.field("type"))
-            if "lift" not in request.form:
-                return await _review_eviction(request, zone, entry)
-            await set_eviction(request.cluster.client, zone, entry, active=False)
-            return Redirect(f"{zone_path(zone)}/evictions", f"Lifted the eviction of {describe_eviction(entry)}.")
+            lift = "lift" in request.form
+            proposal = await propose_eviction(request.cluster.client, zone, entry, lift=lift)
+            result = "Lifted the eviction of" if lift else "Evicted"
+            done = Redirect(f"{zone_path(zone)}/evictions", f"{result} {describe_eviction(entry)}.")
+            return await review_change(request, proposal, Dialog(done, zone, verb="Evict", always_asks=not lift))
     shown = {"entries": evictions_of(zone), "describe": describe_eviction}
     return Page("evictions", 422 if errors else 200, zone=zone, errors=errors, **shown)
-
-
-async def _review_eviction(request: Request, zone: Manifest, entry: Eviction) -> Page | Redirect:
-    client, subject = request.cluster.client, describe_eviction(entry)
-    items = await find_evicted(client, zone, entry)
-    # The token does not cover the records. Otherwise a tenant could prevent the eviction by editing them continuously.
-    if request.field("confirm") == subject:
-        await set_eviction(client, zone, entry, active=True)
-        is_pending = await wait_until_evicted(client, zone, items, WAIT_S)
-        state = "The provider is still deleting the records." if is_pending else "The change is live."
-        return Redirect(f"{zone_path(zone)}/evictions", f"Evicted {subject}. {state}")
-    rows = [(item.name, item.type, format_content(item.type, content_of(item)), list[str]()) for item in items]
-    return plan_page(request, zone, subject, rows=rows, heading=f"Evict {subject}", verb="Evict")
 
 
 async def withdrawals(request: Request) -> Page | Redirect:

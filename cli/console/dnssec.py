@@ -16,7 +16,7 @@ from cli.console.settings import read_own_zone, review_settings
 from controllers.providers.hosted.dnssec.keys import Role
 from kube.objects import ObjectKey
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.setting import DNSSEC
 from operations.zones.dnssec_keys import ExportedKeys, awaits_ds_removal, confirm_no_ds, export_keys, start_rollover
 
@@ -31,7 +31,7 @@ async def dnssec(request: Request) -> Page | Redirect | web.Response:
     return Page("dnssec", 422 if errors else 200, zone=zone, errors=errors, **shown)
 
 
-async def _act(request: Request, zone: Manifest, status: Mapping[str, Any]) -> Page | Redirect | web.Response:
+async def _act(request: Request, zone: StoredZone, status: Mapping[str, Any]) -> Page | Redirect | web.Response:
     client, domain, path = request.cluster.client, zone["spec"]["domainName"], f"{zone_path(zone)}/dnssec"
     if DNSSEC.name in request.form:
         return await review_settings(request, zone, {DNSSEC.name: [request.field(DNSSEC.name)]}, path)

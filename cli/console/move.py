@@ -5,10 +5,11 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Sequence
 
-from cli.console.changes import WAIT_S, collect_errors
+from cli.console.changes import collect_errors
 from cli.console.cluster import zone_path
+from cli.console.review import LIFE_CYCLE_WAIT_S, WAIT_S
 from cli.console.server import Page, Redirect, Request
-from cli.console.settings import LIFE_CYCLE_WAIT_S, read_own_zone
+from cli.console.settings import read_own_zone
 from operations.read.manifests import Manifest
 from operations.read.values import InputError
 from operations.zones.lifecycle import ZoneRequest, parse_provider

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-import hashlib
-
-from cli.console.changes import WAIT_S, collect_errors
+from cli.console.changes import collect_errors
 from cli.console.cluster import zone_path
+from cli.console.review import WAIT_S, Dialog, review_change
 from cli.console.server import Page, Redirect, Request
-from cli.console.settings import LIFE_CYCLE_WAIT_S, read_own_zone
+from cli.console.settings import read_own_zone
 from controllers.api.group import ZONES
 from operations.access.name_server import revoke_credential
-from operations.imports.conversion import convert_zone, plan_conversion
+from operations.imports.conversion import propose_conversion
 from operations.read.name_servers import list_name_servers
-from operations.read.store import find_owner
 from operations.read.waiting import wait_for
 from operations.zones.secondary import is_transferred, request_retransfer, set_primaries
 
@@ -43,15 +41,10 @@ async def retransfer(request: Request) -> Redirect:
 
 async def convert(request: Request) -> Page | Redirect:
     client, zone = request.cluster.client, await read_own_zone(request)
-    plan = await plan_conversion(client, zone, force=True)
-    # Records that the primary adds in the meantime are converted too, so only what is lost needs a new review.
-    token = hashlib.sha256(repr((plan.lines, plan.losses)).encode()).hexdigest()
-    if request.is_post and request.field("confirm") == token:
-        await convert_zone(client, plan, LIFE_CYCLE_WAIT_S)
-        return Redirect(zone_path(zone), "Converted the zone. You can now edit its records here.")
-    conflict, losses = "confirm" in request.form, plan.losses
-    shown = {"plan": plan, "losses": losses, "token": token, "conflict": conflict, "owner": find_owner(zone)}
-    return Page("convert", 409 if conflict else 200, zone=zone, **shown)
+    proposal = await propose_conversion(client, zone, force=True)
+    done = Redirect(zone_path(zone), "Converted the zone. You can now edit its records here.")
+    verb = "Convert anyway" if proposal.skipped else "Convert"
+    return await review_change(request, proposal, Dialog(done, zone, "Convert to a primary zone", verb))
 
 
 async def name_servers(request: Request) -> Page | Redirect:

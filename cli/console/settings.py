@@ -2,48 +2,32 @@
 
 from __future__ import annotations
 
-import hashlib
-from contextlib import suppress
-from typing import Final
+from dataclasses import replace
 
-from cli.console.changes import WAIT_S, collect_errors, plan_page, record_lines, record_version
+from cli.console.changes import collect_errors
 from cli.console.cluster import zone_path
+from cli.console.review import LIFE_CYCLE_WAIT_S, Dialog, review_change
 from cli.console.server import Page, Redirect, Request
-from kube.errors import KubeError
 from kube.text import pluralize
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.reader import is_partial
 from operations.read.setting import DNSSEC, SETTINGS, Edits, normalize, settings_of
 from operations.read.store import describe_delegation, format_keys
-from operations.read.views import patch_zone
 from operations.zones import sharing
-from operations.zones.deletion import check_deletion, delete_zone, finish_deletion, plan_deletion
-from operations.zones.parent import TTL_FIELD, build_delegation_patch, removal_wait_s
-from operations.zones.saved import load_zone
+from operations.zones.deletion import Deletion, propose_deletion
+from operations.zones.parent import TTL_FIELD, propose_delegation
 from operations.zones.settings import (
-    SettingsPlan,
-    apply_settings,
-    check_settings,
-    plan_settings,
+    edit_classes,
+    propose_settings,
     read_class,
     read_inherited_settings,
     read_shared_domains,
-    wait_for_settings,
 )
-from operations.zones.undelete import (
-    format_restoration,
-    list_deleted_zones,
-    restore_zone,
-    undelete_zone,
-    wait_until_restored,
-)
-
-LIFE_CYCLE_WAIT_S: Final = 60
-"""How long a request waits for a Zone to disappear. The steps that follow cannot be left to the live status."""
+from operations.zones.undelete import list_deleted_zones, propose_cancellation, propose_restoration
 
 
-async def read_own_zone(request: Request) -> Manifest:
+async def read_own_zone(request: Request) -> StoredZone:
     """Return the Zone of the page. Raises CommandError if it is only shared with the user."""
     zone = await request.cluster.zone(request.path)
     if is_partial(zone):
@@ -80,35 +64,17 @@ def _read_edits(request: Request) -> Edits:
     return edits
 
 
-async def review_settings(request: Request, zone: Manifest, edits: Edits, destination: str) -> Page | Redirect:
+async def review_settings(request: Request, zone: StoredZone, edits: Edits, destination: str) -> Page | Redirect:
     """Show the plan for `edits`, or apply it if the request confirms that plan."""
-    client = request.cluster.client
-    (plan,) = await plan_settings(client, [zone], edits)
-    if plan.is_empty and not _notes(plan):
+    (step,) = await edit_classes(request.cluster.client, [zone], edits)
+    proposal = propose_settings([step], request.cluster.system_namespace)
+    if step.is_empty and not proposal.warnings:
         return Redirect(destination, "The settings are unchanged.")
-    await check_settings(client, plan)
-    if request.field("confirm") != plan.token:
-        conflict = "confirm" in request.form
-        shown = {"plan": plan, "notes": _notes(plan), "conflict": conflict, "destination": destination}
-        return Page("settings_plan", 409 if conflict else 200, zone=zone, **shown)
-    applied, state = await apply_settings(client, plan), "They are not in effect yet; see the zone's status."
+    verb = "Apply to all these zones" if step.others else "Apply"
+    dialog = Dialog(Redirect(destination, "Saved the settings."), zone, verb=verb, has_form=True)
     if DNSSEC.name in edits:  # Signing and unsigning take several steps.
-        return Redirect(destination, "Saved. Follow the progress below.")
-    with suppress(KubeError):  # The write succeeded even if the user cannot watch it.
-        if not await wait_for_settings(client, applied, WAIT_S, request.cluster.system_namespace):
-            state = "They are in effect."
-    return Redirect(destination, f"Saved the settings. {state}")
-
-
-def _notes(plan: SettingsPlan) -> list[str]:
-    notes = [note for each in plan.zones for note in each.notes]
-    if plan.others:
-        notes.append(
-            f"This also changes {plan.others}, because ZoneClass {plan.key} holds the settings of all of them."
-        )
-    if plan.owner and plan.settings:
-        notes.append(f"ZoneClass {plan.key} is managed by {plan.owner.name}, which may undo this; {plan.owner.hint}.")
-    return notes
+        dialog = replace(dialog, done=Redirect(destination, "Saved. Follow the progress below."), wait_s=0)
+    return await review_change(request, proposal, dialog)
 
 
 async def delegation(request: Request) -> Page | Redirect:
@@ -116,9 +82,10 @@ async def delegation(request: Request) -> Page | Redirect:
     if request.is_post:
         with collect_errors(errors):
             enabled = request.field("delegation") == "on"
-            patch = build_delegation_patch(zone, enabled=enabled, ttl=request.field(TTL_FIELD) if enabled else None)
-            await patch_zone(client, zone, patch, force=False)
-            return Redirect(f"{zone_path(zone)}/delegation", "Saved. The parent zone follows within a few seconds.")
+            ttl = request.field(TTL_FIELD) if enabled else None
+            proposal = await propose_delegation(client, zone, enabled=enabled, ttl=ttl, force=False)
+            done = Redirect(f"{zone_path(zone)}/delegation", "Saved. The parent zone follows within a few seconds.")
+            return await review_change(request, proposal, Dialog(done, zone, always_asks=False, wait_s=0))
     stored = zone["spec"].get("delegation")
     current = {"delegation": "off" if stored is None else "on", TTL_FIELD: str((stored or {}).get("ttl", ""))}
     shown = {"form": request.form if errors else current, "state": describe_delegation(zone)}
@@ -129,8 +96,11 @@ async def share(request: Request) -> Page | Redirect:
     client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
     if request.is_post:
         with collect_errors(errors):
-            await sharing.set_all_namespaces(client, zone, allowed=request.field(sharing.FIELD) == "on", force=False)
-            return Redirect(f"{zone_path(zone)}/sharing", "Saved.")
+            proposal = await sharing.propose_sharing(
+                client, zone, allowed=request.field(sharing.FIELD) == "on", force=False
+            )
+            done = Redirect(f"{zone_path(zone)}/sharing", "Saved.")
+            return await review_change(request, proposal, Dialog(done, zone, always_asks=False))
     current = {sharing.FIELD: "on" if sharing.allows_all_namespaces(zone) else "off"}
     shown = {"form": request.form if errors else current, "state": sharing.describe_sharing(zone)}
     return Page("sharing", 422 if errors else 200, zone=zone, errors=errors, **shown)
@@ -142,30 +112,23 @@ async def release(request: Request) -> Page | Redirect:
 
 async def delete(request: Request, *, keep_records: bool = False) -> Page | Redirect:
     client, zone = request.cluster.client, await read_own_zone(request)
-    deletion = await plan_deletion(client, zone, await request.cluster.records(zone), keep_records=keep_records)
-    await check_deletion(client, deletion, force=True)
-    versions = [zone["metadata"]["uid"], *map(record_version, deletion.records), deletion.leaves_delegation]
-    token = hashlib.sha256(repr(versions).encode()).hexdigest()
-    if request.is_post and request.field("confirm") == token:
-        await delete_zone(client, deletion, LIFE_CYCLE_WAIT_S)
-        takes_long = removal_wait_s(zone) >= LIFE_CYCLE_WAIT_S
-        if takes_long or await finish_deletion(client, zone, LIFE_CYCLE_WAIT_S):
-            return Redirect("/", f"The deletion of {deletion.subject} has started.")
-        return Redirect("/", f"Deleted {deletion.subject}.")
-    rows = [(each.name, each.type, record_lines(each), list[str]()) for each in deletion.records if not keep_records]
-    notes = [deletion.effect, deletion.undo_note, *deletion.warnings]
-    notes += (f"{label} is managed by {owner.name}, which may create it again" for label, owner in deletion.owners)
-    return plan_page(
-        request, zone, token, rows=rows, notes=notes, heading=f"Delete {deletion.subject}", verb="Delete zone"
-    )
+    records = await request.cluster.records(zone)
+    proposal = await propose_deletion(client, zone, records, keep_records=keep_records, force=True)
+    (deletion,) = proposal.steps_of(Deletion)
+    done = Redirect("/", f"Deleted {deletion.subject}.")
+    dialog = Dialog(done, zone, f"Delete {deletion.subject}", "Delete zone", wait_s=LIFE_CYCLE_WAIT_S)
+    if proposal.delay_s >= LIFE_CYCLE_WAIT_S:
+        dialog = replace(dialog, done=Redirect("/", f"The deletion of {deletion.subject} has started."), wait_s=0)
+    return await review_change(request, proposal, dialog)
 
 
-async def undelete(request: Request) -> Redirect:
+async def undelete(request: Request) -> Page | Redirect:
     client, zone = request.cluster.client, await read_own_zone(request)
     if not request.is_post:
         return Redirect(zone_path(zone), "")
-    restored = await undelete_zone(client, zone, await request.cluster.records(zone), LIFE_CYCLE_WAIT_S, dry_run=False)
-    return Redirect(zone_path(zone), f"Restored the zone and {pluralize(len(restored) - 1, 'deleted record set')}.")
+    proposal = await propose_cancellation(client, zone, await request.cluster.records(zone))
+    done = Redirect(zone_path(zone), f"Restored the zone and {pluralize(len(proposal.changes), 'deleted record set')}.")
+    return await review_change(request, proposal, Dialog(done, zone, verb="Undelete zone", always_asks=False))
 
 
 async def deleted_zones(request: Request) -> Page | Redirect:
@@ -175,9 +138,8 @@ async def deleted_zones(request: Request) -> Page | Redirect:
     chosen = next((each for each in saved if each.id == request.field("id")), None)
     if chosen is None:
         return Page("deleted", saved=saved, names=format_keys([each.key for each in saved]))
-    objects = await load_zone(client, chosen)
-    zone, problems = await restore_zone(client, chosen, objects, dry_run=not request.is_post)
-    if not request.is_post:
-        return Page("deleted", chosen=chosen, lines=list(format_restoration(objects)), notes=problems)
-    await wait_until_restored(client, zone, objects, WAIT_S)
-    return Redirect(zone_path(zone), " ".join([f"Restored {chosen.domain}.", *problems]))
+    proposal = await propose_restoration(client, chosen)
+    done = Redirect(zone_path(proposal.effects[0].zone), f"Restored {chosen.domain}.")
+    return await review_change(
+        request, proposal, Dialog(done, heading=f"Restore {chosen.domain}", verb="Undelete zone")
+    )

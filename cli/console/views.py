@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from cli.console.changes import collect_errors
 from cli.console.cluster import zone_path
+from cli.console.review import Dialog, review_change
 from cli.console.server import Page, Redirect, Request
 from controllers.api.switches import source_switch
 from controllers.apps.registry import SOURCES
 from kube.objects import ObjectKey
+from operations.change.steps import PatchZone
 from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.reader import is_partial
 from operations.read.store import find_owner
 from operations.read.switches import read_switches
@@ -18,7 +22,6 @@ from operations.read.views import (
     build_sources_patch,
     format_sources,
     list_other_views,
-    patch_zone,
 )
 from operations.zones.reverse import FIELD as REVERSE_FIELD
 from operations.zones.reverse import build_reverse_patch, format_forward_zones
@@ -33,17 +36,10 @@ async def sources(request: Request) -> Page | Redirect:
     included = (zone["spec"].get("include") or {}).get("name", "")
     if request.is_post:
         with collect_errors(errors):
-            lines = {name: request.field(name).splitlines() for name in SOURCE_FIELDS}
-            spec = build_sources_patch(
-                zone, {name: [*filter(None, map(str.strip, each))] for name, each in lines.items()}
-            )
-            if request.field("include") != included:
-                spec |= await build_include_patch(client, zone, request.field("include") or None)
-            selected = request.field(REVERSE_FIELD).split()
-            if REVERSE_FIELD in request.form and selected != format_forward_zones(zone):
-                spec |= await build_reverse_patch(client, zone, selected)
-            await patch_zone(client, zone, spec, force=False)
-            return Redirect(f"{zone_path(zone)}/sources", "Saved. The records follow within a few seconds.")
+            spec = await _read_patch(request, zone, included)
+            proposal = (await PatchZone.build(client, zone, spec, force=False)).propose()
+            done = Redirect(f"{zone_path(zone)}/sources", "Saved. The records follow within a few seconds.")
+            return await review_change(request, proposal, Dialog(done, zone, always_asks=False))
     stored = {name: "\n".join(entries) for name, entries in format_sources(zone).items()} | {"include": included}
     stored[REVERSE_FIELD] = "\n".join(format_forward_zones(zone))
     values = request.form if errors else stored
@@ -61,3 +57,16 @@ async def sources(request: Request) -> Page | Redirect:
         owner=find_owner(zone),
         off=[text for each in SOURCES if (text := switches.explain(source_switch(each.name)))],
     )
+
+
+async def _read_patch(request: Request, zone: StoredZone, included: str) -> Manifest:
+    """Return a spec patch with only the fields that the user has changed."""
+    client = request.cluster.client
+    lines = {name: request.field(name).splitlines() for name in SOURCE_FIELDS}
+    spec = build_sources_patch(zone, {name: [*filter(None, map(str.strip, each))] for name, each in lines.items()})
+    if request.field("include") != included:
+        spec |= await build_include_patch(client, zone, request.field("include") or None)
+    selected = request.field(REVERSE_FIELD).split()
+    if REVERSE_FIELD in request.form and selected != format_forward_zones(zone):
+        spec |= await build_reverse_patch(client, zone, selected)
+    return spec

@@ -11,27 +11,27 @@ from typing import Annotated, Any, Final
 import typer
 from typer.core import TyperCommand
 
-from cli.connection import AllNamespacesOption, ConnectionFlags, run_with_client
-from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_data, print_objects, with_option_groups
-from cli.zone.arguments import require_confirmation
+from cli.change import ask_always, run_change
+from cli.connection import AllNamespacesOption, run_with_client
+from cli.flags import OutputFormat, print_data, with_option_groups
+from cli.write_flags import CommonFlags, ForceOption, WriteFlags
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
 from kube.client import Client
-from kube.errors import AlreadyExists, Conflict
 from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
-from operations.change.occlusion import ZoneAfterChanges
-from operations.change.records import ADDRESSES, Change, ZoneEditor, apply_changes, plan_changes
-from operations.change.retention import find_retention_warnings, require_removal
-from operations.change.waiting import wait_unless_blocked
+from operations.change.checks import Severity
+from operations.change.plan import Plan
+from operations.change.proposal import Proposal
+from operations.change.records import ADDRESSES, Change, ZoneEditor
+from operations.change.steps import propose_edit
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
-from operations.output.table import TableWriter
 from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.glue import glue_of, read_zone_class
-from operations.read.manifests import Manifest, ManifestFormat, dump_manifests, zone_ref_key
+from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
-from operations.read.reader import CachingReader, Reader, is_partial
+from operations.read.reader import Reader, is_partial
 from operations.read.routing import NO_EDIT, RoutingEdit, routing_of
 from operations.read.search import has_value
 from operations.read.store import (
@@ -45,7 +45,6 @@ from operations.read.store import (
     record_namespace,
     relative_name,
 )
-from operations.read.switches import find_health_warnings
 from operations.read.values import ALIAS, InputError, alias_target, is_alias, parse_ttl, parse_type
 from zonemodel.name import APEX, OwnerName, is_at_or_below
 from zonemodel.records import RecordType
@@ -55,9 +54,6 @@ MAX_ATTEMPTS: Final = 10
 EXIT_INCOMPLETE: Final = 3
 MAX_CONCURRENT_READS: Final = 16
 
-ForceOption = Annotated[
-    bool, typer.Option("--force", help="Also change objects that a GitOps tool or an update key manages.")
-]
 TtlOption = Annotated[
     str | None, typer.Option(metavar="DURATION", help="TTL, such as 300, 5m or 1h. Default: unchanged, or 5m.")
 ]
@@ -70,70 +66,6 @@ PtrOption = Annotated[
 VALUES_ARGUMENT: Final = typer.Argument(
     metavar="VALUE", help="Record data, such as 10 mail.example.com. To give several such records, quote each one."
 )
-
-
-@dataclass(frozen=True, slots=True)
-class CommonFlags(ConnectionFlags):
-    output: OutputFormatOption = OutputFormat.TABLE
-    namespace: Annotated[
-        str | None,
-        typer.Option(
-            "--namespace", "-n", metavar="NAME", help="Namespace to use. Default: search all that you can read."
-        ),
-    ] = None
-
-    def includes(self, obj: Manifest) -> bool:
-        return self.namespace in (None, obj["metadata"]["namespace"])
-
-    def print_list(self, objects: Sequence[Manifest], rows: Sequence[Sequence[str]], if_empty: str) -> None:
-        if self.output is not OutputFormat.TABLE:
-            print_objects([each for each in objects if not is_partial(each)], self.output)
-        elif len(rows) > 1:
-            typer.echo("\n".join(TableWriter().format_rows(rows)))
-        else:
-            typer.echo(if_empty, err=True)
-
-
-@dataclass(frozen=True, slots=True)
-class WriteFlags(CommonFlags):
-    dry_run: Annotated[
-        bool, typer.Option("--dry-run", help="Check the change without making it. Add -o yaml to print manifests.")
-    ] = False
-    wait: Annotated[bool, typer.Option(help="Wait until the change is served.")] = True
-    timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait.")] = "2m"
-
-    def __post_init__(self) -> None:
-        parse_duration(self.timeout, "--timeout")
-
-    @property
-    def timeout_s(self) -> float:
-        return parse_duration(self.timeout, "--timeout")
-
-    @property
-    def prints_manifests_only(self) -> bool:
-        """Whether the user asks for manifests to commit, as one does for objects that a GitOps tool manages."""
-        return self.dry_run and self.output is not OutputFormat.TABLE
-
-    def require_namespace(self, obj: Manifest, subject: str) -> None:
-        if not self.includes(obj):
-            raise CommandError(f"{subject} belongs to namespace {obj['metadata']['namespace']}; change or omit -n")
-
-    def report(self, line: str) -> None:
-        """Print a message, keeping standard output free for manifests if they are requested."""
-        typer.echo(line, err=self.output is not OutputFormat.TABLE)
-
-    def print_manifests(self, objects: Sequence[Manifest]) -> None:
-        """Print objects without the fields that the server sets, ready to be committed."""
-        if self.output is not OutputFormat.TABLE:
-            typer.echo(dump_manifests(list(map(_declared_fields, objects)), ManifestFormat(self.output)), nl=False)
-
-
-def _declared_fields(obj: Manifest) -> Manifest:
-    annotations = dict(obj["metadata"].get("annotations", {}))
-    annotations.pop("kubectl.kubernetes.io/last-applied-configuration", None)
-    found = obj["metadata"] | {"annotations": annotations}
-    metadata = {key: found[key] for key in ("name", "namespace", "labels", "annotations") if found.get(key)}
-    return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": metadata, "spec": obj["spec"]}
 
 
 @dataclass(frozen=True, slots=True)
@@ -310,7 +242,7 @@ class _Edit:
         return (editor.add_alias if self.verb == "add" else editor.set_alias)(name, alias_target(self.args), ttl_s)
 
 
-async def _find_zone(client: Client, record: RecordArguments, namespace: str) -> Manifest:
+async def _find_zone(client: Client, record: RecordArguments, namespace: str) -> StoredZone:
     if record.zone:
         return await get_zone(client, record.zone, namespace, partial=True)
     return await infer_zone(client, record.name, namespace, RecordType.parse(record.kind.upper()))
@@ -343,94 +275,41 @@ def _dismiss(record: RecordArguments, texts: Sequence[str], flags: WriteFlags) -
 
 
 def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
-    from operations.change.audit import find_change_warnings
-
-    connection = flags.connect()
-    own = connection.namespace
-
-    async def read_editor(reader: Reader, zone: Manifest) -> ZoneEditor:
-        client, namespace = reader.client, record_namespace(flags.namespace, own, zone)
-        force = record.force or flags.prints_manifests_only
-        listed = await reader.list_record_sets([ObjectKey.parse(zone)])
-        records, zone_class = await list_records(client, [zone], own, listed), await read_zone_class(client, zone)
-        glue = glue_of(zone_class, zone["spec"]["domainName"])
-        return ZoneEditor(zone, records, namespace, glue=glue, force=force, default_ttl_s=default_ttl_s(zone_class))
-
-    async def write(client: Client, zone: Manifest, attempts: int) -> tuple[list[Change], ZoneAfterChanges]:
-        reader = CachingReader(client, own)
-        editor = await read_editor(reader, zone)
+    async def propose(reader: Reader) -> Proposal:
+        zone = await _find_zone(reader.client, record, reader.namespace)
+        editor = await _read_editor(reader, zone, flags, force=record.force or flags.prints_manifests_only)
         changes = edit.build(editor, relative_name(record.name, zone), record.kind)
         for each in changes:
             flags.require_namespace(each.record.manifest, str(each.record))
-        await require_removal(client, zone, changes)
-        if attempts == MAX_ATTEMPTS:
-            for warning in await find_change_warnings(reader, changes, after_admission=True):
-                typer.echo(f"warning: {warning}", err=True)
-        try:
-            written = changes if flags.dry_run else await apply_changes(client, changes, FIELD_MANAGER)
-        except (Conflict, AlreadyExists):
-            if attempts == 1:
-                raise
-            return await write(client, zone, attempts - 1)
-        return written, ZoneAfterChanges(editor.records, changes)
+        return propose_edit(zone, changes, FIELD_MANAGER)
 
-    async def run(client: Client) -> int:
-        zone = await _find_zone(client, record, own)
-        changes, result = await write(client, zone, MAX_ATTEMPTS)
-        for warning in result.warnings():
-            typer.echo(f"warning: {warning}", err=True)
-        derived: list[str] = []
-        if flags.dry_run:
-            derived = await _check_plan(Reader(client, own), changes)
-        elif flags.wait:
-            await wait_unless_blocked(client, zone, changes, "change", flags.timeout_s, discard=len(changes) == 1)
-        _report_changes(changes, flags, is_hidden=bool(result.find_occlusion(changes[0].record)))
-        for line in derived:
-            flags.report(escape_line(line))
-        warnings = await find_retention_warnings(client, zone, changes)
-        warnings += await find_health_warnings(client, (each.new.manifest for each in changes if each.new))
-        for warning in warnings:
-            typer.echo(f"warning: {warning}", err=True)
-        return 0
-
-    run_with_client(connection, run)
+    plan = run_change(flags, propose, attempts=MAX_ATTEMPTS)
+    named = plan.proposal.changes[0]
+    flags.report(f"{named.record} {_describe_state(named, plan, flags)}")
 
 
-def _report_changes(changes: Sequence[Change], flags: WriteFlags, *, is_hidden: bool) -> None:
-    """Print the records that change. The first of `changes` is the one that the user named."""
-    lines = [line for each in reversed(changes) for line in each.format_lines()]
-    replaced = changes[0].glue
-    is_override = changes[0].old is None and replaced is not None and is_overridable(replaced.manifest)
-    if not lines and not is_override:
-        state = "is unchanged"
-    elif flags.dry_run:
-        state = "would change (dry run)"
-    elif not flags.wait:
-        state = "is saved"
-    elif changes[0].new and changes[0].new.disabled:
-        state = f"is disabled; serve it with `dns-api record set {changes[0].record} --enable`"
-    elif is_hidden and changes[0].new:
-        state = "is saved, but hidden"
-    else:
-        state = "is served" if changes[0].new else "is deleted"
-    flags.report("\n".join([*lines, f"{changes[0].record} {state}"]))
-    flags.print_manifests([each.new.manifest for each in changes if each.new])
-    if flags.prints_manifests_only:
-        for each in changes:
-            if not each.new:
-                flags.report(f"remove the manifest of RecordSet {each.record.key}")
+async def _read_editor(reader: Reader, zone: StoredZone, flags: WriteFlags, *, force: bool) -> ZoneEditor:
+    records = await list_records(reader.client, [zone], reader.namespace, await reader.list_record_sets([zone.key]))
+    zone_class = await read_zone_class(reader.client, zone)
+    namespace = record_namespace(flags.namespace, reader.namespace, zone)
+    glue = glue_of(zone_class, zone.domain)
+    return ZoneEditor(zone, records, namespace, glue=glue, force=force, default_ttl_s=default_ttl_s(zone_class))
 
 
-async def _check_plan(reader: Reader, changes: Sequence[Change]) -> list[str]:
-    """Raise CommandError if the changes would be rejected, and otherwise return the lines of the derived records."""
-    if (report := await plan_changes(reader, changes)) is None:
-        typer.echo("warning: no permission to check grants and conflicts with other namespaces", err=True)
-    elif report.counts["rejected"]:
-        raise CommandError("\n".join(["the change would be rejected", *report.format_lines()]))
-    else:
-        for result in filter(None, (zone.guard_result for zone in report.plan.zones)):
-            typer.echo(f"warning: {result.message}", err=True)
-    return list(report.format_derived()) if report else []
+def _describe_state(change: Change, plan: Plan, flags: WriteFlags) -> str:
+    """Say what has become of the record that the user named."""
+    is_override = change.old is None and change.glue is not None and is_overridable(change.glue.manifest)
+    if not plan.sections and not is_override:
+        return "is unchanged"
+    if flags.dry_run:
+        return "would change (dry run)"
+    if not flags.wait:
+        return "is saved"
+    if change.new is None:
+        return "is deleted"
+    if change.new.disabled:
+        return f"is disabled; serve it with `dns-api record set {change.record} --enable`"
+    return "is saved, but hidden" if plan.has(Severity.HIDDEN) else "is served"
 
 
 def list_command(
@@ -596,35 +475,17 @@ def replace_command(
     """
     from operations.records import renumber  # Slow to import.
 
-    connection = flags.connect()
-    planned: list[renumber.RenumberPlan] = []
-
-    async def prepare(client: Client) -> int:
-        mapping, reader = renumber.Renumbering.parse(old, new), Reader(client, connection.namespace)
-        zones = [await get_zone(client, each, connection.namespace, partial=True) for each in zone or ()]
+    async def propose(reader: Reader) -> Proposal:
+        mapping = renumber.Renumbering.parse(old, new)
+        zones = [await get_zone(reader.client, each, reader.namespace, partial=True) for each in zone or ()]
         if flags.namespace and not zones:
             zones = [each for each in await reader.list_zones() if is_partial(each) or flags.includes(each)]
             if not zones:
                 raise CommandError(f"namespace {flags.namespace} has no zones; set --zone, or omit -n")
-        is_forced = force or flags.prints_manifests_only
-        planned.append(await renumber.plan_renumbering(reader, mapping, zones, force=is_forced))
-        return 0
+        return await renumber.propose_renumbering(reader, mapping, zones, force=force or flags.prints_manifests_only)
 
-    async def apply(client: Client) -> int:
-        applied = await renumber.apply_renumbering(client, plan)
-        if flags.wait and (problems := await renumber.wait_for_renumbering(client, applied, flags.timeout_s)):
-            raise CommandError("\n".join(problems))
-        flags.report(f"the new addresses are {'served' if flags.wait else 'saved'}")
-        return 0
-
-    run_with_client(connection, prepare)
-    (plan,) = planned
-    flags.report("\n".join(renumber.format_renumbering(plan)))
-    classes = [each.zone_class | {"spec": each.spec} for each in plan.settings]
-    flags.print_manifests([*classes, *(each.new.manifest for each in plan.changes if each.new)])
+    plan = run_change(flags, propose, ask=None if yes else ask_always)
     if not flags.dry_run and not plan.is_empty:
-        if not yes:
-            require_confirmation()
-        run_with_client(connection, apply)
-    if plan.skipped:
+        flags.report(f"the new addresses are {'served' if flags.wait else 'saved'}")
+    if plan.proposal.skipped:
         raise typer.Exit(EXIT_INCOMPLETE)

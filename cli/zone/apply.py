@@ -2,27 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
 import typer
 
+from cli.change import show_plan
 from cli.progress import show_progress
 from controllers.api.meta import NamespacedRef
 from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
+from operations.change.plan import Plan, apply, review
+from operations.change.proposal import WriteContext
 from operations.diagnose.verify import Comparison
-from operations.imports.apply import (
-    ImportOptions,
-    ImportPlan,
-    carry_out_import,
-    format_import_plan,
-    import_target,
-    plan_import,
-)
+from operations.imports.apply import ImportOptions, ProposedImport, propose_import, verify_import
 from operations.imports.importer import ZoneImport, format_problems, format_summary
+from operations.output.notices import omit_repeats
 from operations.read.providers import record_style
+from operations.read.reader import CachingReader
 from operations.read.warning_headers import defer_warnings, report_warnings
 from operations.zones.lifecycle import (
     ZoneRequest,
@@ -43,46 +41,50 @@ async def apply_import(
 
     Raises CommandError, KubeError or ZoneImportError.
     """
-    plan = await plan_import(client, source, request, options)
-    for line in format_problems(plan.result):
+    reader = CachingReader(client, request.namespace)
+    imported = await propose_import(reader, source, request, options)
+    result = imported.result
+    for line in format_problems(result):
         typer.echo(line, err=True)
-    if options.strict and not plan.result.is_exact:
+    if options.strict and not result.is_exact:
         typer.echo("nothing was changed because of --strict", err=True)
         return EXIT_SKIPPED
     if save:
-        target = import_target(plan.zone)
-        zone_manifests = tuple(plan.new_objects) or plan.result.zone_manifests
-        save(replace(plan.result, zone_manifests=zone_manifests), target.zone_class)
-    for line in format_import_plan(plan):
-        typer.echo(line)
-    with defer_warnings() as headers:
-        try:
-            with show_progress() as on_progress:
-                comparison = await carry_out_import(client, plan, options, on_progress)
-        finally:
-            report_warnings(_unreported(headers, plan.result))
+        zone_manifests = tuple(imported.proposal.manifests) or result.zone_manifests
+        save(replace(result, zone_manifests=zone_manifests), imported.zone.spec.zone_class_ref)
 
-    exit_code = EXIT_SKIPPED if plan.result.skipped else 0
-    if options.dry_run:
-        typer.echo("nothing was changed because of --dry-run", err=True)
-        return exit_code
-    if plan.deferred:
+    exit_code = EXIT_SKIPPED if result.skipped else 0
+    with omit_repeats(result.warnings):
+        plan = await review(reader, imported.proposal, is_thorough=options.dry_run)
+        show_plan(plan, typer.echo)
+        if options.dry_run:
+            typer.echo("nothing was changed because of --dry-run", err=True)
+            return exit_code
+        await _apply_with_progress(client, plan, options.timeout_s)
+    if imported.deferred:
         return await apply_import(client, source, request, options)
+
+    with show_progress() as on_progress:
+        comparison = await verify_import(client, imported.zone.key, options.verify, on_progress)
     if comparison is None:
         return exit_code
-    for line in format_summary(plan.result):
+    for line in format_summary(result):
         typer.echo(line, err=True)
-    return _report_comparison(comparison, plan) or exit_code
+    return _report_comparison(comparison, imported) or exit_code
 
 
-def _unreported(headers: Sequence[str], result: ZoneImport) -> set[str]:
-    """Drop the API server's warnings that the plan has already given, together with the name of their record."""
-    reported = {each.partition(": ")[2].replace('"', "") for each in result.warnings}
-    return {each for each in headers if each.partition(" - ")[2].replace('\\"', "").replace('"', "") not in reported}
+async def _apply_with_progress(client: Client, plan: Plan, timeout_s: float) -> None:
+    with defer_warnings() as headers:  # They would tear the progress bar.
+        try:
+            with show_progress() as on_progress:
+                outcome = await apply(WriteContext(client, timeout_s, on_progress), plan)
+                await outcome.wait(timeout_s)
+        finally:
+            report_warnings(headers)
 
 
-def _report_comparison(comparison: Comparison, plan: ImportPlan) -> int:
-    result, style = plan.result, record_style(plan.zone["spec"]["provider"]["name"])
+def _report_comparison(comparison: Comparison, imported: ProposedImport) -> int:
+    result, style = imported.result, record_style(imported.zone.spec.provider.name)
     rewritten = {
         (owner_fqdn(spec["name"], result.domain), spec["type"])
         for spec in (each["spec"] for each in result.record_sets)

@@ -18,17 +18,6 @@ WholeClassOption = Annotated[
 YesOption = Annotated[bool, typer.Option("--yes", "-y", help="Apply the plan without asking.")]
 
 
-def require_confirmation(question: str = "Apply this plan?", flag: str = "--yes") -> None:
-    """Exit unless the user confirms. Call this outside the event loop, so that Ctrl-C interrupts it."""
-    try:
-        confirmed = typer.confirm(question, err=True)
-    except typer.Abort:
-        confirmed = False
-    if not confirmed:
-        typer.echo(f"Nothing was changed. Use {flag} to continue without a prompt.", err=True)
-        raise typer.Exit(1)
-
-
 def parse_object_name(text: str, option: str) -> str:
     """Validate a Kubernetes object name. Raises typer.BadParameter."""
     if not is_subdomain(text):

@@ -6,27 +6,24 @@ from typing import Annotated
 
 import typer
 
-from cli.connection import run_with_client
-from cli.record.command import WriteFlags
-from cli.zone.arguments import ZoneArgument, require_confirmation
+from cli.change import ask_always, run_change
+from cli.write_flags import WriteFlags
+from cli.zone.arguments import ZoneArgument
 from controllers.api.zone import Eviction
-from controllers.api.zone_unit import UnitRecordSet
-from kube.client import Client
 from kube.objects import ObjectKey
-from kube.text import pluralize
-from operations.change.waiting import wait_error, with_progress
+from operations.change.plan import Plan
+from operations.change.proposal import Proposal
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
+from operations.read.reader import Reader
 from operations.read.store import get_zone
 from operations.zones.eviction import (
+    SetEviction,
     describe_eviction,
     evictions_of,
-    find_evicted,
     parse_eviction,
-    set_eviction,
-    wait_until_evicted,
+    propose_eviction,
 )
-from zonemodel.name import OwnerName, owner_fqdn
 
 
 def evict_command(
@@ -45,44 +42,23 @@ def evict_command(
 
     Exit codes: 0 success; 1 the eviction failed or was not confirmed; 2 usage error.
     """
-    connection = flags.connect()
-    manifest: Manifest = {}
-    published: list[UnitRecordSet] = []
 
-    def parse_entry() -> Eviction:
-        return parse_eviction(manifest, tenant, name, record_type)
-
-    async def prepare(client: Client) -> int:
-        manifest.update(await get_zone(client, zone, connection.namespace, destructive=True))
-        flags.require_namespace(manifest, f"Zone {ObjectKey.parse(manifest)}")
+    async def propose(reader: Reader) -> Proposal:
+        found = await get_zone(reader.client, zone, reader.namespace, destructive=True)
+        flags.require_namespace(found, f"Zone {found.key}")
+        entry = parse_eviction(found, tenant, name, record_type)
         if lift:
-            _require_listed(manifest, parse_entry())
-        else:
-            published.extend(await find_evicted(client, manifest, parse_entry()))
-        return 0
+            _require_listed(found, entry)
+        return await propose_eviction(reader.client, found, entry, lift=lift)
 
-    async def write(client: Client) -> int:
-        flags.print_manifests([await set_eviction(client, manifest, entry, active=not lift)])
-        if flags.wait and published:
-            problems = await with_progress(wait_until_evicted(client, manifest, published, flags.timeout_s))
-            if problems:
-                raise wait_error(problems)
-        flags.report(f"{domain}: {'lifted the eviction of' if lift else 'evicted'} {describe_eviction(entry)}")
-        return 0
+    (step,) = run_change(flags, propose, ask=None if yes else _ask_if_records_go).proposal.steps_of(SetEviction)
+    if not flags.dry_run:
+        verb = "lifted the eviction of" if lift else "evicted"
+        flags.report(f"{step.zone.domain}: {verb} {describe_eviction(step.entry)}")
 
-    run_with_client(connection, prepare)
-    entry, domain = parse_entry(), manifest["spec"]["domainName"]
-    for item in published:
-        flags.report(f"- {owner_fqdn(OwnerName(item.name), domain)} {item.type} (RecordSet {item.key})")
-    if lift:
-        flags.report(f"Plan: allow {describe_eviction(entry)} again")
-    else:
-        flags.report(f"Plan: evict {describe_eviction(entry)}; {pluralize(len(published), 'record set')} to delete")
-    if flags.dry_run:
-        return
-    if published and not yes:
-        require_confirmation()
-    run_with_client(connection, write)
+
+def _ask_if_records_go(plan: Plan) -> str:
+    return ask_always(plan) if plan.proposal.changes else ""
 
 
 def _require_listed(zone: Manifest, entry: Eviction) -> None:

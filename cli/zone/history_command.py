@@ -2,37 +2,29 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 from typing import Annotated
 
 import typer
 
+from cli.change import ask_always, run_change
 from cli.connection import run_with_client
 from cli.flags import OutputFormat, parse_duration, print_data
-from cli.record.command import CommonFlags, WriteFlags
-from cli.zone.arguments import YesOption, ZoneArgument, require_confirmation
+from cli.write_flags import CommonFlags, WriteFlags
+from cli.zone.arguments import YesOption, ZoneArgument
 from controllers.api.zone_history import RecordChange, Revision
 from kube.client import Client
-from kube.errors import AlreadyExists, Conflict
 from kube.objects import ObjectKey
 from kube.timestamp import format_micro_time, utc_now
-from operations.change.waiting import wait_unless_blocked
+from operations.change.diff import Row
+from operations.change.proposal import Proposal
 from operations.output.errors import CommandError
-from operations.output.escaping import escape_line
 from operations.output.table import TableWriter
 from operations.read.manifests import Manifest
+from operations.read.reader import Reader
 from operations.read.store import get_zone, relative_name
-from operations.zones.history import (
-    History,
-    RollbackPlan,
-    apply_rollback,
-    format_content,
-    plan_rollback,
-    read_history,
-    select_revisions,
-)
+from operations.zones.history import History, RollBack, format_content, propose_rollback, read_history, select_revisions
 from zonemodel.name import OwnerName, owner_fqdn
 
 
@@ -101,39 +93,21 @@ def rollback_command(
 
     Exit codes: 0 success; 1 the rollback failed, was not confirmed or is blocked; 2 usage error.
     """
-    target, connection = None if to is None else _parse_target(to), flags.connect()
-    planned: list[tuple[Manifest, RollbackPlan]] = []
+    target = None if to is None else _parse_target(to)
 
-    async def prepare(client: Client) -> int:
-        manifest = await get_zone(client, zone, connection.namespace, destructive=True)
-        key = ObjectKey.parse(manifest)
-        flags.require_namespace(manifest, f"Zone {key}")
-        number = _revision_at(await read_history(client, key), target) if isinstance(target, str) else target
-        planned.append((manifest, await plan_rollback(client, key, number)))
-        return 0
+    async def propose(reader: Reader) -> Proposal:
+        found = await get_zone(reader.client, zone, reader.namespace, destructive=True)
+        flags.require_namespace(found, f"Zone {found.key}")
+        number = (
+            _revision_at(await read_history(reader.client, found.key), target) if isinstance(target, str) else target
+        )
+        return await propose_rollback(reader, found.key, number)
 
-    run_with_client(connection, prepare)
-    manifest, plan = planned[0]
-    flags.report("\n".join(_format_plan(plan, manifest)))
-    flags.print_manifests([each.new.manifest for each in plan.writes if each.new])
-    if flags.dry_run or not plan.steps:
-        return
-    if not yes:
-        require_confirmation()
-    run_with_client(connection, lambda client: _apply(client, manifest, plan, flags))
-
-
-async def _apply(client: Client, zone: Manifest, plan: RollbackPlan, flags: WriteFlags) -> int:
-    try:
-        written = await apply_rollback(client, plan)
-    except (AlreadyExists, Conflict) as error:
-        raise CommandError(f"a record changed after the plan was made; retry with --to {plan.revision}") from error
-    if flags.wait:
-        await wait_unless_blocked(client, zone, written, "rollback", flags.timeout_s, discard=True)
-    flags.report(
-        f"{zone['spec']['domainName']} {'rolled' if flags.wait else 'is rolling'} back to revision {plan.revision}"
-    )
-    return 0
+    plan = run_change(flags, propose, ask=None if yes else ask_always)
+    if not flags.dry_run and not plan.is_empty:
+        (step,) = plan.proposal.steps_of(RollBack)
+        verb = "rolled" if flags.wait else "is rolling"
+        flags.report(f"{step.edits[0].zone.domain} {verb} back to revision {step.revision}")
 
 
 def _parse_target(text: str) -> int | str:
@@ -158,24 +132,5 @@ def _revision_at(history: History, time: str) -> int:
 
 def _diff(change: RecordChange, zone: Manifest) -> list[str]:
     name = owner_fqdn(OwnerName(change.name), zone["spec"]["domainName"])
-    old, new = (
-        [line.replace(" ", f" {change.type} ", 1) for line in format_content(change.type, each)]
-        for each in (change.old, change.new)
-    )
-    lines = [f"- {name} {each}" for each in old if each not in new]
-    return lines + [f"+ {name} {each}" for each in new if each not in old] or [f"= {name} {change.type} (same records)"]
-
-
-def _format_plan(plan: RollbackPlan, zone: Manifest) -> Iterator[str]:
-    yield f"Rollback of {zone['spec']['domainName']} to revision {plan.revision}:"
-    for step in plan.steps:
-        yield from (f"  {line}" for line in _diff(step.served, zone))
-        if step.note:
-            yield f"    warning: {escape_line(step.note)}"
-    for step in plan.skipped:
-        name = owner_fqdn(OwnerName(step.change.name), zone["spec"]["domainName"])
-        yield f"  skipped {name} {step.change.type}: {escape_line(step.note)}"
-    yield from (f"  warning: {warning}" for warning in plan.warnings)
-    counts = Counter(step.change.action for step in plan.steps)
-    totals = ", ".join(f"{counts[action]:,} to {action}" for action in ("create", "change", "delete"))
-    yield f"Plan: {totals}, {len(plan.skipped):,} skipped"
+    row = Row(name, change.type, format_content(change.type, change.old), format_content(change.type, change.new))
+    return row.format_lines() or [f"= {name} {change.type} (same records)"]

@@ -26,7 +26,7 @@ from kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid
 from kube.text import pluralize
 from operations.change.builder import ImportTarget, ZoneImportError, zone_object_name
 from operations.diagnose.verify import VerifyRequest
-from operations.imports.apply import ImportOptions, plan_import
+from operations.imports.apply import ImportOptions, propose_import
 from operations.imports.formats.master_file import read_master_text, read_pasted_text
 from operations.imports.importer import (
     ZoneImport,
@@ -45,6 +45,7 @@ from operations.read.connection import RFC2136
 from operations.read.dns_client import QueryError, Transport, read_tsig_key, resolve_server, transfer_zone
 from operations.read.manifests import ManifestFormat, dump_manifests
 from operations.read.providers import find_registration
+from operations.read.reader import Reader
 from operations.zones.connection import ServerConnection, parse_connection
 from operations.zones.lifecycle import ZoneRequest, parse_name_server, parse_provider
 from operations.zones.tsig import parse_primary_key
@@ -357,11 +358,12 @@ async def _are_exact(client: Client, zones: Sequence[SourceZone], target: Target
     are_exact = True
     for zone in zones:
         try:
-            plan = await plan_import(client, zone, target.build_request(zone, options.verify.namespace), options)
+            request = target.build_request(zone, options.verify.namespace)
+            imported = await propose_import(Reader(client, request.namespace), zone, request, options)
         except ZoneImportError as error:
             raise CommandError(str(error)) from error
-        if not plan.result.is_exact:
-            _report(f"Zone {zone.label}:", *format_problems(plan.result))
+        if not imported.result.is_exact:
+            _report(f"Zone {zone.label}:", *format_problems(imported.result))
             are_exact = False
     return are_exact
 

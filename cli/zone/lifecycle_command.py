@@ -9,29 +9,33 @@ from typing import Annotated, Final
 
 import typer
 
+from cli.change import run_change
 from cli.connection import AllNamespacesOption, run_with_client
-from cli.record.command import CommonFlags, ForceOption, WriteFlags
-from cli.zone.arguments import WholeClassOption, ZoneArgument, parse_object_name, require_confirmation
-from cli.zone.secondary_command import SecondaryFlags, report_transfer
+from cli.write_flags import CommonFlags, ForceOption, WriteFlags
+from cli.zone.arguments import WholeClassOption, ZoneArgument, parse_object_name
+from cli.zone.secondary_command import SecondaryFlags, describe_transfer
 from cli.zone.settings_command import require_allowed
 from controllers.api.group import ZONES
 from kube.client import Client
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from kube.timestamp import format_time
+from operations.change.checks import Severity
+from operations.change.plan import Plan
+from operations.change.proposal import Proposal, Step, join_proposals
 from operations.change.records import is_served
-from operations.change.waiting import wait_error, with_progress
+from operations.change.steps import AwaitZone
 from operations.output.errors import CommandError
 from operations.read.apex import is_hosted
 from operations.read.classless import is_classless_zone, reverse_zones
 from operations.read.manifests import Manifest, class_key, zone_ref_key
+from operations.read.objects import StoredZone, parse_each
 from operations.read.published import is_generated
-from operations.read.reader import Reader, is_partial
+from operations.read.reader import Reader, fetch_zone, is_partial
 from operations.read.setting import DNSSEC
 from operations.read.store import (
     describe_delegation,
     dnssec_status,
-    format_keys,
     get_zone,
     guard_message,
     list_records,
@@ -40,28 +44,14 @@ from operations.read.store import (
 )
 from operations.read.values import parse_domain
 from operations.read.views import server_group_of
-from operations.read.waiting import wait_for
-from operations.zones.deletion import Deletion, check_deletion, delete_zone, finish_deletion, plan_deletion
-from operations.zones.lifecycle import (
-    ZoneRequest,
-    build_zone,
-    is_requested_zone,
-    parse_provider,
-    warn_about_public_reverse_zones,
-)
-from operations.zones.parent import removal_wait_s, wait_for_delegation, with_delegation
+from operations.zones.creation import CreateZone, describe_network
+from operations.zones.deletion import Deletion, propose_deletion
+from operations.zones.lifecycle import ZoneRequest, is_requested_zone, parse_provider
 from operations.zones.reverse import describe_forward_zones
-from operations.zones.saved import SavedZone, load_zone
-from operations.zones.secondary import create_with_key, has_tried_transfer, secondary_status, with_primaries
-from operations.zones.settings import apply_settings, check_settings, is_disabling, is_signed, plan_settings
-from operations.zones.undelete import (
-    find_undeletable,
-    format_restoration,
-    restore_zone,
-    undelete_zone,
-    wait_until_restored,
-)
-from operations.zones.waiting import wait_for_new_zone
+from operations.zones.saved import SavedZone
+from operations.zones.secondary import secondary_status, with_primaries
+from operations.zones.settings import EditClass, edit_classes, is_disabling, is_signed, propose_settings
+from operations.zones.undelete import RestoreZone, find_undeletable, propose_cancellation, propose_restoration
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import Fqdn
 
@@ -108,7 +98,7 @@ def create_command(
         ),
     ] = None,
     yes: Annotated[
-        bool, typer.Option("--yes", "-y", help="Do not ask if a network needs several reverse zones.")
+        bool, typer.Option("--yes", "-y", help="Do not ask before hiding a parent's records or creating several zones.")
     ] = False,
     *,
     source: SecondaryFlags,
@@ -129,13 +119,13 @@ def create_command(
     if delegate and catalog:
         raise typer.BadParameter("cannot be combined with --catalog", param_hint="--delegate")
     key_text = source.read_new_key(catalog=catalog, dnssec=dnssec)
-    connection = flags.connect()
-    names = _offer_reverse_zones(name, flags, ask=not yes and not flags.dry_run)
+    reverse = reverse_zones(name)
+    names = reverse if len(reverse) > 1 else [name]
 
-    async def create(client: Client, name: str) -> int:
+    def build_request(text: str, namespace: str) -> ZoneRequest:
         request = ZoneRequest(
-            Fqdn(parse_domain(name)),
-            connection.namespace,
+            Fqdn(parse_domain(text)),
+            namespace,
             name=parse_object_name(object_name, "--name") if object_name else None,
             server_group=server_group or "",
             zone_class=zone_class,
@@ -145,35 +135,43 @@ def create_command(
             catalog=catalog,
             derives_pointers=True,
         )
-        request = with_primaries(request, source.primary or (), key_text)
-        zones = await Reader(client, request.namespace).list_visible(ZONES)
-        for zone in zones:
-            if is_requested_zone(zone, request):
-                if delegate not in (None, "delegation" in zone["spec"]):
-                    fix = f"to change it, run `dns-api zone set {request.domain} --{'' if delegate else 'no-'}delegate`"
-                    raise CommandError(f"zone {request.domain} already exists; {fix}")
-                await _confirm_existing(client, zone, request, flags)
-                return 0
-        await _create(client, request, delegate, flags, key_text)
-        return 0
+        return with_primaries(request, source.primary or (), key_text)
 
-    for each in names:
-        run_with_client(connection, partial(create, name=each))
+    async def propose(reader: Reader) -> Proposal:
+        zones, steps = parse_each(StoredZone.parse, await reader.list_visible(ZONES)), list[Step]()
+        for request in (build_request(each, reader.namespace) for each in names):
+            if zone := next((each for each in zones if is_requested_zone(each, request)), None):
+                _require_same(zone, request, delegate)
+                steps.append(AwaitZone(zone, is_served, is_declared=True))
+            else:
+                steps.append(await CreateZone.build(reader.client, request, delegate=delegate, key_text=key_text))
+        return Proposal(steps, notes=describe_network(name, names))
 
-
-def _offer_reverse_zones(name: str, flags: WriteFlags, *, ask: bool) -> list[str]:
-    """Return the zones to create: several for a network such as a /22, and otherwise `name` itself."""
-    zones = reverse_zones(name)
-    if len(zones) < 2:
-        return [name]
-    flags.report("\n  ".join([f"{name} needs {len(zones)} reverse zones:", *zones]))
-    if ask:
-        require_confirmation("Create them?")
-    return zones
+    plan = run_change(flags, propose, ask=None if yes else _ask_to_create, then=partial(_report_creation, flags))
+    if flags.dry_run:
+        flags.report("\n".join(_describe_creation(each, "would create") for each in plan.proposal.steps))
 
 
-async def _confirm_existing(client: Client, zone: Manifest, request: ZoneRequest, flags: WriteFlags) -> None:
-    """Succeed, so that scripts can repeat the command, unless that would ignore a setting."""
+def _ask_to_create(plan: Plan) -> str:
+    if len(plan.proposal.steps) > 1:
+        return "Create them?"
+    return "Create the zone anyway?" if plan.has(Severity.OUTAGE) else ""
+
+
+def _describe_creation(step: Step, verb: str) -> str:
+    return f"zone {step.zone.domain} already exists" if isinstance(step, AwaitZone) else f"{verb} {step}"
+
+
+async def _report_creation(flags: WriteFlags, client: Client, plan: Plan) -> None:
+    for step in plan.proposal.steps:
+        flags.report(_describe_creation(step, "created"))
+        if flags.wait:
+            (effect,) = step.effects()
+            _report_served(await fetch_zone(client, effect.zone.key), flags)
+
+
+def _require_same(zone: StoredZone, request: ZoneRequest, delegate: bool | None) -> None:
+    """Accept a zone that exists, so that scripts can repeat the command, unless that would ignore a setting."""
     exists = f"zone {request.domain} already exists"
     if request.dnssec:
         raise CommandError(f"{exists}; to change it, run `dns-api dnssec enable {request.domain}`")
@@ -189,12 +187,9 @@ async def _confirm_existing(client: Client, zone: Manifest, request: ZoneRequest
         raise CommandError(f"{exists}; to change it, see `dns-api zone set --help`; to add another view, set --name")
     if request.server_group and request.server_group != server_group_of(zone):
         raise CommandError(f"{exists} in another server group; choose another --name")
-    flags.report(exists)
-    if flags.wait and not flags.dry_run:
-        if problems := await with_progress(wait_for(client, ZONES, [zone], is_served, flags.timeout_s)):
-            raise wait_error(problems)
-        _report_served(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()), flags)
-    flags.print_manifests([zone])
+    if delegate not in (None, zone.spec.delegation is not None):
+        flag = "--delegate" if delegate else "--no-delegate"
+        raise CommandError(f"{exists}; to change it, run `dns-api zone set {request.domain} {flag}`")
 
 
 def _describe_kind(zone: Manifest) -> str:
@@ -203,29 +198,10 @@ def _describe_kind(zone: Manifest) -> str:
     return "secondary" if "secondary" in zone["spec"] else "primary"
 
 
-async def _create(
-    client: Client, request: ZoneRequest, delegate: bool | None, flags: WriteFlags, key_text: str | None
-) -> None:
-    manifests = await with_delegation(client, await build_zone(client, request), delegate)
-    zone = await create_with_key(client, manifests, key_text, request.connection, dry_run=flags.dry_run)
-    verb = "would create" if flags.dry_run else "created"
-    new = "the new " if len(manifests) > 1 else ""
-    name, class_name = format_keys([ObjectKey.parse(zone), class_key(zone)])
-    flags.report(f"{verb} Zone {name} with {new}ZoneClass {class_name}")
-    await warn_about_public_reverse_zones(client, request)
-    if flags.wait and not flags.dry_run and request.primaries:
-        await wait_for_new_zone(client, zone, has_tried_transfer, flags.timeout_s)
-        await report_transfer(client, zone, flags)
-    elif flags.wait and not flags.dry_run:
-        zone = await wait_for_new_zone(client, zone, is_signed if request.dnssec else is_served, flags.timeout_s)
-        if "delegation" in zone["spec"]:  # The zone is usable without it, so a problem is only reported.
-            await with_progress(wait_for_delegation(client, zone, flags.timeout_s))
-            zone = await client.get(ZONES, **ObjectKey.parse(zone)._asdict())
-        _report_served(zone, flags)
-    flags.print_manifests(manifests)
-
-
-def _report_served(zone: Manifest, flags: WriteFlags) -> None:
+def _report_served(zone: StoredZone, flags: WriteFlags) -> None:
+    if zone.spec.secondary:
+        flags.report(describe_transfer(zone))
+        return
     domain, servers = zone["spec"]["domainName"], " ".join(zone["status"].get("nameServers", ()))
     if zone["spec"].get("catalog"):
         flags.report(f"catalog {domain} lists the zones of its server group, including later ones")
@@ -302,45 +278,32 @@ def delete_command(
 
     The ZoneClass that `zone create` made for it is deleted too, unless you set --no-wait.
     """
-    connection = flags.connect()
-    planned: list[Deletion] = []
 
-    async def prepare(client: Client) -> int:
-        zone = await get_zone(client, name, connection.namespace, destructive=True)
-        records = await list_records(client, [zone], connection.namespace)
-        planned.append(await plan_deletion(client, zone, records, keep_records=keep_records))
-        flags.require_namespace(zone, planned[0].subject)
-        await check_deletion(client, planned[0], force=force)
-        return 0
+    async def propose(reader: Reader) -> Proposal:
+        zone = await get_zone(reader.client, name, reader.namespace, destructive=True)
+        flags.require_namespace(zone, f"zone {zone.domain}")
+        records = await list_records(reader.client, [zone], reader.namespace)
+        return await propose_deletion(reader.client, zone, records, keep_records=keep_records, force=force)
 
-    async def delete(client: Client) -> int:
-        timeout_s = flags.timeout_s + removal_wait_s(deletion.zone)
-        await delete_zone(client, deletion, timeout_s)
-        if flags.wait and (problems := await with_progress(finish_deletion(client, deletion.zone, timeout_s))):
-            raise wait_error(problems)
-        return 0
+    plan = run_change(flags, propose, ask=None if with_records else _ask_to_delete)
+    (deletion,) = plan.proposal.steps_of(Deletion)
+    verb = "deleted" if flags.wait else "deleting"
+    flags.report(f"{'would delete' if flags.dry_run else verb} {_describe_deleted(deletion)}")
 
-    run_with_client(connection, prepare)
-    (deletion,) = planned
-    content = f"{deletion.subject} and {pluralize(len(deletion.records), 'record set')}"
-    if keep_records or deletion.zone["spec"].get("catalog"):
-        content = deletion.subject
-    typer.echo(deletion.effect, err=True)
-    for warning in deletion.warnings:
-        typer.echo(f"warning: {warning}", err=True)
-    if flags.dry_run:
-        flags.report(f"would delete {content}")
-    else:
-        if deletion.needs_confirmation and not with_records:
-            if not keep_records and not is_hosted(deletion.zone):
-                typer.echo("To leave the records there, use --keep-records.", err=True)
-            flag = "--yes" if keep_records or not deletion.records else "--with-records"
-            require_confirmation(f"Delete {content}? {deletion.undo_note}", flag)
-        elif deletion.unsaved:
-            typer.echo(f"warning: {deletion.undo_note}", err=True)
-        run_with_client(connection, delete)
-        flags.report(f"{'deleted' if flags.wait else 'deleting'} {content}")
-    flags.print_manifests([])
+
+def _ask_to_delete(plan: Plan) -> str:
+    (deletion,) = plan.proposal.steps_of(Deletion)
+    if not deletion.needs_confirmation:
+        return ""
+    can_keep = not deletion.keeps_records and not is_hosted(deletion.zone)
+    hint = "To leave the records at the provider, use --keep-records.\n" if can_keep else ""
+    return f"{hint}Delete {_describe_deleted(deletion)}?"
+
+
+def _describe_deleted(deletion: Deletion) -> str:
+    if deletion.keeps_records or deletion.zone.spec.catalog:
+        return deletion.subject
+    return f"{deletion.subject} and {pluralize(len(deletion.records), 'record set')}"
 
 
 def undelete_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
@@ -348,37 +311,24 @@ def undelete_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
 
     The zone gets its records, settings, history and DNSSEC keys back. Use --dry-run to see them first.
     """
-    connection = flags.connect()
 
-    async def undelete(client: Client) -> int:
-        zone = await find_undeletable(client, name, connection.namespace)
-        if isinstance(zone, SavedZone):
-            return await _restore(client, zone, flags)
-        subject = f"zone {zone['spec']['domainName']}"
-        flags.require_namespace(zone, subject)
-        records = await list_records(client, [zone], connection.namespace)
-        manifests = await undelete_zone(client, zone, records, flags.timeout_s, dry_run=flags.dry_run)
-        verb = "would restore" if flags.dry_run else "restored"
-        flags.report(f"{verb} {subject} and {pluralize(len(manifests) - 1, 'deleted record set')}")
-        flags.print_manifests(manifests)
-        return 0
+    async def propose(reader: Reader) -> Proposal:
+        client = reader.client
+        found = await find_undeletable(client, name, reader.namespace)
+        if isinstance(found, SavedZone):
+            proposal = await propose_restoration(client, found)
+        else:
+            proposal = await propose_cancellation(client, found, await list_records(client, [found], reader.namespace))
+        flags.require_namespace(proposal.effects[0].zone, f"zone {found.domain}")
+        return proposal
 
-    run_with_client(connection, undelete)
-
-
-async def _restore(client: Client, saved: SavedZone, flags: WriteFlags) -> int:
-    objects, subject = await load_zone(client, saved), f"zone {saved.domain}"
-    flags.require_namespace(objects.zone, subject)
-    flags.report("\n".join(format_restoration(objects)))
-    zone, problems = await restore_zone(client, saved, objects, dry_run=flags.dry_run)
-    for problem in problems:
-        typer.echo(f"warning: {problem}", err=True)
-    waits = flags.wait and not flags.dry_run
-    if waits and (unserved := await with_progress(wait_until_restored(client, zone, objects, flags.timeout_s))):
-        raise wait_error(unserved)
-    flags.report(f"{'would restore' if flags.dry_run else 'restored'} {subject} as of {format_time(saved.deleted_at)}")
-    flags.print_manifests([objects.zone, *objects.record_sets])
-    return 1 if problems else 0
+    proposal = run_change(flags, propose).proposal
+    detail = f"and {pluralize(len(proposal.changes), 'deleted record set')}"
+    if restorations := proposal.steps_of(RestoreZone):
+        detail = f"as of {format_time(restorations[0].saved.deleted_at)}"
+    flags.report(f"{'would restore' if flags.dry_run else 'restored'} zone {proposal.effects[0].zone.domain} {detail}")
+    if proposal.skipped:
+        raise typer.Exit(1)
 
 
 def enable_command(
@@ -396,27 +346,28 @@ def disable_command(
 
 
 def _set_dnssec(name: str, flags: WriteFlags, *, enabled: bool, whole_class: bool, force: bool) -> None:
-    connection = flags.connect()
-
-    async def run(client: Client) -> int:
-        zone = await get_zone(client, name, connection.namespace, destructive=not enabled)
+    async def propose(reader: Reader) -> Proposal:
+        zone = await get_zone(reader.client, name, reader.namespace, destructive=not enabled)
         flags.require_namespace(zone, f"zone {name}")
-        (plan,) = await plan_settings(client, [zone], {DNSSEC.name: ["on" if enabled else "off"]})
-        require_allowed(plan, whole_class=whole_class, force=force or flags.dry_run)
-        key, found = plan.key, await check_settings(client, plan)
-        if not flags.dry_run:
-            await apply_settings(client, plan)
-        verb = "would be" if flags.dry_run else "is"
-        flags.report(f"DNSSEC {verb} {'enabled' if enabled else 'disabled'} in ZoneClass {short_name(key)}")
-        if flags.wait and not flags.dry_run:
-            check = is_signed if enabled else is_disabling
-            if problems := await with_progress(wait_for(client, ZONES, [zone], check, flags.timeout_s)):
-                raise wait_error(problems)
-            _report_dnssec(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()), flags)
-        flags.print_manifests([found])
-        return 0
+        (step,) = await edit_classes(reader.client, [zone], {DNSSEC.name: ["on" if enabled else "off"]})
+        require_allowed(step, whole_class=whole_class, force=force or flags.dry_run)
+        return join_proposals(
+            [propose_settings([step]), Proposal([AwaitZone(zone, is_signed if enabled else is_disabling)])]
+        )
 
-    run_with_client(connection, run)
+    def report_setting(plan: Plan, verb: str) -> None:
+        (step,) = plan.proposal.steps_of(EditClass)
+        flags.report(f"DNSSEC {verb} {'enabled' if enabled else 'disabled'} in ZoneClass {short_name(step.key)}")
+
+    async def report(client: Client, plan: Plan) -> None:
+        report_setting(plan, "is")
+        if flags.wait:
+            (step,) = plan.proposal.steps_of(AwaitZone)
+            _report_dnssec(await fetch_zone(client, step.zone.key), flags)
+
+    plan = run_change(flags, propose, then=report)
+    if flags.dry_run:
+        report_setting(plan, "would be")
 
 
 def _report_dnssec(zone: Manifest, flags: WriteFlags) -> None:

@@ -7,9 +7,10 @@ from typing import Annotated, TypeVar
 
 import typer
 
+from cli.change import require_confirmation
 from cli.connection import run_with_client
-from cli.record.command import WriteFlags
-from cli.zone.arguments import YesOption, ZoneArgument, require_confirmation
+from cli.write_flags import WriteFlags
+from cli.zone.arguments import YesOption, ZoneArgument
 from cli.zone.secondary_command import SecondaryFlags
 from cli.zone.settings_command import format_delegation
 from kube.client import Client

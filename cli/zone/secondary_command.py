@@ -9,21 +9,28 @@ from typing import Annotated
 
 import typer
 
+from cli.change import run_change
 from cli.connection import run_with_client
-from cli.record.command import ForceOption, WriteFlags
+from cli.write_flags import ForceOption, WriteFlags
 from cli.zone.arguments import ZoneArgument
-from controllers.api.group import ZONES
 from kube.client import Client
 from kube.objects import ObjectKey
 from kube.text import pluralize
+from operations.change.proposal import Proposal
 from operations.change.waiting import with_progress
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
+from operations.read.reader import Reader, fetch_zone
 from operations.read.store import find_owner, get_zone
-from operations.read.waiting import wait_for
 from operations.zones.connection import change_connection, uses_own_server
-from operations.zones.secondary import is_transferred, only_primary, request_retransfer, secondary_status, set_primaries
+from operations.zones.secondary import (
+    only_primary,
+    request_retransfer,
+    secondary_status,
+    set_primaries,
+    wait_for_transfer,
+)
 from operations.zones.tsig import parse_primary_key
 
 
@@ -56,13 +63,14 @@ class SecondaryFlags:
 
 async def report_transfer(client: Client, zone: Manifest, flags: WriteFlags) -> None:
     """Wait until a secondary zone is served, and say what is served. Raises CommandError if the transfer fails."""
-    domain = zone["spec"]["domainName"]
-    if problems := await with_progress(wait_for(client, ZONES, [zone], is_transferred, flags.timeout_s)):
-        fix = f"it is retried; to change the primary or the key, run `dns-api zone set {domain} --primary ADDRESS`"
-        raise CommandError("\n  ".join([f"zone {domain} is saved, but the transfer has not succeeded", *problems, fix]))
-    status = secondary_status(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()))
+    await with_progress(wait_for_transfer(client, StoredZone.parse(zone), flags.timeout_s))
+    flags.report(describe_transfer(await fetch_zone(client, ObjectKey.parse(zone))))
+
+
+def describe_transfer(zone: StoredZone) -> str:
+    status = secondary_status(zone)
     content = pluralize(status["recordSets"], "record set")
-    flags.report(f"zone {domain} is served as a secondary of {status['primary']}: serial {status['serial']}, {content}")
+    return f"zone {zone.domain} is served as a secondary of {status['primary']}: serial {status['serial']}, {content}"
 
 
 def change_source(names: Sequence[str], source: SecondaryFlags, flags: WriteFlags, *, force: bool) -> None:
@@ -136,28 +144,23 @@ def convert_command(
 
     The transferred records become RecordSets. The primary does not have to be reachable.
     """
-    from operations.imports.conversion import convert_zone, plan_conversion  # The importer is slow to import.
+    from operations.imports.conversion import propose_conversion  # The importer is slow to import.
 
     if not flags.wait:
         raise typer.BadParameter("a conversion has steps that wait for each other", param_hint="--no-wait")
-    connection = flags.connect()
 
-    async def convert(client: Client) -> int:
-        zone = await get_zone(client, name, connection.namespace)
-        domain = zone["spec"]["domainName"]
-        flags.require_namespace(zone, f"zone {domain}")
-        plan = await plan_conversion(client, zone, force=force or flags.dry_run)
-        for line in (*plan.lines, *(f"lost: {each}" for each in plan.losses)):
-            flags.report(line)
-        if plan.losses and not accept_losses and not flags.dry_run:
-            raise CommandError("nothing was changed; to convert the zone anyway, add --accept-losses")
-        if not flags.dry_run:
-            await convert_zone(client, plan, flags.timeout_s)
-        verb = "would convert" if flags.dry_run else "converted"
-        flags.report(f"{verb} {domain} to a primary zone with {pluralize(len(plan.changes), 'record set')}")
-        if not flags.dry_run:
-            flags.report(f"to change its name servers, run `dns-api zone set {domain} --name-server NAME`")
-        flags.print_manifests([each.record.manifest for each in plan.changes])
-        return 0
+    async def propose(reader: Reader) -> Proposal:
+        zone = await get_zone(reader.client, name, reader.namespace)
+        flags.require_namespace(zone, f"zone {zone.domain}")
+        proposal = await propose_conversion(reader.client, zone, force=force or flags.dry_run)
+        if proposal.skipped and not accept_losses and not flags.dry_run:
+            summary = "nothing was changed; to convert the zone without these, add --accept-losses"
+            raise CommandError("\n  ".join([summary, *map(str, proposal.skipped)]))
+        return proposal
 
-    run_with_client(connection, convert)
+    proposal = run_change(flags, propose).proposal
+    domain = proposal.effects[0].zone.domain
+    verb = "would convert" if flags.dry_run else "converted"
+    flags.report(f"{verb} {domain} to a primary zone with {pluralize(len(proposal.manifests), 'record set')}")
+    if not flags.dry_run:
+        flags.report(f"to change its name servers, run `dns-api zone set {domain} --name-server NAME`")

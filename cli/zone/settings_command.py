@@ -4,25 +4,30 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, fields
+from functools import partial
 from typing import Annotated, Any, Final
 
 import typer
 
+from cli.change import ask_always, run_change
 from cli.connection import SystemNamespaceOption, run_with_client
 from cli.flags import OutputFormat, print_data
-from cli.record.command import CommonFlags, ForceOption, WriteFlags
-from cli.zone.arguments import ZONE_HELP, WholeClassOption, YesOption, ZoneArgument, require_confirmation
+from cli.write_flags import CommonFlags, ForceOption, WriteFlags
+from cli.zone.arguments import ZONE_HELP, WholeClassOption, YesOption, ZoneArgument
 from cli.zone.secondary_command import SecondaryFlags, change_source
 from cli.zone.views_command import source_rows
 from kube.client import Client
 from kube.objects import ObjectKey
-from operations.change.waiting import wait_error, with_progress
+from operations.change.plan import Plan
+from operations.change.proposal import Proposal, join_proposals
+from operations.change.steps import PatchZone
 from operations.output.errors import CommandError
-from operations.output.escaping import escape_line
 from operations.output.table import TableWriter
 from operations.read.apex import read_apex_records
 from operations.read.conditions import pending_reasons
 from operations.read.manifests import Manifest, class_key
+from operations.read.objects import StoredZone
+from operations.read.reader import Reader, fetch_zone
 from operations.read.registrar import Delegation, build_delegation
 from operations.read.setting import (
     CHANGE_GUARD,
@@ -45,22 +50,23 @@ from operations.read.store import (
     list_records,
     summarize_status,
 )
-from operations.read.views import patch_zone, server_group_of
-from operations.zones.parent import build_delegation_patch, has_automatic_delegation, wait_for_delegation
+from operations.read.views import server_group_of
+from operations.zones.parent import (
+    has_automatic_delegation,
+    propose_delegation,
+)
 from operations.zones.reverse import build_reverse_patch, describe_forward_zones, format_forward_zones
 from operations.zones.secondary import secondary_status
 from operations.zones.settings import (
     SYSTEM_NAMESPACE,
-    SettingsPlan,
-    apply_settings,
-    check_settings,
-    plan_settings,
+    EditClass,
+    edit_classes,
+    propose_settings,
     read_class,
     read_inherited_settings,
     read_shared_domains,
-    wait_for_settings,
 )
-from operations.zones.sharing import allows_all_namespaces, describe_sharing, set_all_namespaces
+from operations.zones.sharing import allows_all_namespaces, describe_sharing, propose_sharing
 
 _POINTERS: Final = "Automatic PTR"
 
@@ -159,14 +165,21 @@ def _format_summary(summary: dict[str, Any], zone: Manifest) -> list[str]:
     ]
     if "secondary" in summary:
         rows += _format_source(summary["secondary"])
-    for name, own in summary["settings"].items():
-        values = own
-        if inherited := summary["fromCatalogs"].get(name):
-            values = [*(each for each in own if each != NONE), *(f"{each} (from a catalog)" for each in inherited)]
-        rows.append((SETTINGS[name].label, " ".join(values) if name != DNSSEC.name or not summary["dnssec"] else ""))
+    rows += _format_settings(summary)
     if dnssec := summary["dnssec"]:
         rows += [("DNSSEC", f"{dnssec['phase']}: {dnssec['nextAction']}"), ("Warning", dnssec.get("clockWarning"))]
     return TableWriter().format_rows((f"{label}:", text) for label, text in rows if text)
+
+
+def _format_settings(summary: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield each setting with what catalogs add to it. A signed zone shows its DNSSEC phase instead of that setting."""
+    for name, own in summary["settings"].items():
+        if name == DNSSEC.name and summary["dnssec"]:
+            continue
+        values = own
+        if inherited := summary["fromCatalogs"].get(name):
+            values = [*(each for each in own if each != NONE), *(f"{each} (from a catalog)" for each in inherited)]
+        yield SETTINGS[name].label, " ".join(values)
 
 
 def format_delegation(delegation: Delegation | None) -> Iterator[str]:
@@ -301,176 +314,50 @@ def set_command(
     given = [options for options, is_given in exclusive.items() if is_given]
     if len(given) + changes_class > 1:
         raise typer.BadParameter("cannot be combined with other settings", param_hint=given[0])
-    if changes_delegation:
-        _set_delegation(names, flags, enabled=delegate, ttl=delegation_ttl, force=force, yes=yes)
-    elif reverse_from:
-        _set_forward_zones(names, reverse_from, flags, force=force, ask=not yes)
-    elif allow_all_namespaces is not None:
-        _set_all_namespaces(names, flags, allowed=allow_all_namespaces, force=force, ask=not yes)
-    elif changes_source:
+    if changes_source:
         change_source(names, source, flags, force=force)
-    else:
-        mode = _list_mode(settings.edits, add=add, remove=remove)
-        _set_class(names, settings, mode, flags, system_namespace, whole_class=whole_class, force=force, yes=yes)
-
-
-def _set_class(
-    names: Sequence[str],
-    settings: SettingFlags,
-    mode: ListMode,
-    flags: WriteFlags,
-    system_namespace: str,
-    *,
-    whole_class: bool,
-    force: bool,
-    yes: bool,
-) -> None:
-    edits = settings.edits
-    connection = flags.connect()
-    plans: list[SettingsPlan] = []
-
-    async def prepare(client: Client) -> int:
-        zones = [await get_zone(client, each, connection.namespace) for each in names]
-        for zone in zones:
-            flags.require_namespace(zone, f"zone {zone['spec']['domainName']}")
-        plans.extend(await plan_settings(client, zones, edits, mode))
-        flags.report("\n".join(line for plan in plans for line in format_plan(plan)))
-        for plan in plans:
-            require_allowed(plan, whole_class=whole_class, force=force or flags.dry_run)
-        results = [await check_settings(client, plan) for plan in plans]
-        flags.print_manifests(results + [each.new.manifest for p in plans for each in p.record_changes if each.new])
-        return 0
-
-    async def write(client: Client) -> int:
-        applied = [await apply_settings(client, plan) for plan in plans]
-        for each in applied if flags.wait else ():
-            if problems := await with_progress(wait_for_settings(client, each, flags.timeout_s, system_namespace)):
-                raise wait_error(problems)
-        flags.report(f"the settings are {'in effect' if flags.wait else 'saved'}")
-        if NAME_SERVERS.name in edits:
-            await _report_delegations(client, plans, connection.namespace, flags)
-        return 0
-
-    run_with_client(connection, prepare)
-    if flags.dry_run or all(plan.is_empty for plan in plans):
         return
-    if not yes:
-        require_confirmation()
-    run_with_client(connection, write)
+    mode = ListMode.REPLACE if given else _list_mode(settings.edits, add=add, remove=remove)
+    is_forced = force or flags.dry_run
+
+    async def propose_for(client: Client, zone: StoredZone) -> Proposal:
+        if reverse_from:
+            step = await PatchZone.build(
+                client, zone, await build_reverse_patch(client, zone, reverse_from), force=is_forced
+            )
+            return step.showing(_POINTERS, describe_forward_zones).propose()
+        if allow_all_namespaces is not None:
+            return await propose_sharing(client, zone, allowed=allow_all_namespaces, force=is_forced)
+        return await propose_delegation(client, zone, enabled=delegate, ttl=delegation_ttl, force=is_forced)
+
+    async def propose(reader: Reader) -> Proposal:
+        zones = await _find_zones(reader, names, flags)
+        if not changes_class:
+            return join_proposals([await propose_for(reader.client, each) for each in zones])
+        steps = await edit_classes(reader.client, zones, settings.edits, mode)
+        for step in steps:
+            require_allowed(step, whole_class=whole_class, force=is_forced)
+        return propose_settings(steps, system_namespace)
+
+    report = partial(_report_class, settings.edits) if changes_class else _report_patches
+    run_change(flags, propose, ask=None if yes else ask_always, then=partial(report, flags))
 
 
-def _set_delegation(
-    names: Sequence[str], flags: WriteFlags, *, enabled: bool | None, ttl: str | None, force: bool, yes: bool
-) -> None:
-    connection = flags.connect()
-    patches: list[tuple[Manifest, Manifest]] = []
-
-    async def prepare(client: Client) -> int:
-        results = []
-        for name in names:
-            zone = await get_zone(client, name, connection.namespace)
-            domain = zone["spec"]["domainName"]
-            flags.require_namespace(zone, f"zone {domain}")
-            patch = build_delegation_patch(zone, enabled=enabled, ttl=ttl)
-            results.append(await patch_zone(client, zone, patch, force=force or flags.dry_run, dry_run=True))
-            patches.append((zone, patch))
-            if enabled is False:
-                flags.report(f"The generated NS and glue records of {domain} will be removed from its parent zone.")
-            else:
-                flags.report(f"The NS, glue and DS records of {domain} will be maintained in its parent zone.")
-        flags.print_manifests(results)
-        return 0
-
-    async def write(client: Client) -> int:
-        zones = [await patch_zone(client, zone, patch, force=force) for zone, patch in patches]
-        waits = flags.wait and enabled is not False
-        for zone in zones if waits else ():
-            if problems := await with_progress(wait_for_delegation(client, zone, flags.timeout_s)):
-                raise wait_error(problems)
-            flags.report(describe_delegation(await get_zone(client, str(ObjectKey.parse(zone)), connection.namespace)))
-        if not waits:
-            flags.report("the settings are saved")
-        return 0
-
-    run_with_client(connection, prepare)
-    if flags.dry_run:
-        return
-    if not yes:
-        require_confirmation()
-    run_with_client(connection, write)
+async def _find_zones(reader: Reader, names: Sequence[str], flags: WriteFlags) -> list[StoredZone]:
+    zones = {}
+    for name in names:
+        zone = await get_zone(reader.client, name, reader.namespace)
+        flags.require_namespace(zone, f"zone {zone.domain}")
+        zones[zone.key] = zone
+    return list(zones.values())
 
 
-def _set_forward_zones(
-    names: Sequence[str], texts: Sequence[str], flags: WriteFlags, *, force: bool, ask: bool
-) -> None:
-    connection = flags.connect()
-    patches: list[tuple[Manifest, Manifest]] = []
-
-    async def prepare(client: Client) -> int:
-        results = []
-        for name in names:
-            zone = await get_zone(client, name, connection.namespace)
-            flags.require_namespace(zone, f"zone {zone['spec']['domainName']}")
-            patch = await build_reverse_patch(client, zone, texts)
-            results.append(await patch_zone(client, zone, patch, force=force or flags.dry_run, dry_run=True))
-            before, after = describe_forward_zones(zone), describe_forward_zones(results[-1])
-            if before == after:
-                flags.report(f"The settings of {zone['spec']['domainName']} are unchanged.")
-                continue
-            patches.append((zone, patch))
-            flags.report(f"Settings of {zone['spec']['domainName']}:")
-            flags.report(f"  - {_POINTERS}: {before}\n  + {_POINTERS}: {after}")
-        flags.print_manifests(results)
-        return 0
-
-    async def write(client: Client) -> int:
-        for zone, patch in patches:
-            await patch_zone(client, zone, patch, force=force)
+async def _report_patches(flags: WriteFlags, client: Client, plan: Plan) -> None:
+    delegated = [each.zone for each in plan.proposal.steps_of(PatchZone) if each.until and flags.wait]
+    for zone in delegated:
+        flags.report(describe_delegation(await fetch_zone(client, zone.key)))
+    if not delegated:
         flags.report("the settings are saved; the records follow within a few seconds")
-        return 0
-
-    run_with_client(connection, prepare)
-    if patches and not flags.dry_run:
-        if ask:
-            require_confirmation()
-        run_with_client(connection, write)
-
-
-def _set_all_namespaces(names: Sequence[str], flags: WriteFlags, *, allowed: bool, force: bool, ask: bool) -> None:
-    connection = flags.connect()
-    changing: list[Manifest] = []
-
-    async def prepare(client: Client) -> int:
-        results = []
-        for name in names:
-            zone = await get_zone(client, name, connection.namespace)
-            domain = zone["spec"]["domainName"]
-            flags.require_namespace(zone, f"zone {domain}")
-            is_forced = force or flags.dry_run
-            results.append(await set_all_namespaces(client, zone, allowed=allowed, force=is_forced, dry_run=True))
-            if allows_all_namespaces(zone) == allowed:
-                flags.report(f"The settings of {domain} are unchanged.")
-                continue
-            changing.append(zone)
-            if allowed:
-                flags.report(f"Every namespace will be able to publish A, AAAA and CNAME records below {domain}.")
-                flags.report("The apex, wildcards and names with an underscore need a grant of their own.")
-            else:
-                flags.report(f"The records of namespaces without another grant will stay in {domain}, but be frozen.")
-        flags.print_manifests(results)
-        return 0
-
-    async def write(client: Client) -> int:
-        for zone in changing:
-            await set_all_namespaces(client, zone, allowed=allowed, force=force)
-        flags.report("the settings are saved")
-        return 0
-
-    run_with_client(connection, prepare)
-    if changing and not flags.dry_run:
-        if ask:
-            require_confirmation()
-        run_with_client(connection, write)
 
 
 def _list_mode(edits: Edits, *, add: bool, remove: bool) -> ListMode:
@@ -486,34 +373,23 @@ def _list_mode(edits: Edits, *, add: bool, remove: bool) -> ListMode:
     return ListMode.ADD if add else ListMode.REMOVE
 
 
-def require_allowed(plan: SettingsPlan, *, whole_class: bool, force: bool) -> None:
-    """Raise CommandError if a plan changes zones that the user did not name, or a class that a tool manages."""
-    if plan.settings and plan.owner:
-        plan.owner.require_editable(f"ZoneClass {plan.key}", force)
-    if plan.others and not whole_class:
-        raise CommandError(f"ZoneClass {plan.key} also applies to {plan.others}; to change them all, add --whole-class")
+def require_allowed(step: EditClass, *, whole_class: bool, force: bool) -> None:
+    """Raise CommandError if a step changes zones that the user did not name, or a class that a tool manages."""
+    if step.owner:
+        step.owner.require_editable(f"ZoneClass {step.key}", force)
+    if step.others and not whole_class:
+        raise CommandError(f"ZoneClass {step.key} also applies to {step.others}; to change them all, add --whole-class")
 
 
-def format_plan(plan: SettingsPlan) -> Iterator[str]:
-    requested = ", ".join(each.domain for each in plan.zones if each.is_requested)
-    if plan.is_empty:
-        yield f"The settings of {requested} are unchanged."
-    else:
-        also = f", and of {plan.others}, which share ZoneClass {plan.key}" if plan.others else ""
-        yield f"Settings of {requested}{also}:"
-    yield from (f"  {escape_line(line)}" for each in plan.settings for line in each.format_lines())
-    for effect in plan.zones:
-        if effect.lines:
-            yield f"Records of {effect.domain}:"
-        yield from (f"  {line}" for line in effect.lines)
-        yield from (f"  warning: {escape_line(note)}" for note in effect.notes)
-
-
-async def _report_delegations(client: Client, plans: Sequence[SettingsPlan], namespace: str, flags: WriteFlags) -> None:
-    for zone in (each.zone for plan in plans for each in plan.zones if each.is_requested and each.lines):
+async def _report_class(edits: Edits, flags: WriteFlags, client: Client, plan: Plan) -> None:
+    flags.report(f"the settings are {'in effect' if flags.wait else 'saved'}")
+    if NAME_SERVERS.name not in edits:
+        return
+    headers = (each for step in plan.proposal.steps_of(EditClass) for each in step.zones)
+    for zone in (each.zone for each in headers if each.is_requested and each.rows):
         if has_automatic_delegation(zone):
             flags.report(f"the delegation of {zone['spec']['domainName']} follows automatically")
             continue
-        records = await list_records(client, [zone], namespace)
+        records = await list_records(client, [zone], zone.key.namespace)
         for line in format_delegation(build_delegation(zone, await read_apex_records(client, zone, records), records)):
             flags.report(line)

@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Annotated, Any, Final
 
 import typer
 
+from cli.change import run_change
 from cli.connection import run_with_client
 from cli.flags import OutputFormat
-from cli.record.command import ForceOption, WriteFlags
+from cli.write_flags import ForceOption, WriteFlags
 from cli.zone.arguments import ZoneArgument
 from kube.client import Client
-from kube.objects import ObjectKey
+from operations.change.proposal import Proposal
+from operations.change.steps import PatchZone
+from operations.output.notices import warn
 from operations.output.table import TableWriter
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
+from operations.read.reader import Reader
 from operations.read.store import get_zone
 from operations.read.views import (
     NONE,
@@ -22,7 +27,6 @@ from operations.read.views import (
     build_include_patch,
     build_sources_patch,
     format_sources,
-    patch_zone,
     wait_for_included_records,
 )
 
@@ -55,18 +59,27 @@ def sources_command(
     """
     given = zip(SOURCE_FIELDS, (select, fallback, exclude_network), strict=True)
     edits = {field: texts for field, texts in given if texts}
-    connection = flags.connect()
 
-    async def run(client: Client) -> int:
-        zone = await get_zone(client, name, connection.namespace)
-        if edits:
-            zone = StoredZone.parse(await _patch(client, zone, build_sources_patch(zone, edits), force, flags))
+    def report(zone: StoredZone) -> None:
         if flags.output is OutputFormat.TABLE:
             typer.echo("\n".join(TableWriter().format_rows(source_rows(zone))))
-        flags.print_manifests([zone])
+
+    async def show(client: Client) -> int:
+        zone = await get_zone(client, name, connection.namespace)
+        report(zone)
+        flags.print_manifests([zone.manifest])
         return 0
 
-    run_with_client(connection, run)
+    async def propose(reader: Reader) -> Proposal:
+        zone = await get_zone(reader.client, name, reader.namespace)
+        return Proposal([await _patch(reader.client, zone, build_sources_patch(zone, edits), force, flags)])
+
+    if edits:
+        (step,) = run_change(flags, propose).proposal.steps_of(PatchZone)
+        report(step.result)
+    else:
+        connection = flags.connect()
+        run_with_client(connection, show)
 
 
 def source_rows(zone: Manifest) -> list[tuple[str, str]]:
@@ -88,23 +101,24 @@ def include_command(
 
     Example: `dns-api zone include internal public`
     """
-    connection = flags.connect()
 
-    async def run(client: Client) -> int:
-        zone = await get_zone(client, name, connection.namespace)
-        patch = await build_include_patch(client, zone, None if other == NONE else other)
-        zone = StoredZone.parse(await _patch(client, zone, patch, force, flags))
-        if flags.wait and not flags.dry_run:
-            for problem in await wait_for_included_records(client, zone, flags.timeout_s):
-                typer.echo(f"warning: {problem}", err=True)
-        verb = "would include" if flags.dry_run else "includes"
-        flags.report(f"Zone {ObjectKey.parse(zone)} {verb} {'no other Zone' if other == NONE else f'Zone {other}'}")
-        flags.print_manifests([zone])
-        return 0
+    async def propose(reader: Reader) -> Proposal:
+        zone = await get_zone(reader.client, name, reader.namespace)
+        patch = await build_include_patch(reader.client, zone, None if other == NONE else other)
+        return Proposal([replace(await _patch(reader.client, zone, patch, force, flags), until=_wait_for_copies)])
 
-    run_with_client(connection, run)
+    (step,) = run_change(flags, propose).proposal.steps_of(PatchZone)
+    verb = "would include" if flags.dry_run else "includes"
+    flags.report(f"Zone {step.zone.key} {verb} {'no other Zone' if other == NONE else f'Zone {other}'}")
 
 
-async def _patch(client: Client, zone: Manifest, spec: Manifest, force: bool, flags: WriteFlags) -> Manifest:
-    flags.require_namespace(zone, f"Zone {ObjectKey.parse(zone)}")
-    return await patch_zone(client, zone, spec, force=force or flags.prints_manifests_only, dry_run=flags.dry_run)
+async def _wait_for_copies(client: Client, zone: StoredZone, timeout_s: float) -> list[str]:
+    """Wait for the included records. Those that are left out do not fail the command."""
+    for problem in await wait_for_included_records(client, zone, timeout_s):
+        warn(problem)
+    return []
+
+
+async def _patch(client: Client, zone: StoredZone, spec: Manifest, force: bool, flags: WriteFlags) -> PatchZone:
+    flags.require_namespace(zone, f"Zone {zone.key}")
+    return await PatchZone.build(client, zone, spec, force=force or flags.prints_manifests_only)

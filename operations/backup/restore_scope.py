@@ -21,7 +21,7 @@ from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from kube.objects import ObjectKey, ResourceRef
 from operations.backup.archive import IDENTITIES, RESOURCES, Object, Objects, referenced_secrets
-from operations.change.records import format_diff
+from operations.change.diff import compare_lines
 from operations.output.errors import CommandError
 from operations.read.manifests import class_key, zone_ref_key
 from operations.read.objects import StoredZone, parse_each
@@ -142,7 +142,8 @@ def format_preview(scope: Scope, replaced: Collection[ResourceRef], pruned: Coll
                 after.append(saved)
             else:
                 yield f"{verb} {ref.kind} {key}"
-    yield from format_diff(_record_lines(before, scope), _record_lines(after, scope))
+    for row in compare_lines(_record_lines(before, scope), _record_lines(after, scope)):
+        yield from row.format_lines()
     yield f"Plan: {counts['create']:,} to create, {counts['reset']:,} to reset, {len(pruned):,} to delete"
 
 

@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from kube.text import format_list
 from operations.change.records import Change
-from operations.read.store import Record, is_unpublished
-from zonemodel.name import WireName, to_wire
+from operations.read.store import Record, is_for_child_zone, is_gap_filler, is_unpublished
+from zonemodel.name import APEX, WireName, is_at_or_below, to_wire
 from zonemodel.records import RecordType
 from zonemodel.records.model import name_text
 from zonemodel.rrset import RRset, ZoneData
@@ -18,7 +17,6 @@ _DS: Final = 43
 _ADDRESS_TYPES: Final = frozenset({RecordType.A.code, RecordType.AAAA.code})
 _PARENT_SIDE_TYPES: Final = frozenset({RecordType.NS.code, _DS})
 _HIDING_TYPES: Final = (RecordType.NS, RecordType.DNAME)
-_MAX_LISTED: Final = 5
 
 
 class OcclusionIndex:
@@ -64,18 +62,31 @@ class ZoneAfterChanges:
         after = [*self._kept, *self._written]
         self._before, self._after = _index(records), _index(after)
 
-    def find_occlusion(self, record: Record) -> str | None:
-        """Describe what hides a record, such as "below the delegation of sub.example.com"."""
-        return _find(self._after, record)
-
-    def warnings(self) -> Iterator[str]:
+    def written_in_vain(self) -> Iterator[tuple[Record, str]]:
+        """Yield each written record that is hidden, with a text such as "below the delegation of sub.example.com"."""
         for record in self._written:
-            if occlusion := self.find_occlusion(record):
-                yield f"{record} is not served, because it is {occlusion}; add it to the zone that answers for it"
-        if any(each.type in _HIDING_TYPES for each in self._written):
-            hidden = [str(each) for each in self._kept if self.find_occlusion(each) and not _find(self._before, each)]
-            if hidden:
-                yield f"this change hides {format_list(hidden, _MAX_LISTED)}"
+            if occlusion := _find(self._after, record):
+                yield record, occlusion
+
+    def newly_hidden(self) -> list[Record]:
+        """Return the other records that are answered now, and that the changes hide."""
+        if not any(each.type in _HIDING_TYPES for each in self._written):
+            return []
+        return [each for each in self._kept if _find(self._after, each) and not _find(self._before, each)]
+
+
+def find_answered_below(records: Sequence[Record], domain: str) -> list[Record]:
+    """Return the records that a zone answers itself, and that a zone for the subdomain `domain` would take from it."""
+    if any(each.type is RecordType.NS and each.name != APEX and is_at_or_below(domain, each.fqdn) for each in records):
+        return []  # The subdomain is delegated already.
+    index = _index(records)
+    below = [each for each in records if is_at_or_below(each.fqdn, domain) and not _find(index, each)]
+    # A DS record belongs in the parent, and the manager moves delegations and automatic PTR records to the closest zone.
+    return [each for each in below if (each.fqdn, each.type.code) != (domain, _DS) and not _follows_zone(each)]
+
+
+def _follows_zone(record: Record) -> bool:
+    return is_for_child_zone(record.manifest) or is_gap_filler(record.manifest)
 
 
 def _index(records: Sequence[Record]) -> OcclusionIndex | None:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from controllers.api.condition import Reason
 from controllers.api.group import DELETED_BY_ANNOTATION, RECORD_SETS, with_core_finalizer
@@ -17,14 +17,13 @@ from controllers.api.reverse import PtrChoice
 from controllers.api.routing import ROUTING
 from controllers.api.ttl import DEFAULT_TTL_S
 from kube.client import Client
-from kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound
+from kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
-from kube.timestamp import format_now
 from operations.change.builder import build_record_set
 from operations.change.manifests import FIELD_MANAGER as APPLY_MANAGER
 from operations.change.rejection import explain_rejection
-from operations.output.errors import CommandError
+from operations.output.errors import CommandError, StalePlanError
 from operations.output.progress import ProgressCallback, counted, ignore_progress
 from operations.read.conditions import (
     ConditionGoal,
@@ -34,7 +33,8 @@ from operations.read.conditions import (
 )
 from operations.read.glue import Glue
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.reader import Reader, is_partial
+from operations.read.objects import parse_meta
+from operations.read.reader import is_partial
 from operations.read.routing import NO_EDIT, RoutingEdit, edit_routing
 from operations.read.store import (
     DISABLED,
@@ -55,9 +55,6 @@ from zonemodel.name import APEX, OwnerName, owner_fqdn
 from zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
 from zonemodel.records.model import name_text
 from zonemodel.records.rdata import canonical_rdata
-
-if TYPE_CHECKING:
-    from operations.change.predict.report import PlanReport
 
 REPLACEMENT_TIMEOUT_S: Final = 60
 ALIAS_GRACE_S: Final = 15
@@ -86,37 +83,9 @@ class Change:
         return self.old or self.glue
 
     @property
-    def served_after(self) -> Record | None:
-        return self.new or self.glue
-
-    def format_lines(self) -> list[str]:
-        """Return the records that stop and start being served."""
-        return (
-            format_diff(self._lines_of(self.old), self._lines_of(self.new))
-            + self.format_comment()
-            + self.format_ptr_choice()
-        )
-
-    def _lines_of(self, record: Record | None) -> list[str]:
-        shown = [record, self.glue] if record is None or record.disabled else [record]
-        return [line for each in shown if each for line in each.format_lines()]
-
-    @property
     def removes_records(self) -> bool:
         """Whether the change deletes or disables a RecordSet."""
         return self.new is None or (self.new.disabled and self.old is not None and not self.old.disabled)
-
-    def format_comment(self) -> list[str]:
-        """Return a line if the record gets another comment."""
-        if self.new is None or self.new.comment == (self.old.comment if self.old else ""):
-            return []
-        return [f"~ {self.new} ; {self.new.comment}" if self.new.comment else f"~ {self.new} has no comment"]
-
-    def format_ptr_choice(self) -> list[str]:
-        """Return a line if the record opts in to or out of automatic PTR records."""
-        if self.new is None or self.new.ptr_choice == (self.old.ptr_choice if self.old else PtrChoice.AUTO):
-            return []
-        return [f"~ {self.new} automatic PTR: {self.new.ptr_choice}"]
 
     def with_ptr_choice(self, choice: PtrChoice | None) -> Change:
         """Also set whether PTR records should point to the new record. None keeps that. Raises InputError."""
@@ -129,13 +98,6 @@ class Change:
     def with_comment(self, text: str | None) -> Change:
         """Also set the comment of the new record. None keeps it, and empty text removes it."""
         return self if text is None or self.new is None else replace(self, new=self.new.with_comment(text))
-
-
-def format_diff(before: Sequence[str], after: Sequence[str]) -> list[str]:
-    """Mark the removed lines with - and the added ones with +. Lines that start with the same name are adjacent."""
-    old, new = set(before), set(after)
-    lines = [f"- {each}" for each in before if each not in new] + [f"+ {each}" for each in after if each not in old]
-    return sorted(lines, key=lambda line: line.split(" ", 2)[1].split(".")[::-1])
 
 
 class ZoneEditor:
@@ -257,13 +219,8 @@ class ZoneEditor:
         old = self.find(name, kind)
         body = self._build_body(name, kind, values, old)
         replaced = [] if old else self.excluded_by(name, kind)
-        if kind is RecordType.CNAME and not old and self._glue_at(name):
-            raise InputError(
-                "type", f"{self._glue_at(name)[0].fqdn} is a name server of the zone, so it cannot be a CNAME"
-            )
-        for other in replaced:
-            if not _are_interchangeable(kind, other.type):
-                raise InputError("type", f"a CNAME cannot share its name with other records; delete {other} first")
+        if not old:
+            self._require_replaceable(name, kind, replaced)
 
         options = options_without_alias(old)
         if ttl:
@@ -279,6 +236,14 @@ class ZoneEditor:
         if replaced and not old:  # The comment usually describes the name rather than the type.
             change = change.with_comment(replaced[0].comment)
         return [change, *map(self.remove, replaced)]
+
+    def _require_replaceable(self, name: OwnerName, kind: RecordType, others: Sequence[Record]) -> None:
+        """Let a new record displace only those that serve the same purpose, which is to give the name addresses."""
+        if kind is RecordType.CNAME and (glue := self._glue_at(name)):
+            raise InputError("type", f"{glue[0].fqdn} is a name server of the zone, so it cannot be a CNAME")
+        for other in others:
+            if not _are_interchangeable(kind, other.type):
+                raise InputError("type", f"a CNAME cannot share its name with other records; delete {other} first")
 
     def set_alias(
         self, name: OwnerName, target: str, ttl: int | None = None, kinds: Sequence[RecordType] = ADDRESSES
@@ -298,16 +263,16 @@ class ZoneEditor:
         # A provider that flattens CNAMEs needs no other kind of alias.
         if RecordType.CNAME in wanted:
             return self.set(name, RecordType.CNAME, [f"{target}."], ttl)
-        changes = []
-        for kind, fields in wanted.items():
-            old = self.find(name, kind)
-            options = options_without_alias(old) | fields["options"]
-            if old and not old.alias:  # Its weights and health check are about the values that the alias replaces.
-                options.pop(ROUTING, None)
-            changes.append(self.put(name, kind, fields | {"options": options}))
-        return changes + [
-            self.remove(each) for each in predecessors if each.type is RecordType.CNAME and not each.disabled
-        ]
+        cnames = [each for each in predecessors if each.type is RecordType.CNAME and not each.disabled]
+        return [*(self._put_alias(name, kind, fields) for kind, fields in wanted.items()), *map(self.remove, cnames)]
+
+    def _put_alias(self, name: OwnerName, kind: RecordType, fields: Manifest) -> Change:
+        """Keep the options of the existing record, except for weights and health checks of the values that go."""
+        old = self.find(name, kind)
+        options = options_without_alias(old) | fields["options"]
+        if old and not old.alias:
+            options.pop(ROUTING, None)
+        return self.put(name, kind, fields | {"options": options})
 
     def _build_alias(self, name: OwnerName, kind: RecordType, target: str, ttl: int) -> dict[str, Any]:
         """Return the spec fields of an alias in the provider's style. An unchanged target keeps its settings."""
@@ -476,90 +441,55 @@ def options_for_numeric_ttl(record: Record | None) -> dict[str, Any]:
 
 async def _write(client: Client, change: Change, manager: str | None = None, *, dry_run: bool = False) -> Change:
     """Write one change, provided that only the status has changed since `change.old` was read."""
-    record, key = change.record, change.record.key._asdict()
-    manifest = record.manifest
+    record = change.record
     while True:
         try:
             if change.new is None:
-                version = manifest["metadata"]["resourceVersion"]
-                if manager and not dry_run:
-                    patch = {"metadata": {"resourceVersion": version, "annotations": {DELETED_BY_ANNOTATION: manager}}}
-                    with suppress(Forbidden, Invalid, NotFound):  # The history must not block a change.
-                        version = (await client.patch_merge(RECORD_SETS, patch, **key))["metadata"]["resourceVersion"]
-                with suppress(NotFound):
-                    await client.delete(RECORD_SETS, **key, resource_version=version, dry_run=dry_run)
+                await _delete(client, record, manager, dry_run=dry_run)
                 return change
             if change.old:
-                stored = await client.update(RECORD_SETS, manifest, dry_run=dry_run, field_manager=manager)
+                stored = await client.update(RECORD_SETS, record.manifest, dry_run=dry_run, field_manager=manager)
             else:
-                stored = await _create(client, manifest, manager, dry_run=dry_run)
+                stored = await _create(client, record.manifest, manager, dry_run=dry_run)
             return replace(change, new=replace(record, manifest=stored))
         except Invalid as error:
             raise explain_rejection(error, record) from error
-        except Conflict:
-            if "uid" not in manifest["metadata"]:
-                raise
-            read, live = manifest["metadata"], (await client.get(RECORD_SETS, **key))["metadata"]
-            if read == live or any(read.get(each) != live.get(each) for each in ("uid", "generation", "labels")):
-                raise
-            manifest = {**manifest, "metadata": live}
-            if change.old and change.old.comment != record.comment:
-                manifest = replace(record, manifest=manifest).with_comment(record.comment).manifest
-            if change.old and change.old.ptr_choice != record.ptr_choice:
-                manifest = replace(record, manifest=manifest).with_ptr_choice(record.ptr_choice).manifest
+        except (AlreadyExists, Conflict) as error:
+            rebased = await _rebase(client, record, change.old) if change.old else None
+            if rebased is None:
+                raise StalePlanError(f"{record} changed after the plan was made", "try again") from error
+            record = rebased
+
+
+async def _rebase(client: Client, record: Record, old: Record) -> Record | None:
+    """Return `record` with the stored metadata, or None if someone has edited the RecordSet since it was `old`."""
+    stored = await client.get(RECORD_SETS, **record.key._asdict())
+    rebased = replace(record, manifest=record.manifest | {"metadata": stored["metadata"]})
+    read, live = record.meta, rebased.meta
+    is_edited = (read.uid, read.generation, read.labels) != (live.uid, live.generation, live.labels)
+    if is_edited or read.resource_version == live.resource_version:
+        return None
+    if record.comment != old.comment:
+        rebased = rebased.with_comment(record.comment)
+    if record.ptr_choice != old.ptr_choice:
+        rebased = rebased.with_ptr_choice(record.ptr_choice)
+    return rebased
+
+
+async def _delete(client: Client, record: Record, manager: str | None, *, dry_run: bool) -> None:
+    key, version = record.key._asdict(), record.meta.resource_version
+    if manager and not dry_run:
+        patch = {"metadata": {"resourceVersion": version, "annotations": {DELETED_BY_ANNOTATION: manager}}}
+        with suppress(Forbidden, Invalid, NotFound):  # The history must not block a change.
+            version = parse_meta(await client.patch_merge(RECORD_SETS, patch, **key)).resource_version
+    with suppress(NotFound):
+        await client.delete(RECORD_SETS, **key, resource_version=version, dry_run=dry_run)
 
 
 async def _create(client: Client, manifest: Manifest, manager: str | None, *, dry_run: bool) -> Manifest:
     if manager == APPLY_MANAGER:  # `dns-api apply` can change only the fields that it applied without --force.
         return await client.apply(RECORD_SETS, with_core_finalizer(manifest), manager=manager, dry_run=dry_run)
     return await client.create(RECORD_SETS, manifest, dry_run=dry_run, field_manager=manager)
-
-
-async def plan_changes(reader: Reader, changes: Sequence[Change]) -> PlanReport | None:
-    """Validate changes on the API server, which raises KubeError, and predict their effect as `dns-api plan` does.
-
-    Returns None if the user cannot read the objects that the prediction needs.
-    """
-    # These are slow to import, and most commands do not plan.
-    from controllers.api.record_set import parse_record_set
-    from controllers.core.zoneunit.dry_run import make_plan
-    from operations.change.predict.derived import has_followers, predict_derived
-    from operations.change.predict.dry_run import PARSERS, parse_state
-    from operations.change.predict.name_servers import reject_name_server_redirects
-    from operations.change.predict.report import PlanReport
-
-    checked, now = [await _write(reader.client, each, dry_run=True) for each in changes], format_now()
-    try:
-        objects = {ref: await reader.list_objects(ref) for ref in PARSERS}
-    except Forbidden:
-        return None
-    # ZoneUnit items stay as they are without their RecordSets, so programmed ones at other names need no evaluation.
-    # Only a delegation can affect another zone.
-    zones, names = {zone_ref_key(each.record.manifest) for each in changes}, {each.record.name for each in changes}
-    delegates = any(each.record.type is RecordType.NS for each in changes)
-
-    def is_related(obj: Manifest) -> bool:
-        if zone_ref_key(obj) not in zones:
-            return delegates
-        return obj["spec"]["name"] in names or summarize_status(obj) != LIVE
-
-    before = parse_state(objects | {RECORD_SETS: list(filter(is_related, objects[RECORD_SETS]))})
-    claims = dict(before.record_sets)
-    for each in checked:
-        metadata = each.record.manifest["metadata"] | ({} if each.new else {"deletionTimestamp": now})
-        claims[each.record.key] = parse_record_set({**each.record.manifest, "metadata": metadata})
-    for copy in find_overridden_copies(objects[RECORD_SETS], [each.new for each in checked if each.new]):
-        claims[ObjectKey.parse(copy)] = parse_record_set(
-            {**copy, "metadata": copy["metadata"] | {"deletionTimestamp": now}}
-        )
-    named = [each.new.key for each in checked if each.new]
-    plan = make_plan(before, replace(before, record_sets=claims), named)
-    derived = []
-    if has_followers(before, plan):
-        everything = parse_state({RECORD_SETS: objects[RECORD_SETS]}).record_sets
-        old, new = (replace(before, record_sets=each) for each in (everything, {**everything, **claims}))
-        derived = predict_derived(old, new, plan)
-    return PlanReport(reject_name_server_redirects(plan, before), (), (), (), derived=derived)
 
 
 def find_overridden_copies(record_sets: Sequence[Manifest], new: Sequence[Record]) -> list[Manifest]:
@@ -580,16 +510,12 @@ async def apply_changes(
     changes: Sequence[Change],
     manager: str | None = None,
     *,
-    is_checked: bool = False,
     on_progress: ProgressCallback = ignore_progress,
 ) -> list[Change]:
-    """Write changes and return them as stored. Raises Conflict or AlreadyExists after a concurrent edit.
+    """Write changes and return them as stored. Raises StalePlanError after a concurrent edit.
 
     Deletions come last, so that providers swap a record and its replacement atomically.
-    Set `is_checked` if `check_changes` has already passed.
     """
-    if len(changes) > 1 and not is_checked:  # Do not stop halfway because of an invalid or forbidden change.
-        await check_changes(client, changes, manager)
     writes = [each for each in changes if each.new]
     write = counted(partial(_write, client, manager=manager), "record sets saved", len(writes), on_progress)
     written = await map_concurrently(write, writes, MAX_CONCURRENT_WRITES)
@@ -598,17 +524,10 @@ async def apply_changes(
     return written + deletions
 
 
-async def check_changes(
-    client: Client,
-    changes: Sequence[Change],
-    manager: str | None = None,
-    on_progress: ProgressCallback = ignore_progress,
-) -> None:
-    """Validate and authorize changes on the API server without making them. Raises KubeError."""
+async def check_changes(client: Client, changes: Sequence[Change], manager: str | None = None) -> list[Change]:
+    """Return changes as the API server would store them. Raises CommandError or KubeError if it would not."""
     check = partial(_write, client, manager=manager, dry_run=True)
-    await map_concurrently(
-        counted(check, "record sets checked", len(changes), on_progress), changes, MAX_CONCURRENT_WRITES
-    )
+    return await map_concurrently(check, changes, MAX_CONCURRENT_WRITES)
 
 
 async def _delete_predecessors(

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
-from typing import Final
+from typing import Final, TypeVar
 
 from controllers.api.group import ZONES
 from kube.client import Client
 from kube.errors import Forbidden
 from kube.objects import ObjectKey
-from operations.change.records import Change, discard_rejected, wait_for_changes
-from operations.output.errors import CommandError
+from kube.ratelimit import map_concurrently
+from operations.change.proposal import Wait
+from operations.change.records import MAX_CONCURRENT_WRITES, Change, discard_rejected, wait_for_changes
+from operations.output.errors import CommandError, NotInEffectError
 from operations.output.notices import inform
-from operations.output.progress import ProgressCallback
+from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.conditions import WaitState
 from operations.read.manifests import Manifest
 from operations.read.reader import is_partial
@@ -24,9 +26,10 @@ from operations.read.store import (
 from operations.read.waiting import wait_for
 
 PROGRESS_DELAY_S: Final = 3
+_T = TypeVar("_T")
 
 
-async def with_progress(waiting: Awaitable[list[str]]) -> list[str]:
+async def with_progress(waiting: Awaitable[_T]) -> _T:
     notice = "waiting for the provider; Ctrl-C stops waiting but keeps the change"
     timer = asyncio.get_running_loop().call_later(PROGRESS_DELAY_S, inform, notice)
     try:
@@ -36,19 +39,46 @@ async def with_progress(waiting: Awaitable[list[str]]) -> list[str]:
 
 
 def wait_error(problems: Sequence[str], *, discarded: bool = False) -> CommandError:
-    outcome = "was rejected" if discarded else "is saved but has not taken effect; see `dns-api doctor`"
-    return CommandError("\n  ".join([f"the change {outcome}", *problems]))
+    if discarded:
+        return CommandError("\n  ".join(["the change was rejected", *problems]))
+    summary = "the change is saved but has not taken effect; see `dns-api doctor`"
+    return NotInEffectError("\n  ".join([summary, *problems]))
+
+
+def as_wait(find_problems: Callable[[float], Awaitable[list[str]]]) -> Wait:
+    """Adapt a function that waits for some seconds, and returns a message for each thing that is not in effect."""
+
+    async def wait(timeout_s: float) -> None:
+        if problems := await find_problems(timeout_s):
+            raise wait_error(problems)
+
+    return wait
+
+
+async def wait_for_all(waits: Sequence[Callable[[], Awaitable[None]]]) -> None:
+    """Let every wait finish, since each takes back its own rejected objects. Then raise their errors as one."""
+
+    async def attempt(wait: Callable[[], Awaitable[None]]) -> CommandError | None:
+        try:
+            await wait()
+        except CommandError as error:
+            return error
+        return None
+
+    errors = [each for each in await map_concurrently(attempt, waits, MAX_CONCURRENT_WRITES) if each]
+    if errors:
+        is_pending = all(isinstance(each, NotInEffectError) for each in errors)
+        raise (NotInEffectError if is_pending else CommandError)("\n".join(map(str, errors)))
 
 
 async def wait_unless_blocked(
     client: Client,
     zone: Manifest,
     written: Sequence[Change],
-    operation: str,
     timeout_s: float,
     *,
     discard: bool = False,
-    on_progress: ProgressCallback | None = None,
+    on_progress: ProgressCallback = ignore_progress,
 ) -> None:
     """Wait until changes are served. Raises CommandError on timeout, or as soon as the change guard blocks them.
 
@@ -66,20 +96,17 @@ async def wait_unless_blocked(
                 return guard_message(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()))
         return ""
 
-    if on_progress:
-        served = asyncio.create_task(wait_for_changes(client, written, timeout_s, on_progress))
-    else:
-        served = asyncio.create_task(with_progress(wait_for_changes(client, written, timeout_s)))
+    served = asyncio.create_task(wait_for_changes(client, written, timeout_s, on_progress))
     blocked = asyncio.create_task(find_block())
     try:
         await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)
         if not served.done() and (message := blocked.result()):
             command = f"dns-api zone confirm {ObjectKey.parse(zone)}"
-            raise CommandError(f"the {operation} is saved but needs confirmation; run `{command}`\n  {message}")
+            raise NotInEffectError(f"the change is saved but needs confirmation; run `{command}`\n  {message}")
         if problems := await served:
             discarded = await discard_rejected(client, written) if discard else []
             if discarded and len(written) > len(discarded):
-                raise CommandError("\n  ".join([f"the {operation} is saved, except for these records:", *problems]))
+                raise CommandError("\n  ".join(["the change is saved, except for these records:", *problems]))
             raise wait_error(problems, discarded=bool(discarded))
     finally:
         served.cancel()

@@ -1,4 +1,4 @@
-"""Planning and writing an import: create the zone if necessary, and make it equal to the source."""
+"""Proposing and verifying an import: create the zone if necessary, and make it equal to the source."""
 
 from __future__ import annotations
 
@@ -13,52 +13,49 @@ from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.probe.address import parse_server
 from controllers.providers.shared.source_zone import SkipReason, SourceZone
 from kube.client import Client
-from kube.errors import AlreadyExists, Conflict, Forbidden, NotFound
+from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
-from operations.change.audit import find_change_warnings
 from operations.change.builder import Apex, ImportTarget, ZoneImportError, read_apex, source_header
+from operations.change.diff import Row, Section, compare_lines, compare_remarks
 from operations.change.manifests import FIELD_MANAGER
+from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from operations.change.records import (
     Change,
     ZoneEditor,
     apply_changes,
     check_changes,
     find_overridden_copies,
-    format_diff,
     is_served,
 )
 from operations.change.waiting import wait_error, wait_unless_blocked
 from operations.diagnose.verify import Comparison, VerifyRequest, relies_on_delegation, verify_zone
 from operations.diagnose.zone_servers import list_ready_servers
-from operations.imports.convergence import RecordsPlan, format_glue, format_header, plan_records
+from operations.imports.convergence import Convergence, format_glue, format_header, plan_records
 from operations.imports.importer import ZoneImport, import_zone
 from operations.output.errors import CommandError
 from operations.output.notices import warn
 from operations.output.progress import ProgressCallback
 from operations.read.apex import is_hosted
-from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.connection import RFC2136
 from operations.read.glue import Glue, build_glue, glue_of, header_of, read_zone_class
 from operations.read.manifests import Manifest, class_key
+from operations.read.objects import StoredZone
 from operations.read.providers import find_registration
-from operations.read.reader import CachingReader
-from operations.read.store import Record, find_owner, format_keys, list_records, require_writable
+from operations.read.reader import Reader, fetch_zone
+from operations.read.store import Record, find_owner, list_records, require_writable, short_name
 from operations.read.views import server_group_of
 from operations.read.waiting import wait_for
 from operations.zones.connection import ServerConnection, uses_own_server
+from operations.zones.creation import CreateZone
 from operations.zones.lifecycle import (
     NoZoneClassError,
     ZoneRequest,
-    build_zone,
-    create_zone,
     find_zone,
     is_dedicated,
     parse_name_server,
-    warn_about_public_reverse_zones,
     zones_of_class,
 )
-from operations.zones.waiting import wait_for_new_zone
 from zonemodel.rrset import ZoneData
 
 _SERIAL_RANGE: Final = 2**32
@@ -80,49 +77,95 @@ class ImportOptions:
 
 
 @dataclass(frozen=True, slots=True)
-class ImportPlan:
-    """Everything that an import writes.
+class PatchHeader(Step):
+    """Give a zone's class the SOA and NS records of a source. `parameters` is a merge patch, which can be empty."""
+
+    zone: StoredZone
+    parameters: Manifest
+
+    def effects(self) -> Sequence[Effect]:
+        return ()
+
+    def sections(self) -> Sequence[Section]:
+        return ()  # What is served also depends on the RecordSets, so their step shows it.
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        await self._patch(client, dry_run=True)
+        return ()
+
+    async def write(self, context: WriteContext) -> None:
+        await self._patch(context.client, dry_run=False)
+
+    async def _patch(self, client: Client, *, dry_run: bool) -> None:
+        if self.parameters:
+            patch = {"spec": {"parameters": self.parameters}}
+            await client.patch_merge(ZONE_CLASSES, patch, **self.zone.class_key._asdict(), dry_run=dry_run)
+
+
+@dataclass(frozen=True, slots=True)
+class ImportRecords(Step):
+    """Write the RecordSets of a source, which can be very many. `rows` has what stops and starts being served."""
+
+    zone: StoredZone
+    records: Convergence
+    rows: Sequence[Row]
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone, self.records.changes)]
+
+    def sections(self) -> Sequence[Section]:
+        return [Section(self.rows)]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        changes = self.records.changes
+        knows_rules = find_registration(self.zone.spec.provider.name) is not None
+        if knows_rules and not is_thorough:
+            changes = _sample_creations(changes)
+        validated = await check_changes(client, changes, FIELD_MANAGER)
+        zone_exists = bool(self.zone.meta.uid)
+        return validated if zone_exists else ()
+
+    async def write(self, context: WriteContext) -> Wait | None:
+        client, on_progress = context.client, context.on_progress
+        zone = await fetch_zone(client, self.zone.key)  # An earlier step may have created it.
+        written = await apply_changes(client, self.records.changes, FIELD_MANAGER, on_progress=on_progress)
+        # An earlier import may have been interrupted before its records were served.
+        written += (Change(each, each) for each in self.records.unchanged)
+
+        async def wait(timeout_s: float) -> None:
+            await wait_unless_blocked(client, zone, written, timeout_s, on_progress=on_progress)
+            if problems := await wait_for(client, ZONES, [zone.manifest], is_served, timeout_s):
+                raise wait_error(problems)
+
+        return wait
+
+
+@dataclass(frozen=True, slots=True)
+class ProposedImport:
+    """A proposal, and what has become of the source's records.
 
     Attributes:
-        zone: The existing Zone, or the manifest of the new one.
-        new_objects: The result of `build_zone`, or nothing if the Zone exists.
-        parameters: A merge patch for the parameters of the existing ZoneClass. Empty if it stays as it is.
-        lines: The served records that are removed and added.
-        deferred: The number of aliases that can be planned only after the provider has created the zone.
-        connection: The server that the new Zone is connected to, if any.
-        findings: The records that would not work after the import into an existing Zone.
+        zone: The existing or the new Zone.
+        deferred: The number of aliases that can be proposed only after the provider has created the zone.
     """
 
-    zone: Manifest
-    new_objects: Sequence[Manifest]
-    parameters: Manifest
+    proposal: Proposal
+    zone: StoredZone
     result: ZoneImport
-    records: RecordsPlan
-    lines: Sequence[str]
     deferred: int
-    connection: ServerConnection | None = None
-    findings: Sequence[str] = ()
 
 
-async def carry_out_import(
-    client: Client, plan: ImportPlan, options: ImportOptions, on_progress: ProgressCallback
-) -> Comparison | None:
-    """Check and write a plan, and compare the answers. Returns None if there is nothing to compare, or no way to."""
-    await _check(client, plan, on_progress, is_thorough=options.dry_run)
-    if options.dry_run:
-        return None
-    zone = await _write(client, plan, options.timeout_s, on_progress)
-    return None if plan.deferred else await _compare(client, zone, options.verify, on_progress)
-
-
-async def plan_import(client: Client, source: SourceZone, request: ZoneRequest, options: ImportOptions) -> ImportPlan:
-    """Plan the writes that make a zone equal to `source`. Nothing is written.
+async def propose_import(
+    reader: Reader, source: SourceZone, request: ZoneRequest, options: ImportOptions
+) -> ProposedImport:
+    """Propose the writes that make a zone equal to `source`.
 
     Raises:
         CommandError: The Zone exists, and the request contradicts its settings.
         ZoneImportError: The source cannot be expressed as a zone.
         KubeError: A request failed.
     """
+    client = reader.client
     request = replace(request, apex=_requested_apex(source, request))
     if source.is_fragment:
         await _require_existing(client, request)
@@ -133,7 +176,8 @@ async def plan_import(client: Client, source: SourceZone, request: ZoneRequest, 
     result = import_zone(source, target, options.limit)
     adoption = result.zone_manifests[-1]["spec"].get("adoption")
     if adoption:
-        _adopt(zone, adoption, is_new=destination.is_new)
+        destination = _adopt(destination, adoption)
+        zone = destination.zone
 
     if request.with_class:
         request = replace(request, apex=_complete_apex(request.apex, zone_class))
@@ -145,14 +189,13 @@ async def plan_import(client: Client, source: SourceZone, request: ZoneRequest, 
         header = await _plan_header(client, zone, zone_class, request)
         old_glue = glue_of(zone_class, request.domain)
 
-    reader = CachingReader(client, request.namespace)
     listed = await reader.list_record_sets([ObjectKey.parse(zone)])
     records = await list_records(client, [zone], request.namespace, listed)
     new_glue = old_glue if header.glue is None else header.glue
     editor = ZoneEditor(zone, records, request.namespace, glue=new_glue)
     planned = plan_records(result, editor, prune=options.prune)
     overridden = _find_overridden(records, planned.changes)
-    lines = _format_changes(editor.records, planned.changes, old_glue, header, overridden)
+    rows = _compare_served(editor.records, planned.changes, old_glue, header, overridden)
 
     # An alias within the zone needs the zone's ID, which the provider has yet to assign.
     deferred = [each for each in result.skipped if each.reason is SkipReason.ZONE_ID] if destination.is_new else []
@@ -163,28 +206,42 @@ async def plan_import(client: Client, source: SourceZone, request: ZoneRequest, 
         skipped=(*(each for each in result.skipped if each not in deferred), *planned.skipped),
         warnings=(*result.warnings, *warnings),
     )
-    new_objects, connection = destination.new_objects, destination.connection
-    # The importer has already given the warnings that admission would.
-    findings = [] if destination.is_new else await find_change_warnings(reader, planned.changes, after_admission=True)
-    return ImportPlan(zone, new_objects, header.parameters, result, planned, lines, len(deferred), connection, findings)
+    steps: list[Step] = [PatchHeader(zone, header.parameters), ImportRecords(zone, planned, rows)]
+    title = f"Import into Zone {short_name(zone.key)}"
+    if destination.creation:
+        steps.insert(0, destination.creation)
+        title = f"Import into the new {destination.creation}"
+    notes = list(_explain(destination, header, kept=len(planned.extra), deferred=len(deferred)))
+    return ProposedImport(Proposal(steps, title, notes, is_linted=True), zone, result, len(deferred))
+
+
+def _explain(destination: _Destination, header: _HeaderPlan, *, kept: int, deferred: int) -> Iterator[str]:
+    if destination.creation and (connection := destination.creation.request.connection):
+        yield f"Server: changes are sent to {connection.address}, with the key {connection.key.name}"
+    if serial := header.parameters.get("soa", {}).get("minSerial"):
+        zone_class = short_name(destination.zone.class_key)
+        yield f"SOA: the serial is at least {serial} (soa.minSerial of ZoneClass {zone_class})"
+    if deferred:
+        yield f"Then: {pluralize(deferred, 'alias record set')} to create, once the provider has created the zone"
+    if kept:
+        yield f"Kept: {pluralize(kept, 'record set')} not in the source; --prune deletes them"
 
 
 @dataclass(frozen=True, slots=True)
 class _Destination:
     """The Zone that receives an import. `zone_class` is None if the user cannot read it."""
 
-    zone: Manifest
+    zone: StoredZone
     zone_class: ZoneClass | None
-    new_objects: Sequence[Manifest] = ()
-    connection: ServerConnection | None = None
+    creation: CreateZone | None = None
 
     @property
     def is_new(self) -> bool:
-        return bool(self.new_objects)
+        return self.creation is not None
 
     @property
     def creates_class(self) -> bool:
-        return len(self.new_objects) > 1
+        return self.creation is not None and self.creation.creates_class
 
 
 async def _require_existing(client: Client, request: ZoneRequest) -> None:
@@ -207,7 +264,7 @@ async def _find_destination(client: Client, request: ZoneRequest, options: Impor
         _require_same_settings(existing, request)
         return _Destination(existing, await read_zone_class(client, existing))
     try:
-        *new_classes, zone = await build_zone(client, request)
+        creation = await CreateZone.build(client, request, delegate=False)
     except NoZoneClassError:
         if request.provider != RFC2136:
             raise
@@ -216,10 +273,12 @@ async def _find_destination(client: Client, request: ZoneRequest, options: Impor
             fix = f"import with --axfr and --tsig-keys, or first run `{connect}`"
             raise CommandError(f"no server is connected for {request.domain}; {fix}") from None
         request = replace(request, connection=source)
-        *new_classes, zone = await build_zone(client, request)
-    zone_class = _parse_new_class(new_classes[0]) if new_classes else await read_zone_class(client, zone)
-    await warn_about_public_reverse_zones(client, request)
-    return _Destination(zone, zone_class, [*new_classes, zone], request.connection)
+        creation = await CreateZone.build(client, request, delegate=False)
+    zone = creation.zone
+    zone_class = (
+        _parse_new_class(creation.objects[0]) if creation.creates_class else await read_zone_class(client, zone)
+    )
+    return _Destination(zone, zone_class, replace(creation, precedes_records=True))
 
 
 def _requested_apex(source: SourceZone, request: ZoneRequest) -> Apex:
@@ -228,7 +287,7 @@ def _requested_apex(source: SourceZone, request: ZoneRequest) -> Apex:
     return read_apex(ZoneData(source.origin, tuple(source.rrsets))).with_name_servers(servers)
 
 
-def _without_skipped(record_sets: Sequence[Manifest], planned: RecordsPlan) -> tuple[Manifest, ...]:
+def _without_skipped(record_sets: Sequence[Manifest], planned: Convergence) -> tuple[Manifest, ...]:
     skipped = {(each.name, each.type) for each in planned.skipped}
     return tuple(each for each in record_sets if (each["spec"]["name"], each["spec"]["type"]) not in skipped)
 
@@ -261,13 +320,17 @@ def _require_same_settings(zone: Manifest, request: ZoneRequest) -> None:
         raise CommandError(f"Zone {key} exists with the provider {provider}; {fix}")
 
 
-def _adopt(zone: Manifest, adoption: Manifest, *, is_new: bool) -> None:
+def _adopt(destination: _Destination, adoption: Manifest) -> _Destination:
     """Make a Zone refer to the cloud zone that the records come from."""
-    if is_new:
-        zone["spec"]["adoption"] = adoption
-    elif zone["spec"].get("adoption") != adoption:
+    if destination.creation:
+        *classes, zone = destination.creation.objects
+        adopting = zone | {"spec": zone["spec"] | {"adoption": adoption}}
+        creation = replace(destination.creation, objects=[*classes, adopting])
+        return replace(destination, zone=creation.zone, creation=creation)
+    if destination.zone.spec.adoption != adoption:
         problem = "exists and does not adopt the source"
-        raise CommandError(f"Zone {ObjectKey.parse(zone)} {problem}; set its spec.adoption, or choose another --name")
+        raise CommandError(f"Zone {destination.zone.key} {problem}; set its spec.adoption, or choose another --name")
+    return destination
 
 
 def import_target(zone: Manifest) -> ImportTarget:
@@ -370,9 +433,9 @@ def _find_overridden(records: Sequence[Record], changes: Sequence[Change]) -> li
     return [each for each in records if each.key in keys]
 
 
-def _format_changes(
+def _compare_served(
     records: Sequence[Record], changes: Sequence[Change], glue: Glue, header: _HeaderPlan, overridden: Sequence[Record]
-) -> list[str]:
+) -> list[Row]:
     deleted = {each.record.key for each in changes if not each.new}
     remaining = [each for each in records if each.key not in deleted] + [each.new for each in changes if each.new]
     before = [*header.old_lines, *format_glue(glue, records)]
@@ -381,47 +444,7 @@ def _format_changes(
     for change in changes:
         before += change.old.format_lines() if change.old else ()
         after += change.new.format_lines() if change.new else ()
-    return format_diff(before, after) + [line for each in changes for line in each.format_comment()]
-
-
-def format_import_plan(plan: ImportPlan) -> Iterator[str]:
-    key, zone_class = format_keys([ObjectKey.parse(plan.zone), class_key(plan.zone)])
-    changes = plan.records.changes
-    if plan.new_objects:
-        new = "the new " if len(plan.new_objects) > 1 else ""
-        yield f"Import into the new Zone {key}, with {new}ZoneClass {zone_class}:"
-    else:
-        yield f"Import into Zone {key}:"
-    if plan.connection:
-        yield f"  changes are sent to {plan.connection.address}, with the key {plan.connection.key.name}"
-    yield from (f"  {line}" for line in plan.lines)
-    if serial := plan.parameters.get("soa", {}).get("minSerial"):
-        yield f"  the serial is at least {serial} (soa.minSerial of ZoneClass {zone_class})"
-    yield from (f"  warning: {each}" for each in plan.findings)
-    created, deleted = sum(not each.old for each in changes), sum(not each.new for each in changes)
-    yield f"Plan: {created:,} to create, {len(changes) - created - deleted:,} to change, {deleted:,} to delete"
-    if plan.deferred:
-        yield f"Then: {pluralize(plan.deferred, 'alias record set')} to create, once the provider has created the zone"
-    if plan.records.extra:
-        yield f"Kept: {pluralize(len(plan.records.extra), 'record set')} not in the source; --prune deletes them"
-
-
-async def _patch_class(client: Client, plan: ImportPlan, *, dry_run: bool) -> None:
-    if plan.parameters:
-        patch = {"spec": {"parameters": plan.parameters}}
-        await client.patch_merge(ZONE_CLASSES, patch, **class_key(plan.zone)._asdict(), dry_run=dry_run)
-
-
-async def _check(client: Client, plan: ImportPlan, on_progress: ProgressCallback, *, is_thorough: bool) -> None:
-    """Let the API server validate and authorize the writes before the first one is made."""
-    if plan.new_objects:
-        await create_zone(client, plan.new_objects, plan.connection, dry_run=True)
-    await _patch_class(client, plan, dry_run=True)
-    changes = plan.records.changes
-    knows_rules = find_registration(plan.zone["spec"]["provider"]["name"]) is not None
-    if knows_rules and not is_thorough:
-        changes = _sample_creations(changes)
-    await check_changes(client, changes, FIELD_MANAGER, on_progress)
+    return compare_lines(before, after) + compare_remarks(changes)
 
 
 def _sample_creations(changes: Sequence[Change]) -> list[Change]:
@@ -433,35 +456,12 @@ def _sample_creations(changes: Sequence[Change]) -> list[Change]:
     return [*samples.values(), *(each for each in changes if each.old)]
 
 
-async def _write(client: Client, plan: ImportPlan, timeout_s: float, on_progress: ProgressCallback) -> Manifest:
-    """Carry out a plan, wait until it is served, and return the Zone."""
-    zone = plan.zone
-    if plan.new_objects:
-        zone = await create_zone(client, plan.new_objects, plan.connection)
-        await wait_for_new_zone(client, zone, _is_accepted, timeout_s)
-    await _patch_class(client, plan, dry_run=False)
-    try:
-        written = await apply_changes(
-            client, plan.records.changes, FIELD_MANAGER, is_checked=True, on_progress=on_progress
-        )
-    except (AlreadyExists, Conflict) as error:
-        raise CommandError(f"a record changed after the plan was made; import again\n  {error.message}") from error
-    # An earlier import may have been interrupted before its records were served.
-    unchanged = [Change(each, each) for each in plan.records.unchanged]
-    await wait_unless_blocked(client, zone, [*written, *unchanged], "import", timeout_s, on_progress=on_progress)
-    if problems := await wait_for(client, ZONES, [zone], is_served, timeout_s):
-        raise wait_error(problems)
-    return await client.get(ZONES, **ObjectKey.parse(zone)._asdict())
-
-
-def _is_accepted(zone: Manifest | None) -> WaitState:
-    return WaitState(True) if ConditionGoal("Accepted").evaluate(zone).reached else is_served(zone)
-
-
-async def _compare(
-    client: Client, zone: Manifest, request: VerifyRequest, on_progress: ProgressCallback
+async def verify_import(
+    client: Client, key: ObjectKey, request: VerifyRequest, on_progress: ProgressCallback
 ) -> Comparison | None:
-    request = replace(request, zone=zone["metadata"]["name"])
+    """Compare an imported zone's answers with its records. Returns None if the user cannot find its servers."""
+    zone = await fetch_zone(client, key)
+    request = replace(request, zone=key.name)
     if not request.servers and is_hosted(zone):
         try:
             await list_ready_servers(client, request.system_namespace)

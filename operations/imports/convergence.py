@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from controllers.api.derived import EXPORT_MARK
@@ -22,7 +22,7 @@ from zonemodel.zonefile.codec import single_line
 
 
 @dataclass(slots=True)
-class RecordsPlan:
+class Convergence:
     """The changes to the RecordSets of a zone.
 
     Attributes:
@@ -37,18 +37,16 @@ class RecordsPlan:
     extra: list[Record] = field(default_factory=list)
 
 
-def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> RecordsPlan:
+def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> Convergence:
     """Plan an import. It changes only the RecordSets of the editor's namespace that nothing else manages."""
     if prune:
         _require_whole_zone(source)
     extra = [] if source.is_fragment else _find_extra(source, editor)
-    pruned = {each.key for each in extra} if prune else set()
+    pruned = {each.key: each for each in extra} if prune else {}
 
-    plan = RecordsPlan(extra=[] if prune else extra)
+    plan = Convergence(extra=[] if prune else extra)
     for new, old in _pair_with_served(source, editor):
-        # Most formats have no comments, so a source without one removes none.
-        has_comment = bool(new.comment) and not new.comment.startswith(EXPORT_MARK)
-        comment = new.comment if has_comment else None
+        comment = _imported_comment(new)
         if old and _is_equal(old, new):
             if not editor.is_own(old):
                 continue
@@ -61,8 +59,18 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> Reco
         else:
             fields = _merge_fields(editor.find(new.name, new.type) or old, new)
             plan.changes.append(editor.put(new.name, new.type, fields).with_comment(comment))
-    plan.changes += [editor.remove(each) for each in extra if each.key in pruned]
+    plan.changes += map(editor.remove, pruned.values())
     return plan
+
+
+def _imported_comment(record: Record) -> str | None:
+    """Return None to keep the existing comment. Most formats have no comments, so a source without one removes none."""
+    return record.comment if record.comment and not record.comment.startswith(EXPORT_MARK) else None
+
+
+def _is_derived_here(record: Record, editor: ZoneEditor) -> bool:
+    """Return whether an export has marked a record as derived, and the importing zone derives it too."""
+    return record.comment.startswith(EXPORT_MARK) and editor.derives(record)
 
 
 def _require_whole_zone(source: ZoneImport) -> None:
@@ -79,16 +87,15 @@ def _pair_with_served(source: ZoneImport, editor: ZoneEditor) -> Iterator[tuple[
     """
     records = [Record(each, source.domain) for each in source.record_sets]
     pairs = [(new, editor.find_published(new.name, new.type)) for new in records]
-    derived = {(new.name, new.type) for new in records if new.comment.startswith(EXPORT_MARK) and editor.derives(new)}
     changed_types: dict[str, list[RecordType]] = {}
     for new, old in pairs:
-        if (new.name, new.type) not in derived and (old is None or not _is_equal(old, new)):
+        if not _is_derived_here(new, editor) and (old is None or not _is_equal(old, new)):
             changed_types.setdefault(new.name, []).append(new.type)
     for new, old in pairs:
         is_overridden = any(overrides(kind, new.type) for kind in changed_types.get(new.name, ()))
         if old and is_included(old.manifest) and is_overridden:
             yield new, None
-        elif (new.name, new.type) not in derived:
+        elif not _is_derived_here(new, editor):
             yield new, old
 
 
@@ -118,7 +125,7 @@ def _alias(record: Record) -> dict[str, object]:
     return {**alias, "dnsName": record.alias.removesuffix(".")}
 
 
-def _find_obstacle(editor: ZoneEditor, new: Record, pruned: set[ObjectKey]) -> tuple[SkipReason, str] | None:
+def _find_obstacle(editor: ZoneEditor, new: Record, pruned: Collection[ObjectKey]) -> tuple[SkipReason, str] | None:
     holder = editor.find(new.name, new.type)
     if holder and not editor.is_own(holder):
         return SkipReason.UNMANAGED, _describe_holder(holder)

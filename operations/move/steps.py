@@ -56,6 +56,7 @@ from operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, p
 from operations.read.glue import glue_of, read_zone_class
 from operations.read.location import describe_location, provider_of
 from operations.read.manifests import Manifest, class_key, zone_ref_key
+from operations.read.objects import StoredZone
 from operations.read.providers import find_registration, record_style
 from operations.read.reader import Reader
 from operations.read.registrar import Delegation
@@ -693,7 +694,7 @@ async def plan_cancel(client: Client, move: Move, *, erase: bool, force: bool) -
         lines.insert(0, await describe_effect(client, new.zone, new.zone_class, keep_records=not erase))
     if own := [str(each) for each in new.records if not derivation_in(each.manifest)]:
         lines.append(f"These record sets of the new Zone are deleted: {format_list(own, MAX_LISTED)}.")
-    return Deletion(move.new, new.records, keeps_records=not erase and not is_hosted(move.new)), lines
+    return Deletion(StoredZone.parse(move.new), new.records, keeps_records=not erase and not is_hosted(move.new)), lines
 
 
 async def cancel_move(client: Client, move: Move, deletion: Deletion, timeout_s: float) -> None:

@@ -36,8 +36,16 @@ class CommandError(Exception):
 
     def __init__(self, problem: str, fix: str = "", *, cli_fix: str = "") -> None:
         super().__init__("; ".join(filter(None, (problem, cli_fix or fix))))
-        self.problem = problem
+        self.problem, self.fix, self.cli_fix = problem, fix, cli_fix
         self.plain = "; ".join(filter(None, (problem, fix)))
+
+
+class StalePlanError(CommandError):
+    """Something changed between planning and writing."""
+
+
+class NotInEffectError(CommandError):
+    """A change is saved, but has not taken effect yet."""
 
 
 def format_api_error(error: KubeError) -> Iterator[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -29,6 +29,22 @@ def listen(listener: Listener) -> Iterator[None]:
         yield
     finally:
         _listener.reset(token)
+
+
+@contextmanager
+def omit_repeats(shown: Iterable[str]) -> Iterator[None]:
+    """Drop the notices of this block whose text is part of one that the user has been `shown`."""
+    # The API server's Warning headers escape their quotes.
+    unquoted = str.maketrans("", "", '\\"')
+    known = "\n".join(shown).translate(unquoted)
+    outer = _listener.get(_log)
+
+    def pass_on(notice: Notice) -> None:
+        if notice.text.translate(unquoted) not in known:
+            outer(notice)
+
+    with listen(pass_on):
+        yield
 
 
 def warn(text: str) -> None:

@@ -37,6 +37,11 @@ async def read_zone_class(client: Client, zone: Manifest) -> ZoneClass | None:
         return None
 
 
+def retains_records(zone_class: ZoneClass | None) -> bool:
+    """Return whether a class leaves the records of deleted RecordSets at the provider."""
+    return zone_class is not None and (zone_class.spec.parameters or {}).get("recordDeletionPolicy") == "Retain"
+
+
 async def read_glue(client: Client, zone: Manifest) -> Glue:
     return glue_of(await read_zone_class(client, zone), zone["spec"]["domainName"])
 

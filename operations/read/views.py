@@ -22,7 +22,7 @@ from kube.objects import ObjectKey
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.reader import Reader
-from operations.read.store import LIVE, derivation_in, find_owner, list_units, summarize_status
+from operations.read.store import LIVE, derivation_in, list_units, summarize_status
 from operations.read.values import InputError
 
 ALL: Final = "all"
@@ -125,15 +125,6 @@ async def list_other_views(client: Client, zone: Manifest) -> list[Manifest]:
     key, domain = ObjectKey.parse(zone), zone["spec"]["domainName"]
     zones = (await client.list(ZONES, namespace=key.namespace)).items
     return [each for each in zones if each["spec"]["domainName"] == domain and ObjectKey.parse(each) != key]
-
-
-async def patch_zone(client: Client, zone: Manifest, spec: Manifest, *, force: bool, dry_run: bool = False) -> Manifest:
-    """Apply a spec patch and return the Zone. Raises CommandError if something else manages it, or KubeError."""
-    key = ObjectKey.parse(zone)
-    if owner := find_owner(zone):
-        owner.require_editable(f"Zone {key}", force)
-    patch = {"metadata": {"uid": zone["metadata"]["uid"]}, "spec": spec}
-    return await client.patch_merge(ZONES, patch, **key._asdict(), dry_run=dry_run)
 
 
 async def wait_for_included_records(client: Client, zone: Manifest, timeout_s: float) -> list[str]:

@@ -25,7 +25,7 @@ def defer_warnings() -> Iterator[list[str]]:
 def report_warnings(headers: Iterable[str]) -> None:
     """Report deferred warnings in an order that does not depend on timing."""
     for header in sorted(headers):
-        receive_warning(header)
+        _report(header)
 
 
 def receive_warning(header: str) -> None:
@@ -33,6 +33,10 @@ def receive_warning(header: str) -> None:
     deferred = _deferred.get()
     if deferred is not None:
         deferred.append(header)
-        return
+    else:
+        _report(header)
+
+
+def _report(header: str) -> None:
     text = header.partition(" - ")[2].strip('"')
     warn(text or header)

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, replace
 from ipaddress import ip_address, ip_network
 from typing import Any, Final
 
@@ -15,23 +14,18 @@ from controllers.api.derived import REVERSE
 from controllers.api.group import ZONE_CLASSES
 from controllers.api.routing import ROUTING
 from kube.client import Client
-from kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound
+from kube.errors import Forbidden, Invalid, NotFound
 from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
-from operations.change.records import (
-    ADDRESSES,
-    MAX_CONCURRENT_WRITES,
-    Change,
-    ZoneEditor,
-    apply_changes,
-    check_changes,
-    plan_changes,
-)
-from operations.change.waiting import wait_unless_blocked
+from operations.change.prediction import predict_changes
+from operations.change.proposal import Effect, Proposal
+from operations.change.records import ADDRESSES, MAX_CONCURRENT_WRITES, Change, ZoneEditor, check_changes
+from operations.change.steps import WriteRecords
 from operations.output.errors import CommandError
 from operations.read.apex import is_hosted, read_apex_records
 from operations.read.classless import classless_name
-from operations.read.manifests import Manifest, class_key, zone_ref_key
+from operations.read.manifests import Manifest, class_key
+from operations.read.objects import StoredZone
 from operations.read.published import is_generated
 from operations.read.reader import Reader, is_partial
 from operations.read.routing import POLICIES, listed_values, members_of, routing_of
@@ -48,15 +42,7 @@ from operations.read.store import (
 )
 from operations.read.values import InputError
 from operations.read.views import server_group_of
-from operations.zones.settings import (
-    AppliedSettings,
-    SettingsPlan,
-    ZoneEffect,
-    apply_settings,
-    check_settings,
-    plan_zone,
-    wait_for_settings,
-)
+from operations.zones.settings import EditClass, HeaderChange, plan_zone, propose_settings
 from zonemodel.name import is_at_or_below
 from zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
 from zonemodel.records.address import format_address
@@ -80,6 +66,11 @@ class Renumbering:
         if source == target:
             raise InputError("new", f"{new} is the same as {old}; give the address or network that replaces it")
         return cls(source, target)
+
+    def __str__(self) -> str:
+        if self.old.num_addresses == 1:
+            return f"{self.old.network_address} with {self.new.network_address}"
+        return f"{self.old} with {self.new}"
 
     def move(self, address: Address) -> Address:
         if address not in self.old:
@@ -107,103 +98,76 @@ def _parse_exact(text: str, name: str) -> Network:
         raise InputError(name, f"{error}; give an address, or a network such as 192.0.2.0/24") from error
 
 
-@dataclass(slots=True)
-class RenumberPlan:
-    """The writes that replace the addresses. `skipped` says what keeps an old address, and why."""
-
-    zones: Mapping[ObjectKey, Manifest]
-    changes: list[Change] = field(default_factory=list)
-    settings: list[SettingsPlan] = field(default_factory=list)
-    skipped: list[str] = field(default_factory=list)
-    plain_skipped: list[str] = field(default_factory=list)
-    """The same without commands and flags, like `CommandError.plain`."""
-    warnings: list[str] = field(default_factory=list)
-
-    @property
-    def is_empty(self) -> bool:
-        return not self.changes and not self.settings
-
-    @property
-    def changes_by_zone(self) -> dict[ObjectKey, list[Change]]:
-        groups: dict[ObjectKey, list[Change]] = defaultdict(list)
-        for each in self.changes:
-            groups[_zone_key(each.record)].append(each)
-        return groups
-
-    def sections(self) -> list[tuple[str, list[str]]]:
-        """Return headings, each with the lines that are removed and added."""
-        sections = [
-            (f"Zone {key.name}", [line for each in changes for line in each.format_lines()])
-            for key, changes in sorted(self.changes_by_zone.items())
-        ]
-        for plan in self.settings:
-            domains = ", ".join(each.domain for each in plan.zones)
-            sections.append(
-                (f"Settings of {domains}", [line for each in plan.settings for line in each.format_lines()])
-            )
-        return sections
-
-    @property
-    def token(self) -> str:
-        """A digest that differs if the changes do."""
-        return hashlib.sha256(repr(self.sections()).encode()).hexdigest()
-
-
-def _zone_key(record: Record) -> ObjectKey:
-    return ObjectKey(*zone_ref_key(record.manifest))
-
-
-async def plan_renumbering(
-    reader: Reader, mapping: Renumbering, selected: Sequence[Manifest] = (), *, force: bool = False
-) -> RenumberPlan:
-    """Plan the change in the `selected` Zones, or else in all that the user can read. Raises KubeError.
+async def propose_renumbering(
+    reader: Reader, mapping: Renumbering, selected: Sequence[StoredZone] = (), *, force: bool = False
+) -> Proposal:
+    """Propose the change in the `selected` Zones, or else in all that the user can read. Raises KubeError.
 
     What cannot be changed is skipped, and does not stop the rest. `force` includes what a GitOps tool or key manages.
     """
     visible = {ObjectKey.parse(each): each for each in (*await reader.list_zones(), *selected)}
     scope = {ObjectKey.parse(each): each for each in selected} or visible
     records = await list_records(reader.client, list(visible.values()), reader.namespace)
-    planner = _Planner(reader.client, mapping, RenumberPlan(visible), records, force=force)
+    planner = _Planner(reader.client, mapping, visible, records, force=force)
     for key, zone in scope.items():
         await planner.add_zone(key, zone, scope=scope)
-    await planner.accept_steps(reader)
+    await planner.accept_groups(reader)
     for key in sorted({class_key(each) for each in scope.values() if not is_partial(each)}):
         await planner.add_class(key, scope)
-    return planner.plan
+    return planner.build()
 
 
 class _Planner:
-    """A builder of a RenumberPlan. A *step* is the changes for one record, which are made together or not at all."""
+    """A builder of the proposal. A *group* is the changes for one record, which are made together or not at all."""
 
     def __init__(
-        self, client: Client, mapping: Renumbering, plan: RenumberPlan, records: Sequence[Record], *, force: bool
+        self,
+        client: Client,
+        mapping: Renumbering,
+        zones: Mapping[ObjectKey, StoredZone],
+        records: Sequence[Record],
+        *,
+        force: bool,
     ) -> None:
-        self.plan = plan
+        self._zones = zones
+        self._changes: dict[ObjectKey, list[Change]] = defaultdict(list)
+        self._classes: list[EditClass] = []
+        self._skipped: list[CommandError] = []
+        self._warnings: list[str] = []
         self._client, self._mapping, self._force = client, mapping, force
         self._records: dict[ObjectKey, list[Record]] = defaultdict(list)
         for each in records:
-            self._records[_zone_key(each)].append(each)
-        self._steps: list[tuple[Record, list[Change]]] = []
+            self._records[each.zone_key].append(each)
+        self._groups: list[tuple[Record, list[Change]]] = []
         self._editors: dict[tuple[ObjectKey, str], ZoneEditor] = {}
 
-    def _skip(self, subject: object, reason: object) -> None:
-        def about_subject(text: str) -> str:
-            return text if text.startswith(f"{subject} ") else f"{subject}: {text}"
+    def build(self) -> Proposal:
+        edits = [Effect(self._zones[key], changes) for key, changes in sorted(self._changes.items())]
+        settings = propose_settings(self._classes)
+        return Proposal(
+            [WriteRecords(edits, FIELD_MANAGER), *settings.steps],
+            title=f"Replace {self._mapping}",
+            warnings=[*self._warnings, *settings.warnings],
+            skipped=self._skipped,
+        )
 
-        self.plan.skipped.append(about_subject(str(reason)))
-        self.plan.plain_skipped.append(about_subject(reason.plain if isinstance(reason, CommandError) else str(reason)))
+    def _skip(self, subject: object, reason: object) -> None:
+        error = reason if isinstance(reason, CommandError) else CommandError(str(reason))
+        names_subject = error.problem.startswith((f"{subject} ", f"{subject}:"))
+        problem = error.problem if names_subject else f"{subject}: {error.problem}"
+        self._skipped.append(CommandError(problem, error.fix, cli_fix=error.cli_fix))
 
     def _editor(self, zone: ObjectKey, namespace: str) -> ZoneEditor:
         if (zone, namespace) not in self._editors:
-            editor = ZoneEditor(self.plan.zones[zone], self._records[zone], namespace, force=self._force)
+            editor = ZoneEditor(self._zones[zone], self._records[zone], namespace, force=self._force)
             self._editors[zone, namespace] = editor
         return self._editors[zone, namespace]
 
     async def add_zone(self, key: ObjectKey, zone: Manifest, scope: Mapping[ObjectKey, Manifest]) -> None:
-        """Add the steps of one Zone. Derived records follow their sources, if those are in `scope`."""
+        """Add the groups of one Zone. Derived records follow their sources, if those are in `scope`."""
         domain, affects = zone["spec"]["domainName"], self._mapping.affects
         if is_partial(zone):
-            self.plan.warnings.append(f"you cannot see other teams' records in {domain}")
+            self._warnings.append(f"you cannot see other teams' records in {domain}")
         if affects(networks_in(zone["spec"].get("secondary", {}).get("primaries", ()))):
             self._skip(f"the primaries of {domain}", "change them in the zone's settings")
         if is_generated(zone):
@@ -217,7 +181,7 @@ class _Planner:
                 self._warn_if_pointer_is_lost(zone, record)
                 continue
             try:
-                self._steps.append((record, self._build_step(record)))
+                self._groups.append((record, self._build_group(record)))
             except CommandError as error:
                 self._skip(record, error)
 
@@ -228,12 +192,12 @@ class _Planner:
         with suppress(CommandError):
             if "reverse" in self._find_reverse_zone(zone, self._mapping.move(address))["spec"]:
                 return
-        self.plan.warnings.append(
+        self._warnings.append(
             f"automatic PTR records of {record.domain} go, and no reverse zone of its view creates them for the new "
             "addresses"
         )
 
-    def _build_step(self, record: Record) -> list[Change]:
+    def _build_group(self, record: Record) -> list[Change]:
         if record.owner:
             record.owner.require_editable(str(record), self._force)
         address = address_of_name(record.fqdn)
@@ -257,7 +221,7 @@ class _Planner:
     def _move_pointer(self, record: Record, address: Address) -> list[Change]:
         if record.type is not RecordType.PTR:
             raise CommandError(f"only PTR records are moved; create it for {address} if that needs one")
-        zone = self._find_reverse_zone(self.plan.zones[_zone_key(record)], address)
+        zone = self._find_reverse_zone(self._zones[record.zone_key], address)
         editor = self._editor(ObjectKey.parse(zone), record.key.namespace)
         name, removal = relative_name(str(address), zone), Change(record, None)
         existing = editor.find_served(name, RecordType.PTR)
@@ -281,7 +245,7 @@ class _Planner:
             domain = zone["spec"]["domainName"]
             return bool(classless_name(str(address), domain)) or is_at_or_below(address.reverse_pointer, domain)
 
-        found = [each for each in self.plan.zones.values() if view_of(each) == view_of(source) and contains(each)]
+        found = [each for each in self._zones.values() if view_of(each) == view_of(source) and contains(each)]
         if not found:
             network = ip_network((address, 24 if address.version == 4 else 64), strict=False)
             fix = f"run `dns-api zone create {network}` and repeat this"
@@ -295,72 +259,78 @@ class _Planner:
             raise CommandError(f"the reverse zone of {address} is a secondary zone; change it on its primary")
         return zone
 
-    async def accept_steps(self, reader: Reader) -> None:
-        """Keep the steps that the API server and the manager would accept. An old PTR record goes only with its step."""
-        errors = await map_concurrently(self._check, [step for _, step in self._steps], MAX_CONCURRENT_WRITES)
-        valid = [change for (_, step), error in zip(self._steps, errors, strict=True) if not error for change in step]
-        report = await plan_changes(reader, valid) if valid else None
-        zones = report.plan.zones if report else ()
-        results = {each.key: each.result for zone in zones for each in zone.record_sets}
-        rejections = {key: result.message for key, result in results.items() if result and result.status == "False"}
-        for (record, step), error in zip(self._steps, errors, strict=True):
-            reasons = [error, *(rejections.get(each.new.key) for each in step if each.new)]
-            if reason := next(filter(None, reasons), None):
-                self._skip(record, reason)
+    async def accept_groups(self, reader: Reader) -> None:
+        """Keep the groups that the API server and the manager would accept. An old PTR record goes only with its group."""
+        results = await map_concurrently(self._validate, [group for _, group in self._groups], MAX_CONCURRENT_WRITES)
+        valid = [change for each in results if not isinstance(each, str) for change in each]
+        rejections = (await predict_changes(reader, valid)).rejections
+        for (record, group), result in zip(self._groups, results, strict=True):
+            if isinstance(result, str):
+                self._skip(record, result)
+            elif reasons := [rejections[each.new.key] for each in group if each.new and each.new.key in rejections]:
+                self._skip(record, reasons[0])
             else:
-                self.plan.changes += step
-        for zone in zones:
-            if zone.guard_result:
-                self.plan.warnings.append(f"the change guard holds the changes to {zone.domain_name} until you confirm")
+                for change in group:
+                    self._changes[change.record.zone_key].append(change)
 
-    async def _check(self, step: Sequence[Change]) -> str:
+    async def _validate(self, group: Sequence[Change]) -> list[Change] | str:
+        """Return the changes as they would be stored, or why the API server refuses them."""
         try:
-            await check_changes(self._client, step, FIELD_MANAGER)
-        except (Forbidden, Invalid, AlreadyExists) as error:
+            return await check_changes(self._client, group, FIELD_MANAGER)
+        except (Forbidden, Invalid) as error:
             return error.message
         except CommandError as error:
             return str(error)
-        return ""
 
     async def add_class(self, key: ObjectKey, scope: Mapping[ObjectKey, Manifest]) -> None:
         """Add the name server addresses of one ZoneClass, and report its other settings that have an old address."""
-        users = {
-            name: each for name, each in self.plan.zones.items() if not is_partial(each) and class_key(each) == key
-        }
+        users = {name: each for name, each in self._zones.items() if not is_partial(each) and class_key(each) == key}
         subject = f"the settings of {', '.join(each['spec']['domainName'] for each in users.values())}"
         try:
             zone_class = await self._client.get(ZONE_CLASSES, **key._asdict())
         except (Forbidden, NotFound):
-            self.plan.warnings.append(f"{subject} are not checked, because you cannot read them")
+            self._warnings.append(f"{subject} are not checked, because you cannot read them")
             return
-        spec, is_built_in = normalize(zone_class["spec"]), all(map(is_hosted, users.values()))
-        for server in (NAME_SERVERS.stored(spec) or ()) if is_built_in else ():
-            if "addresses" in server:
-                server["addresses"] = list(dict.fromkeys(map(self._mapping.move_text, server["addresses"])))
+        spec = normalize(zone_class["spec"])
+        if all(map(is_hosted, users.values())):
+            _renumber_name_servers(spec, self._mapping)
         for name, value in spec.get("parameters", {}).items():
             if self._mapping.affects(networks_in([json.dumps(value)])):
                 self._skip(f"{name} in {subject}", "it controls access or names another server; review it yourself")
 
-        plan = SettingsPlan(zone_class, spec)
-        if not plan.settings:
+        step = EditClass(zone_class, spec)
+        if not step.settings:
+            return
+        if not users.keys() <= scope.keys():
+            reason = "zones that you did not select have the same name servers; select them too"
+            self._skip(f"the name servers in {subject}", reason)
             return
         try:
-            if not users.keys() <= scope.keys():
-                raise CommandError("zones that you did not select have the same name servers; select them too")
-            if plan.owner:
-                plan.owner.require_editable(f"ZoneClass {key}", self._force)
-            effects = [
-                plan_zone(ZoneEffect(zone, True), zone_class["spec"], spec, self._records[name], frozenset())
-                for name, zone in users.items()
-                if zone.get("status", {}).get("nameServers")
-            ]
-            plan = SettingsPlan(zone_class, spec, effects)
-            await check_settings(self._client, plan)
+            await self._accept_class(step, users.values())
         except (CommandError, Forbidden, Invalid) as error:
             self._skip(f"the name servers in {subject}", error)
-            return
-        self.plan.settings.append(plan)
-        self.plan.warnings.append("a name server's address changes; also change its glue record at your registrar")
+
+    async def _accept_class(self, step: EditClass, zones: Iterable[StoredZone]) -> None:
+        """Keep the edit of a class. Raises CommandError or KubeError unless the user may make it for all its zones."""
+        if step.owner:
+            step.owner.require_editable(f"ZoneClass {step.key}", self._force)
+        headers = [
+            plan_zone(
+                HeaderChange(zone, True), step.zone_class["spec"], step.spec, self._records[zone.key], frozenset()
+            )
+            for zone in zones
+            if zone.status.name_servers
+        ]
+        step = replace(step, zones=headers)
+        await step.validate(self._client, is_thorough=True)
+        self._classes.append(step)
+        self._warnings.append("a name server's address changes; also change its glue record at your registrar")
+
+
+def _renumber_name_servers(spec: Manifest, mapping: Renumbering) -> None:
+    for server in NAME_SERVERS.stored(spec) or ():
+        if "addresses" in server:
+            server["addresses"] = list(dict.fromkeys(map(mapping.move_text, server["addresses"])))
 
 
 def _renumber_spec(record: Record, mapping: Renumbering) -> Manifest:
@@ -405,45 +375,3 @@ def _renumber_member(member: Manifest, mapping: Renumbering) -> Manifest:
     if member["id"] == ",".join(listed_values(member)):  # `--weight VALUE=WEIGHT` names a member after its values.
         result["id"] = ",".join(listed_values(result))
     return result
-
-
-@dataclass(frozen=True, slots=True)
-class AppliedRenumbering:
-    plan: RenumberPlan
-    written: Sequence[Change]
-    settings: Sequence[AppliedSettings]
-
-
-async def apply_renumbering(client: Client, plan: RenumberPlan) -> AppliedRenumbering:
-    """Write a plan. After an interruption, a new plan has the rest. Raises CommandError or KubeError."""
-    try:
-        written = await apply_changes(client, plan.changes, FIELD_MANAGER, is_checked=True)
-    except (AlreadyExists, Conflict) as error:
-        raise CommandError("a record changed after the plan was made; repeat this to replace the rest") from error
-    return AppliedRenumbering(plan, written, [await apply_settings(client, each) for each in plan.settings])
-
-
-async def wait_for_renumbering(client: Client, applied: AppliedRenumbering, timeout_s: float) -> list[str]:
-    """Wait until every zone serves the new addresses. Returns a message for each one that does not."""
-
-    async def wait(key: ObjectKey) -> list[str]:
-        written = [each for each in applied.written if _zone_key(each.record) == key]
-        try:
-            await wait_unless_blocked(client, applied.plan.zones[key], written, "change", timeout_s)
-        except CommandError as error:
-            return [str(error)]
-        return []
-
-    results = await map_concurrently(wait, list(applied.plan.changes_by_zone), MAX_CONCURRENT_WRITES)
-    results += [await wait_for_settings(client, each, timeout_s) for each in applied.settings]
-    return [problem for each in results for problem in each]
-
-
-def format_renumbering(plan: RenumberPlan) -> Iterator[str]:
-    for heading, lines in plan.sections():
-        yield f"{heading}:"
-        yield from (f"  {line}" for line in lines)
-    yield from (f"not changed: {each}" for each in plan.skipped)
-    yield from (f"warning: {each}" for each in dict.fromkeys(plan.warnings))
-    count = len(plan.changes) + len(plan.settings)
-    yield f"Plan: {count:,} to change, {len(plan.skipped):,} cannot be changed"

@@ -6,13 +6,14 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import NamedTuple
 
 from controllers.api.group import CONFIRM_CHANGE, ZONE_UNITS, ZONES
 from kube.client import Client
 from kube.errors import Forbidden
-from kube.objects import ObjectKey
+from operations.change.diff import Row, Section
+from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from operations.change.records import Change, wait_for_changes
+from operations.change.waiting import as_wait
 from operations.read.conditions import WaitState, find_condition
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
@@ -22,21 +23,36 @@ from operations.read.waiting import wait_for
 from operations.zones.history import format_content
 
 
-class BlockedRecord(NamedTuple):
-    """A relative name and type, with the TTL and value of each record that is published and that is wanted."""
-
-    name: str
-    type: str
-    old: list[str]
-    new: list[str]
-
-
 @dataclass(frozen=True, slots=True)
-class BlockedRecords:
-    records: Sequence[BlockedRecord]
-    notes: Sequence[str]
+class Approve(Step):
+    """Confirm the change that `zone` reports. If the blocked change has grown since, it stays blocked.
+
+    Attributes:
+        writes: The blocked writes that the user can watch.
+    """
+
+    zone: StoredZone
+    rows: Sequence[Row]
     writes: Sequence[Change]
-    """The blocked writes that the user can watch."""
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone, self.writes)]
+
+    def sections(self) -> Sequence[Section]:
+        return [Section(self.rows)]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        return ()  # One write cannot stop halfway, and those who may not approve a change can still look at it.
+
+    async def write(self, context: WriteContext) -> Wait:
+        patch = {"metadata": {"annotations": {CONFIRM_CHANGE: guard_hash(self.zone)}}}
+        await context.client.patch_merge(ZONES, patch, **self.zone.key._asdict())
+        return as_wait(partial(self._wait, context.client))
+
+    async def _wait(self, client: Client, timeout_s: float) -> list[str]:
+        is_released = partial(_is_released, guard_hash(self.zone))
+        problems = await wait_for(client, ZONES, [self.zone.manifest], is_released, timeout_s)
+        return problems or await wait_for_changes(client, self.writes, timeout_s)
 
 
 def guard_hash(zone: Manifest) -> str:
@@ -51,9 +67,12 @@ def guard_reason(zone: Manifest) -> str:
     return blocked.message if blocked is not None else ""
 
 
-async def read_blocked_change(client: Client, zone: Manifest, records: Sequence[Record]) -> BlockedRecords:
+async def propose_approval(client: Client, zone: StoredZone, records: Sequence[Record]) -> Proposal:
+    """Propose to confirm the change that the guard blocks. Raises KubeError."""
     from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD  # Slow to import.
 
+    if not guard_hash(zone):
+        return Proposal(notes=[f"no change to {zone.domain} needs confirmation"])
     published = {}
     with suppress(Forbidden):
         for unit in (await client.list(ZONE_UNITS, namespace=zone["metadata"]["namespace"])).items:
@@ -65,27 +84,16 @@ async def read_blocked_change(client: Client, zone: Manifest, records: Sequence[
         is_outdated = item and item["observedGeneration"] != each.manifest["metadata"]["generation"]
         declared = format_content(each.type, each.manifest["spec"])
         if each.status == "Deleting":
-            blocked.append(BlockedRecord(each.name, each.type, declared, []))
+            blocked.append(Row(each.fqdn, each.type, declared, []))
             writes.append(Change(each, None))
         elif is_outdated or accepted.get("message") == BLOCKED_BY_GUARD.message:
-            blocked.append(BlockedRecord(each.name, each.type, format_content(each.type, item), declared))
+            blocked.append(Row(each.fqdn, each.type, format_content(each.type, item), declared))
             writes.append(Change(each, each))
     notes = [guard_reason(zone)]
     if hidden := sorted({each.key.namespace for each in records if is_partial(each.manifest)}):
         notes.append(f"This also approves any blocked changes in namespaces that you cannot read: {', '.join(hidden)}.")
-    return BlockedRecords(blocked, notes, [each for each in writes if not is_partial(each.record.manifest)])
-
-
-async def approve_change(client: Client, zone: Manifest, manager: str | None = None) -> None:
-    """Confirm the change that `zone` reports. If the blocked change has grown since, it stays blocked."""
-    patch = {"metadata": {"annotations": {CONFIRM_CHANGE: guard_hash(zone)}}}
-    await client.patch_merge(ZONES, patch, **ObjectKey.parse(zone)._asdict(), field_manager=manager)
-
-
-async def wait_for_approval(client: Client, zone: Manifest, change: BlockedRecords, timeout_s: float) -> list[str]:
-    """Wait until a confirmed change is served. Returns a message for each problem."""
-    problems = await wait_for(client, ZONES, [zone], partial(_is_released, guard_hash(zone)), timeout_s)
-    return problems or await wait_for_changes(client, change.writes, timeout_s)
+    step = Approve(zone, blocked, [each for each in writes if not is_partial(each.record.manifest)])
+    return Proposal([step], notes=notes, scope=guard_hash(zone))
 
 
 def _is_released(approved: str, zone: Manifest | None) -> WaitState:

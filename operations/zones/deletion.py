@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Final
 
 from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, PROVIDERS, RECORD_SETS, ZONES
@@ -16,15 +17,19 @@ from kube.client import Client
 from kube.errors import Conflict, Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey
 from kube.text import format_list, pluralize
+from operations.change.checks import describe_override
+from operations.change.diff import Section, compare_changes
+from operations.change.proposal import Effect, Fate, Proposal, Step, Wait, WriteContext
 from operations.change.records import Change, apply_changes
-from operations.change.retention import find_retention_warnings, retains_records
+from operations.change.waiting import as_wait
 from operations.output.errors import CommandError
 from operations.read.apex import is_hosted
 from operations.read.conditions import DeletionGoal, find_condition
-from operations.read.glue import read_zone_class
+from operations.read.glue import read_zone_class, retains_records
 from operations.read.identity import has_role
 from operations.read.location import describe_location, provider_of
 from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader, is_partial
 from operations.read.store import (
     Owner,
@@ -53,15 +58,13 @@ _REMOVE_WITHDRAWALS: Final = (
 
 
 @dataclass(frozen=True, slots=True)
-class Deletion:
-    """A planned deletion. `effect` says what happens to the published records, and where they are."""
+class Deletion(Step):
+    """Delete a Zone and its RecordSets, and then the class that was generated for it."""
 
-    zone: Manifest
+    zone: StoredZone
     records: Sequence[Record] = ()
-    warnings: Sequence[str] = ()
     has_other_views: bool = False
     keeps_records: bool = False
-    effect: str = ""
     unsaved: Sequence[str] = ()
     """The namespaces that get no copy for `zone undelete`, usually because the user cannot store one."""
     is_saved_by_server: bool = False
@@ -105,8 +108,11 @@ class Deletion:
     @property
     def leaves_delegation(self) -> bool:
         """Whether a hand-written delegation will point to servers that no longer have the zone."""
-        is_still_served = not is_hosted(self.zone) and (self.keeps_records or provider_of(self.zone) == "external")
-        return is_delegated_by_hand(self.zone) and not is_still_served
+        return is_delegated_by_hand(self.zone) and not self._is_still_served
+
+    @property
+    def _is_still_served(self) -> bool:
+        return not is_hosted(self.zone) and (self.keeps_records or provider_of(self.zone) == "external")
 
     @property
     def needs_confirmation(self) -> bool:
@@ -141,47 +147,76 @@ class Deletion:
         is_guest = record.key.namespace != self.zone["metadata"]["namespace"]
         return is_guest and accepted.get("status") == "False" and programmed.get("status") != "True"
 
+    @property
+    def _changes(self) -> list[Change]:
+        return [] if self.keeps_records else [Change(each, None) for each in self.records]
 
-async def plan_deletion(
-    client: Client, zone: Manifest, records: Sequence[Record], *, keep_records: bool = False
-) -> Deletion:
-    warnings: list[str] = []
-    if not keep_records:
-        warnings += await find_retention_warnings(client, zone, [Change(each, None) for each in records])
-    if zone["spec"].get("catalog"):
-        warnings.append(
-            "the zones that this catalog lists lose its transfer rules, so secondaries may stop serving them"
-        )
-    if dnssec_status(zone).get("ds"):
-        warnings.append(
-            "the zone is signed; if other servers take it over, first remove its DS records from the parent"
-        )
-    with suppress(Forbidden, ResourceNotServed):
-        keys = await Reader(client, zone["metadata"]["namespace"]).list_visible(UPDATE_KEYS)
-        for key in (ObjectKey.parse(each) for each in keys if zone_ref_key(each) == ObjectKey.parse(zone)):
-            warnings.append(f"the update key {key} is kept, and works again if you create the zone again")
-    views: list[Manifest] = []
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone, self._changes, Fate.RELEASED if self._is_still_served else Fate.DELETED)]
+
+    def sections(self) -> Sequence[Section]:
+        return [Section(compare_changes(self._changes))]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        await client.delete(ZONES, **self.zone.key._asdict(), dry_run=True)
+        for each in {each.key.namespace: each for each in self.own_records}.values():
+            await client.delete(RECORD_SETS, **each.key._asdict(), dry_run=True)
+        return ()
+
+    async def write(self, context: WriteContext) -> Wait:
+        await delete_zone(context.client, self, context.timeout_s)
+        return as_wait(partial(finish_deletion, context.client, self.zone))
+
+
+async def propose_deletion(
+    client: Client, zone: StoredZone, records: Sequence[Record], *, keep_records: bool = False, force: bool = False
+) -> Proposal:
+    """Propose one `Deletion`. Raises CommandError if something else manages a part of it, unless `force` is set."""
+    views: list[StoredZone] = []
     with suppress(Forbidden):
-        views = await list_other_views(client, zone)
-    for view in views:
-        if view["spec"].get("include", {}).get("name") == zone["metadata"]["name"]:
-            key = ObjectKey.parse(view)
-            warnings.append(f"Zone {key} keeps serving the included records until `dns-api zone include {key} none`")
-    if is_hosted(zone) or not (keep_records or provider_of(zone) == "external"):
-        from operations.change.audit import find_deletion_warnings
-
-        reader = Reader(client, zone["metadata"]["namespace"])
-        warnings += await find_deletion_warnings(reader, zones=[ObjectKey.parse(zone)])
+        views = parse_each(StoredZone.parse, await list_other_views(client, zone))
     unsaved = await find_unsaved_namespaces(client, zone, records)
+    is_saved_by_server = bool(unsaved) and await has_role(client)
+    withdrawals = await _list_withdrawals(client, zone)
+    deletion = Deletion(zone, records, bool(views), keep_records, unsaved, is_saved_by_server, withdrawals)
+
     effect = await describe_effect(client, zone, await read_zone_class(client, zone), keep_records=keep_records)
     if keep_records and is_hosted(zone):
         effect += " The record sets stay saved, and are served again if you create the zone again."
-    is_saved_by_server = bool(unsaved) and await has_role(client)
-    deletion = Deletion(zone, records, warnings, bool(views), keep_records, effect, unsaved, is_saved_by_server)
-    deletion = replace(deletion, withdrawals=await _list_withdrawals(client, zone))
-    if deletion.withdrawals:
+    for label, owner in deletion.owners:
+        owner.require_editable(label, force)
+    # A release waits for the Zone before it deletes the RecordSets, so it could only time out.
+    if keep_records and withdrawals and not force:
+        raise CommandError(deletion.withdrawal_note, _REMOVE_WITHDRAWALS)
+
+    warnings = [*_find_dependents(zone, views, await _list_keys(client, zone)), *_find_delegation_warnings(deletion)]
+    if withdrawals:
         warnings.append(f"{deletion.withdrawal_note}; {_REMOVE_WITHDRAWALS}")
-    return replace(deletion, warnings=[*warnings, *_find_delegation_warnings(deletion)])
+    notes = [effect]
+    (warnings if unsaved else notes).append(deletion.undo_note)
+    return Proposal([deletion], notes=notes, warnings=warnings, delay_s=removal_wait_s(zone))
+
+
+def _find_dependents(zone: StoredZone, views: Sequence[StoredZone], keys: Sequence[ObjectKey]) -> Iterator[str]:
+    """Yield a warning for everything that relies on a zone and outlives it."""
+    if owner := find_owner(zone):
+        yield describe_override(f"zone {zone.domain}", owner)
+    if zone.spec.catalog:
+        yield "the zones that this catalog lists lose its transfer rules, so secondaries may stop serving them"
+    if dnssec_status(zone).get("ds"):
+        yield "the zone is signed; if other servers take it over, first remove its DS records from the parent"
+    for key in keys:
+        yield f"the update key {key} is kept, and works again if you create the zone again"
+    for view in views:
+        if view.spec.include and view.spec.include.name == zone.key.name:
+            yield f"Zone {view.key} keeps serving the included records until `dns-api zone include {view.key} none`"
+
+
+async def _list_keys(client: Client, zone: StoredZone) -> list[ObjectKey]:
+    with suppress(Forbidden, ResourceNotServed):
+        keys = await Reader(client, zone.key.namespace).list_visible(UPDATE_KEYS)
+        return [ObjectKey.parse(each) for each in keys if zone_ref_key(each) == zone.key]
+    return []
 
 
 async def _list_withdrawals(client: Client, zone: Manifest) -> list[ObjectKey]:
@@ -235,19 +270,6 @@ async def _require_keep_records(client: Client, zone: Manifest) -> None:
             f"Provider {name} does not declare that it can keep the records of a deleted zone (zoneUnit.keepRecords)",
             "upgrade it, or delete the zone under the provider's own deletion policy",
         )
-
-
-async def check_deletion(client: Client, deletion: Deletion, *, force: bool) -> None:
-    """Raise CommandError or KubeError unless everything can be deleted, so that a deletion does not stop halfway."""
-    zone, records = deletion.zone, deletion.own_records
-    for label, owner in deletion.owners:
-        owner.require_editable(label, force)
-    # A release waits for the Zone before it deletes the RecordSets, so it could only time out.
-    if deletion.keeps_records and deletion.withdrawals and not force:
-        raise CommandError(deletion.withdrawal_note, _REMOVE_WITHDRAWALS)
-    await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), dry_run=True)
-    for each in {each.key.namespace: each for each in records}.values():
-        await client.delete(RECORD_SETS, **each.key._asdict(), dry_run=True)
 
 
 async def release_zone(client: Client, zone: Manifest, timeout_s: float) -> None:

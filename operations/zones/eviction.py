@@ -3,19 +3,27 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from controllers.api.group import ZONE_UNITS, ZONES
 from controllers.api.zone import Eviction
+from controllers.api.zone_history import content_of
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from kube.client import Client
 from kube.errors import Conflict
 from kube.objects import ObjectKey
+from operations.change.diff import Section, compare_changes
+from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
+from operations.change.records import Change
+from operations.change.waiting import as_wait
 from operations.output.errors import CommandError
 from operations.read.conditions import WaitState
 from operations.read.manifests import Manifest
-from operations.read.store import list_units, relative_name
+from operations.read.objects import StoredZone
+from operations.read.store import Record, list_units, relative_name
 from operations.read.values import InputError, parse_type
 from operations.read.waiting import wait_for
 
@@ -45,6 +53,51 @@ def describe_eviction(entry: Eviction) -> str:
     records = f"{entry.type} records" if entry.type else "records"
     subject = f"the {records} at {entry.name}" if entry.name else f"all {records}"
     return f"{subject} of namespace {entry.namespace}"
+
+
+@dataclass(frozen=True, slots=True)
+class SetEviction(Step):
+    """Add an entry to a Zone's evictions, which deletes the published `items`, or lift one."""
+
+    zone: StoredZone
+    entry: Eviction
+    is_active: bool
+    items: Sequence[UnitRecordSet] = ()
+
+    def _deletions(self) -> Iterator[Change]:
+        for item in self.items:
+            if content := content_of(item):
+                manifest = {"metadata": item.key._asdict(), "spec": content | {"zoneRef": self.zone.key._asdict()}}
+                yield Change(Record(manifest, self.zone.domain), None)
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone, list(self._deletions()))]
+
+    def sections(self) -> Sequence[Section]:
+        return [Section(compare_changes(self._deletions()))]
+
+    def manifests(self) -> Sequence[Manifest]:
+        entries = [each.dump() for each in evictions_of(self.zone) if each != self.entry]
+        if self.is_active:
+            entries.append(self.entry.dump())
+        return [self.zone.manifest | {"spec": self.zone.manifest["spec"] | {"evictions": entries}}]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        return ()  # One write cannot stop halfway.
+
+    async def write(self, context: WriteContext) -> Wait | None:
+        await set_eviction(context.client, self.zone, self.entry, active=self.is_active)
+        return as_wait(partial(wait_until_evicted, context.client, self.zone, self.items)) if self.items else None
+
+
+async def propose_eviction(client: Client, zone: StoredZone, entry: Eviction, *, lift: bool) -> Proposal:
+    """Propose to add or lift an eviction. Raises KubeError."""
+    subject = describe_eviction(entry)
+    if lift:
+        return Proposal([SetEviction(zone, entry, is_active=False)], notes=[f"Allow {subject} again."])
+    step = SetEviction(zone, entry, is_active=True, items=await find_evicted(client, zone, entry))
+    # The confirmation does not cover the records. Otherwise a tenant could prevent it by editing them continuously.
+    return Proposal([step], title=f"Evict {subject}", scope=subject)
 
 
 async def find_evicted(client: Client, zone: Manifest, entry: Eviction) -> list[UnitRecordSet]:

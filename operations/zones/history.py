@@ -1,9 +1,8 @@
-"""Reading a zone's history, and planning and applying rollbacks."""
+"""Reading a zone's history, and proposing rollbacks."""
 
 from __future__ import annotations
 
 import asyncio
-import hashlib
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -13,12 +12,10 @@ from operator import xor
 from typing import Final
 
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
-from controllers.api.routing import ROUTING
 from controllers.api.zone_history import (
     CONTENT_FIELDS,
     ZONE_HISTORIES,
     Content,
-    RecordChange,
     Revision,
     ZoneHistorySpec,
     archive_name,
@@ -30,17 +27,18 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey, ObjectMeta
-from operations.change.records import REPLACEMENT_TIMEOUT_S, Change, apply_changes, plan_changes, wait_for_changes
-from operations.output.errors import CommandError
-from operations.output.escaping import escape_line
+from operations.change.diff import format_values
+from operations.change.prediction import predict_changes
+from operations.change.proposal import Effect, Proposal, Wait, WriteContext
+from operations.change.records import Change, check_changes
+from operations.change.steps import WriteRecords, split_phases
+from operations.output.errors import CommandError, StalePlanError
 from operations.read.glue import Glue, read_glue
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.reader import Reader
-from operations.read.routing import flatten_options
-from operations.read.store import DISABLED_MARK, Record, find_owner, guard_message, is_disabled, is_overridable
-from zonemodel.hostname import hostnames_of
-from zonemodel.model import encode_canonical
-from zonemodel.name import Fqdn
+from operations.read.store import Record, find_owner, guard_message, is_overridable
+from zonemodel.name import APEX, Fqdn, owner_fqdn
 
 FIELD_MANAGER: Final = "dns-api-rollback"
 CATCH_UP_DELAYS_S: Final = (0, 0.2, 0.2, 0.5, 1, 1, 2, 3)
@@ -91,45 +89,22 @@ class History:
         return sources
 
 
-@dataclass(frozen=True, slots=True)
-class Step:
-    change: RecordChange
-    note: str = ""
-    glue: Content | None = None
-    """What the ZoneClass serves at this name and type while there is no RecordSet."""
+@dataclass(frozen=True)
+class RollBack(WriteRecords):
+    """Restore the records of `revision`."""
 
-    @property
-    def served(self) -> RecordChange:
-        """The change as clients see it."""
-        return self.change.model_copy(update={"old": self.change.old or self.glue, "new": self.change.new or self.glue})
+    revision: int = 0
 
-
-@dataclass(frozen=True, slots=True)
-class RollbackPlan:
-    """The steps that restore the records of `revision`, and the writes that carry them out."""
-
-    revision: int
-    steps: list[Step] = field(default_factory=list)
-    skipped: list[Step] = field(default_factory=list)
-    writes: list[Change] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
-
-    @property
-    def token(self) -> str:
-        """A digest that differs if the steps do."""
-        return hashlib.sha256(encode_canonical([each.change.dump() for each in self.steps])).hexdigest()
+    async def write(self, context: WriteContext) -> Wait:
+        try:
+            return await super().write(context)
+        except StalePlanError as error:  # Some writes may have made a revision, which the default would undo.
+            raise StalePlanError(error.problem, "try again", cli_fix=f"retry with --to {self.revision}") from error
 
 
 def format_content(kind: str, content: Content | None) -> list[str]:
-    """Return the TTL and value of each record, followed by its routing and any provider options."""
-    if content is None:
-        return []
-    record = Record({"spec": content | {"type": kind}}, Fqdn(""))
-    mark = DISABLED_MARK if record.disabled else ""
-    options = {name: each for name, each in (content.get("options") or {}).items() if name != ROUTING}
-    others = [escape_line(f"option {path} {text}") for path, text in flatten_options(options)]
-    values = record.answer_lines if record.values else ()
-    return [f"{record.ttl or '-'} {value}{mark}" for value in (*values, *record.routing_lines, *others)]
+    """Like `format_values`, for the content of a revision or a ZoneUnit item."""
+    return [] if content is None else format_values(Record({"spec": content | {"type": kind}}, Fqdn("")))
 
 
 def select_revisions(revisions: Sequence[Revision], name: str | None = None, *, manual: bool = False) -> list[Revision]:
@@ -172,85 +147,65 @@ async def read_history(client: Client, zone: ObjectKey) -> History:
         raise CommandError(f"ZoneHistory {zone} is corrupt; it starts again with the next change") from error
 
 
-async def plan_rollback(client: Client, zone: ObjectKey, to: int | None) -> RollbackPlan:
-    """Plan a return to the records after revision `to`. None undoes the blocked changes, or else the last revision."""
-    history = await read_history(client, zone)
+async def propose_rollback(reader: Reader, key: ObjectKey, to: int | None) -> Proposal:
+    """Propose a return to the records after revision `to`. None undoes the blocked changes, or else the last revision."""
+    client = reader.client
+    history = await read_history(client, key)
     if not history.is_current:
-        raise CommandError(f"the history of Zone {zone} lacks the latest changes; retry, or run `dns-api doctor`")
-    manifest = await client.get(ZONES, **zone._asdict())
-    revision = _select_revision(history, manifest, to)
+        raise CommandError(f"the history of Zone {key} lacks the latest changes; retry, or run `dns-api doctor`")
+    zone = await reader.read_zone(key)
+    revision = _select_revision(history, zone, to)
     targets = history.contents_at(revision)
-    objects, readable = await _list_record_sets(client, {key.namespace for key in (*targets, *history.items)})
+    namespaces = {each.namespace for each in (*targets, *history.items)}
+    objects, readable = await _list_record_sets(client, namespaces)
+    records = {name: Record(each, zone.domain, find_owner(each)) for name, each in objects.items()}
+    targets = _find_unpublished_edits(history, records) | targets
 
-    # Blocked and rejected edits are not in the history. They return to the content that is published.
-    for key, item in history.items.items():
-        has_unpublished_edit = key in objects and objects[key]["metadata"]["generation"] != item.observed_generation
-        if has_unpublished_edit:
-            targets.setdefault(key, content_of(item))
-
-    planner = _Planner(manifest, objects, history.items, await read_glue(client, manifest), RollbackPlan(revision))
-    planner.to_disable = history.disabled_at(revision)
-    sources = history.sources_at(revision) | history.sources_at(history.latest)
+    planner = _Planner(zone, records, history, revision, await read_glue(client, zone))
     # Undoing only the changes that are left would restore a state that the user did not ask for.
     trimmed = {namespace: number for namespace, number in sorted(history.dropped.items()) if number > revision}
-    for key, target in sorted(targets.items()):
-        if key.namespace in trimmed:
+    for name, target in sorted(targets.items()):
+        if name.namespace in trimmed:
             continue
-        if key.namespace in readable:
-            planner.restore(key, target, sources.get(key))
+        if name.namespace in readable:
+            planner.restore(name, target)
         else:
-            reason = f"you cannot read RecordSets in namespace {key.namespace}"
-            planner.add(key, content_of(history.items.get(key)), target, reason)
-    warnings = [
-        f"namespace {namespace} is not rolled back, because its changes up to revision {number} are no longer stored"
-        for namespace, number in trimmed.items()
-    ]
-    plan = planner.finish()
-    is_shared = any(key.namespace != zone.namespace for key in (*targets, *history.items))
-    if is_shared:
-        plan = await _skip_rejected(client, zone, plan)
-    from operations.change.audit import find_change_warnings
+            reason = f"you cannot read RecordSets in namespace {name.namespace}"
+            planner.skip(content_of(history.items.get(name)), target, reason)
+    changes = planner.finish()
 
-    warnings += await find_change_warnings(Reader(client, zone.namespace), plan.writes)
-    return replace(plan, warnings=warnings)
-
-
-async def _skip_rejected(client: Client, zone: ObjectKey, plan: RollbackPlan) -> RollbackPlan:
-    """Skip the steps that the manager would reject, for example because another tenant now has the hostname."""
-    report = None
-    with suppress(Forbidden):
-        if first := split_phases(plan.writes)[0]:
-            report = await plan_changes(Reader(client, zone.namespace), first)
-    predicted = [each for result in report.plan.zones for each in result.record_sets] if report else []
-    reasons = {each.key: each.result.message for each in predicted if each.result and each.result.status == "False"}
-    result = replace(plan, steps=[], writes=[], skipped=list(plan.skipped))
-    for step, write in zip(plan.steps, plan.writes, strict=True):
-        if write.new and write.new.key in reasons:
-            result.skipped.append(Step(step.change, reasons[write.new.key]))
-        else:
-            result.steps.append(step)
-            result.writes.append(write)
-    return result
+    is_shared = bool(namespaces - {key.namespace})
+    rejections = await _find_rejections(reader, changes) if is_shared else {}
+    accepted = [each for each in changes if each.record.key not in rejections]
+    return Proposal(
+        [RollBack([Effect(zone, accepted)], FIELD_MANAGER, discards_rejected=True, revision=revision)],
+        title=f"Rollback of {zone.domain} to revision {revision}",
+        skipped=[*planner.skipped, *map(CommandError, rejections.values())],
+        warnings=[
+            f"namespace {namespace} is not rolled back, because its changes up to revision {number} are no longer stored"
+            for namespace, number in trimmed.items()
+        ],
+    )
 
 
-def split_phases(writes: Sequence[Change]) -> tuple[list[Change], list[Change]]:
-    """Return the writes that come first, and those that must wait for them.
-
-    The Zone's namespace can add records to a tenant's hostname, but not the other way around.
-    """
-    created = [each for each in writes if not each.old]
-    of_tenants = {name for each in created if not _is_of_zone_owner(each) for name in _hostnames(each)}
-    late = [each for each in created if _is_of_zone_owner(each) and not of_tenants.isdisjoint(_hostnames(each))]
-    late_keys = {each.record.key for each in late}
-    return [each for each in writes if each.record.key not in late_keys], late
+def _find_unpublished_edits(history: History, records: Mapping[ObjectKey, Record]) -> dict[ObjectKey, Content | None]:
+    """Return the published content of the RecordSets with a blocked or rejected edit. The history lacks such edits."""
+    return {
+        key: content_of(item)
+        for key, item in history.items.items()
+        if key in records and records[key].meta.generation != item.observed_generation
+    }
 
 
-def _is_of_zone_owner(change: Change) -> bool:
-    return change.record.key.namespace == zone_ref_key(change.record.manifest)[0]
-
-
-def _hostnames(change: Change) -> tuple[str, ...]:
-    return hostnames_of(change.record.name, change.record.type)
+async def _find_rejections(reader: Reader, changes: Sequence[Change]) -> dict[ObjectKey, str]:
+    """Return why the manager would reject some writes, for example because another tenant now has the hostname."""
+    first, _ = split_phases(changes)
+    try:
+        prediction = await predict_changes(reader, await check_changes(reader.client, first))
+    except Forbidden:
+        return {}
+    written = {each.new.key for each in first if each.new}
+    return {key: text for key, text in prediction.rejections.items() if key in written}
 
 
 def _select_revision(history: History, zone: Manifest, requested: int | None) -> int:
@@ -280,102 +235,111 @@ async def _list_record_sets(client: Client, namespaces: set[str]) -> tuple[dict[
 
 
 class _Planner:
-    """A builder of a RollbackPlan. Creations come last, because they depend on which RecordSets remain."""
+    """A builder of a rollback's changes. Creations come last, because they depend on which RecordSets remain."""
 
     def __init__(
-        self,
-        zone: Manifest,
-        objects: Mapping[ObjectKey, Manifest],
-        items: Mapping[ObjectKey, UnitRecordSet],
-        glue: Glue,
-        plan: RollbackPlan,
+        self, zone: StoredZone, records: Mapping[ObjectKey, Record], history: History, revision: int, glue: Glue
     ) -> None:
-        self._zone, self._objects, self._glue, self._plan = zone, objects, glue, plan
-        self._key, self._domain = ObjectKey.parse(zone), zone["spec"]["domainName"]
+        self.skipped: list[CommandError] = []
+        self._zone, self._records, self._revision, self._glue = zone, records, revision, glue
+        self._sources = history.sources_at(revision) | history.sources_at(history.latest)
+        self._to_disable = history.disabled_at(revision)
         self._holders: defaultdict[str, dict[str, ObjectKey]] = defaultdict(dict)
-        for key, item in items.items():
-            gives_way = key in objects and is_overridable(objects[key])  # A restored RecordSet overrides it.
+        for key, item in history.items.items():
+            gives_way = key in records and is_overridable(records[key].manifest)  # A restored RecordSet overrides it.
             if not item.deletion_requested and not gives_way:
                 self._holders[item.name][item.type] = key
+        self._changes: list[Change] = []
         self._missing: dict[ObjectKey, Content] = {}
-        self._unwanted: dict[ObjectKey, Content] = {}
-        self._to_enable: set[ObjectKey] = set()
-        self.to_disable: set[ObjectKey] = set()
-        """The RecordSets that existed without records at the revision. They are kept."""
+        self._unwanted: dict[ObjectKey, Record] = {}
 
-    def restore(self, key: ObjectKey, target: Content | None, source: str | None) -> None:
-        obj, current = self._objects.get(key), None
-        if obj and zone_ref_key(obj) == self._key and "deletionTimestamp" not in obj["metadata"]:
-            current = {name: value for name, value in obj["spec"].items() if name in CONTENT_FIELDS}
-            if (owner := find_owner(obj)) and owner.is_source:
-                source = owner.name
-            if is_disabled(obj):
-                if target and all(current[each] == target[each] for each in ("name", "type")):
-                    self._to_enable.add(key)
-                current = None
-        if source:
-            self.add(key, current, target, f"managed by {source}")
-        elif current and target and all(current[each] == target[each] for each in ("name", "type")):
-            self.add(key, current, target)
+    def restore(self, key: ObjectKey, target: Content | None) -> None:
+        """Give a RecordSet the content `target`. None means that it published nothing."""
+        record = self._find(key)
+        published = record if record and not record.disabled else None
+        if source := self._source_of(key):
+            self.skip(_content_in(published) if published else None, target, f"managed by {source}")
+        elif published and target and _can_hold(published, target):
+            self._update(published, target)
         else:
-            self._unwanted |= {key: current} if current else {}
-            self._missing |= {key: target} if target else {}
+            if published:
+                self._unwanted[key] = published
+            if target:
+                self._missing[key] = target
 
-    def finish(self) -> RollbackPlan:
+    def skip(self, current: Content | None, target: Content | None, reason: str) -> None:
+        if current != target and (content := target or current):
+            name = owner_fqdn(content["name"], self._zone.domain)
+            self.skipped.append(CommandError(f"{name} {content['type']}: {reason}"))
+
+    def finish(self) -> list[Change]:
         for key, target in self._missing.items():
-            holders = self._holders[target["name"]]
-            same = holders.get(target["type"])
-            exclusive = [each for kind, each in holders.items() if "CNAME" in (kind, target["type"])]
-            candidates = [same] if target["name"] == "@" else [same, *exclusive]
-            if key in self._to_enable:  # It still holds its name if the change guard has blocked its disabling.
-                candidates = [each for each in candidates if each != key]
-            if holder := next((each for each in candidates if each and each not in self._unwanted), None):
-                note = "its deletion is pending; roll back again once it is complete"
-                self.add(key, None, target, note if holder == key else f"RecordSet {holder} now holds this name")
-            elif key in self._to_enable:
-                self.add(key, None, target)
-            elif same and same.namespace == key.namespace and same not in self.to_disable:
-                self.add(same, self._unwanted.pop(same), target)
-            else:
-                unused = key
-                while unused in self._objects:
-                    unused = unused._replace(name=f"{unused.name}-{self._plan.revision}")
-                self.add(unused, None, target)
-        for key, current in self._unwanted.items():
-            self.add(key, current, None)
-        return self._plan
+            self._bring_back(key, target)
+        for key, record in self._unwanted.items():
+            self._add(record, record.with_disabled(True) if key in self._to_disable else None)
+        return self._changes
 
-    def add(self, key: ObjectKey, old: Content | None, new: Content | None, skip_reason: str = "") -> None:
-        if old == new:
-            return
-        change = RecordChange(namespace=key.namespace, record_set=key.name, old=old, new=new)
-        if skip_reason:
-            self._plan.skipped.append(Step(change, skip_reason))
-            return
-        ref = {"name": self._key.name} if key.namespace == self._key.namespace else self._key._asdict()
-        base: Manifest = {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": key._asdict()}
-        exists = old is not None or key in self._to_enable
-        base |= self._objects[key] if exists else {"spec": {"zoneRef": ref, "provider": self._zone["spec"]["provider"]}}
-        kept = {name: value for name, value in base["spec"].items() if name not in CONTENT_FIELDS}
-        record, owner = Record(base, self._domain), find_owner(base)
-        restored = None
-        if new:
-            restored = replace(record, manifest=base | {"spec": kept | new}).with_disabled(False)
-        elif key in self.to_disable:
-            restored = record.with_disabled(True)
-        note = f"{owner.name} may revert this" if owner else ""
-        glue = self._glue.get((change.name, change.type))
-        self._plan.steps.append(Step(change, note, glue.manifest["spec"] if glue else None))
-        self._plan.writes.append(Change(record if exists else None, restored))
+    def _find(self, key: ObjectKey) -> Record | None:
+        """Return a RecordSet, unless it is terminating or its name now belongs to one of another zone."""
+        record = self._records.get(key)
+        return record if record and record.zone_key == self._zone.key and not record.meta.deleting else None
+
+    def _source_of(self, key: ObjectKey) -> str | None:
+        record = self._find(key)
+        if record and record.owner and record.owner.is_source:
+            return record.owner.name
+        return self._sources.get(key)
+
+    def _bring_back(self, key: ObjectKey, target: Content) -> None:
+        """Publish `target` by enabling its RecordSet, by reusing the one that replaced it, or with a new one."""
+        record = self._find(key)
+        disabled = record if record and _can_hold(record, target) else None
+        # A disabled RecordSet still holds its name if the change guard has blocked its disabling.
+        holder = self._find_lasting_holder(target, ignored=key if disabled else None)
+        successor = self._holders[target["name"]].get(target["type"])
+        if holder == key:
+            self.skip(None, target, "its deletion is pending; roll back again once it is complete")
+        elif holder:
+            self.skip(None, target, f"RecordSet {holder} now holds this name")
+        elif disabled:
+            self._update(disabled, target)
+        elif successor and successor.namespace == key.namespace and successor not in self._to_disable:
+            self._update(self._unwanted.pop(successor), target)
+        else:
+            self._create(key, target)
+
+    def _find_lasting_holder(self, target: Content, ignored: ObjectKey | None) -> ObjectKey | None:
+        """Return a RecordSet that excludes `target`, and that the rollback does not remove."""
+        for kind, key in self._holders[target["name"]].items():
+            # A provider that allows a CNAME at the apex flattens it.
+            is_cname_conflict = "CNAME" in (kind, target["type"]) and target["name"] != APEX
+            if (kind == target["type"] or is_cname_conflict) and key != ignored and key not in self._unwanted:
+                return key
+        return None
+
+    def _update(self, record: Record, target: Content) -> None:
+        if record.disabled or _content_in(record) != target:
+            kept = {name: value for name, value in record.manifest["spec"].items() if name not in CONTENT_FIELDS}
+            self._add(record, replace(record, manifest=record.manifest | {"spec": kept | target}).with_disabled(False))
+
+    def _create(self, key: ObjectKey, target: Content) -> None:
+        while key in self._records:
+            key = key._replace(name=f"{key.name}-{self._revision}")
+        zone = self._zone
+        ref = {"name": zone.key.name} if key.namespace == zone.key.namespace else zone.key._asdict()
+        spec = {"zoneRef": ref, "provider": zone.spec.provider.dump(), **target}
+        manifest = {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": key._asdict(), "spec": spec}
+        self._add(None, Record(manifest, zone.domain))
+
+    def _add(self, old: Record | None, new: Record | None) -> None:
+        record = Change(old, new).record
+        self._changes.append(Change(old, new, self._glue.get((record.name, record.type))))
 
 
-async def apply_rollback(client: Client, plan: RollbackPlan) -> list[Change]:
-    """Write the RecordSets of a plan, as `apply_changes` does."""
-    # Updates and deletions are adjacent, so that the change guard counts them together.
-    first, late = split_phases(sorted(plan.writes, key=lambda each: each.old is not None))
-    written = await apply_changes(client, first, FIELD_MANAGER)
-    if late:
-        # With the deletions, the wait outlasts a conflict with a record that is still giving up the hostname.
-        created_or_deleted = [each for each in written if not each.old or not each.new]
-        await wait_for_changes(client, created_or_deleted, REPLACEMENT_TIMEOUT_S)
-    return written + await apply_changes(client, late, FIELD_MANAGER)
+def _content_in(record: Record) -> Content:
+    return {name: value for name, value in record.manifest["spec"].items() if name in CONTENT_FIELDS}
+
+
+def _can_hold(record: Record, content: Content) -> bool:
+    """Return whether a RecordSet can be given this content. Its name and type are immutable."""
+    return (record.name, record.type) == (content["name"], content["type"])

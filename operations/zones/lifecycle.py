@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from controllers.api.group import GROUP, NAMESPACES, SECRETS, VERSION, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
-from controllers.api.server_group import SERVER_GROUP_FIELD, group_of_class
+from controllers.api.server_group import SERVER_GROUP_FIELD, group_in, group_of_class
 from controllers.api.switches import provider_switch
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
@@ -27,9 +27,8 @@ from operations.change.builder import (
     zone_object_name,
 )
 from operations.output.errors import CommandError
-from operations.output.notices import warn
-from operations.read.classless import is_private_reverse_zone
 from operations.read.connection import RFC2136
+from operations.read.glue import read_zone_class
 from operations.read.identity import has_role
 from operations.read.installation import NAME_SERVER_LABEL, find_up_address
 from operations.read.manifests import Manifest, class_key
@@ -124,18 +123,9 @@ async def find_zone(
     Raises CommandError if `name` is needed or has another domain.
     """
     zones = await fetch_zones(client, namespace)
-    for zone in zones:
-        if zone["metadata"]["name"] == name and zone["spec"]["domainName"] != domain:
-            raise CommandError(
-                f"Zone {namespace}/{name} is for {zone['spec']['domainName']}",
-                "choose another zone name",
-                cli_fix="choose another --name",
-            )
-    matches = [
-        each for each in zones if each["spec"]["domainName"] == domain and name in (None, each["metadata"]["name"])
-    ]
-    if server_group and not name:
-        matches = [each for each in matches if server_group_of(each) == server_group]
+    if name:
+        return _find_named_zone(zones, name, domain)
+    matches = [each for each in zones if each.domain == domain and server_group in ("", server_group_of(each))]
     if not destructive and any(each["metadata"]["name"] == domain for each in matches):
         return choose_zone(matches, domain, namespace)
     if len(matches) > 1:
@@ -144,6 +134,22 @@ async def find_zone(
             f"several Zones have the domain {domain}", f"choose one of {names}", cli_fix=f"set --name to one of {names}"
         )
     return matches[0] if matches else None
+
+
+def _find_named_zone(zones: Sequence[StoredZone], name: str, domain: str) -> StoredZone | None:
+    zone = next((each for each in zones if each.key.name == name), None)
+    if zone is not None and zone.domain != domain:
+        raise CommandError(
+            f"Zone {zone.key} is for {zone.domain}", "choose another zone name", cli_fix="choose another --name"
+        )
+    return zone
+
+
+async def read_future_group(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> str:
+    """Return the server group of a Zone that does not exist yet. Its class may be among `new_classes`."""
+    if new_classes:
+        return group_in(new_classes[0]["spec"].get("parameters"))
+    return group_of_class(await read_zone_class(client, zone))
 
 
 def is_requested_zone(zone: Manifest, request: ZoneRequest) -> bool:
@@ -173,18 +179,7 @@ async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
         return _build_with_unreadable_class(request)
     classes = list(map(parse_zone_class, listed))
 
-    if request.zone_class:
-        candidates = _find_named_classes(request, classes)
-    elif request.name_servers or request.catalog:
-        candidates = []  # The user asks for a new class.
-    else:
-        labels = await _namespace_labels(client, request.namespace)
-        candidates = [each for each in classes if _is_eligible(each, request, labels)]
-        hosted = [each for each in candidates if each.spec.provider == BINDING.provider]
-        if request.provider is None and hosted != candidates and await find_up_address(client):
-            candidates = hosted  # `dns-api up` serves a zone itself, whichever providers have been connected since.
-    chosen = _choose_class(request, candidates)
-
+    chosen = _choose_class(request, await _find_candidates(client, request, classes))
     if chosen is None:
         return await _build_with_new_class(client, request, classes)
     if refusal := _find_refusal(request, chosen):
@@ -192,6 +187,20 @@ async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
     if request.dnssec and not _signs(chosen):
         return _build_with_signed_copy(request, chosen)
     return _build(request, chosen.key, chosen.spec.provider)
+
+
+async def _find_candidates(client: Client, request: ZoneRequest, classes: Sequence[ZoneClass]) -> list[ZoneClass]:
+    """Return the existing classes that a request can mean."""
+    if request.zone_class:
+        return _find_named_classes(request, classes)
+    if request.name_servers or request.catalog:
+        return []  # The user asks for a new class.
+    labels = await _namespace_labels(client, request.namespace)
+    eligible = [each for each in classes if _is_eligible(each, request, labels)]
+    hosted = [each for each in eligible if each.spec.provider == BINDING.provider]
+    if request.provider is None and hosted != eligible and await find_up_address(client):
+        return hosted  # `dns-api up` serves a zone itself, whichever providers have been connected since.
+    return eligible
 
 
 def _build(
@@ -411,14 +420,8 @@ async def _default_name_servers(client: Client, request: ZoneRequest, visible: S
     classes = [each for each in visible if (each.meta.namespace, group_of_class(each)) == (request.namespace, group)]
     classes = list(filter(_has_real_name_servers, classes))
     address, is_reverse = await find_up_address(client, group), domain.endswith(REVERSE_SUFFIXES)
-    # The usual default is ns1.<domain> at the address of `dns-api up`. Another zone's name servers are used instead if:
-    # - this is a reverse zone, which is no place for host names;
-    # - there is no such address, as in a cluster; or
-    # - the other zone is a parent, whose name servers can serve this zone too.
-    for each in sorted(classes, key=lambda each: each.meta.creation_timestamp):
-        other = each.meta.annotations.get(DEDICATED_ANNOTATION)
-        if other and (is_reverse or not address or is_at_or_below(domain, other)):
-            return list(_parameters(each)["nameServers"])
+    if borrowed := _borrow_name_servers(domain, classes, can_have_own=bool(address) and not is_reverse):
+        return borrowed
     if not address and group:
         raise CommandError(
             f"the address of server group {group} is not known",
@@ -443,21 +446,22 @@ async def _default_name_servers(client: Client, request: ZoneRequest, visible: S
     ]
 
 
+def _borrow_name_servers(domain: str, classes: Sequence[ZoneClass], *, can_have_own: bool) -> list[Manifest]:
+    """Return the name servers of the oldest parent zone or, unless the zone can have its own, of any zone.
+
+    Its own would be ns1.<domain> at the address of `dns-api up`. A cluster has no such address, and a reverse zone is
+    no place for host names.
+    """
+    for each in sorted(classes, key=lambda each: each.meta.creation_timestamp):
+        other = each.meta.annotations.get(DEDICATED_ANNOTATION)
+        if other and (not can_have_own or is_at_or_below(domain, other)):
+            return list(_parameters(each)["nameServers"])
+    return []
+
+
 def _has_real_name_servers(zone_class: ZoneClass) -> bool:
     is_hosted = zone_class.spec.provider.name == BINDING.provider.name
     return is_hosted and _parameters(zone_class).get("nameServers") != _CATALOG_SERVERS
-
-
-async def warn_about_public_reverse_zones(client: Client, request: ZoneRequest) -> None:
-    """Warn if an internal view is added while the default server group still answers for private addresses."""
-    if not request.server_group:
-        return
-    for zone in await Reader(client, request.namespace).list_visible(ZONES):
-        domain = zone["spec"]["domainName"]
-        is_public = zone["spec"]["provider"]["name"] == BINDING.provider.name and not server_group_of(zone)
-        if is_public and is_private_reverse_zone(domain):
-            fix = f"if those are public, move it to the server group {request.server_group}"
-            warn(f"the private reverse zone {domain} stays on the default name servers; {fix}")
 
 
 async def _added_name_servers(client: Client, classes: Sequence[ZoneClass], group: str) -> list[Manifest]:

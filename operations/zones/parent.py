@@ -4,20 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Final
 
 from controllers.api.condition import AdvisoryType, Reason
 from controllers.api.delegation import DELEGATION_FINALIZER, read_delegation_ttl_s
 from controllers.api.group import ZONES
-from controllers.api.server_group import group_in, group_of_class
 from controllers.api.zone import MAX_DELEGATION_TTL_S
 from kube.client import Client
 from kube.errors import Forbidden
 from kube.objects import ObjectKey
-from operations.change.retention import retains_records
+from operations.change.proposal import Proposal
+from operations.change.steps import PatchZone
 from operations.output.errors import CommandError
 from operations.read.conditions import WaitState, find_condition, is_current
-from operations.read.glue import read_zone_class
+from operations.read.glue import read_zone_class, retains_records
 from operations.read.location import provider_of
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
@@ -28,6 +29,7 @@ from operations.read.store import describe_delegation
 from operations.read.values import InputError
 from operations.read.views import server_group_of
 from operations.read.waiting import wait_for
+from operations.zones.lifecycle import read_future_group
 from zonemodel.name import ancestors
 
 TTL_FIELD: Final = "delegation-ttl"
@@ -53,9 +55,7 @@ async def _has_parent(client: Client, zone: Manifest, new_classes: Sequence[Mani
     enclosing = [each for each in zones if each["spec"]["domainName"] in above]
     if not enclosing:
         return False
-    group = group_of_class(await read_zone_class(client, zone))
-    for each in new_classes:
-        group = group_in(each["spec"].get("parameters"))
+    group = await read_future_group(client, StoredZone.parse(zone), new_classes)
     in_view = [each for each in enclosing if not group or is_partial(each) or server_group_of(each) == group]
     nearest = max((each["spec"]["domainName"] for each in in_view), key=len, default=None)
     for parent in (each for each in in_view if each["spec"]["domainName"] == nearest):
@@ -63,6 +63,19 @@ async def _has_parent(client: Client, zone: Manifest, new_classes: Sequence[Mani
         if is_written and not retains_records(await read_zone_class(client, parent)):
             return True
     return False
+
+
+async def propose_delegation(
+    client: Client, zone: StoredZone, *, enabled: bool | None, ttl: str | None, force: bool
+) -> Proposal:
+    """Propose to turn the automatic delegation on or off, or to set its TTL. Raises CommandError or KubeError."""
+    step = await PatchZone.build(client, zone, build_delegation_patch(zone, enabled=enabled, ttl=ttl), force=force)
+    if enabled is False:
+        return step.propose(
+            [f"The generated NS and glue records of {zone.domain} will be removed from its parent zone."]
+        )
+    step = replace(step, until=wait_for_delegation)
+    return step.propose([f"The NS, glue and DS records of {zone.domain} will be maintained in its parent zone."])
 
 
 def build_delegation_patch(zone: Manifest, *, enabled: bool | None, ttl: str | None) -> Manifest:

@@ -14,11 +14,12 @@ from kube.errors import Forbidden, KubeError
 from kube.objects import ObjectKey
 from kube.timestamp import format_micro_time, utc_now
 from operations.change.records import is_served
-from operations.output.errors import CommandError
+from operations.output.errors import CommandError, NotInEffectError
 from operations.read.conditions import WaitState, find_condition, is_current
 from operations.read.connection import RFC2136
 from operations.read.manifests import Manifest, class_key
-from operations.read.objects import parse_required
+from operations.read.objects import StoredZone, parse_required
+from operations.read.waiting import wait_for
 from operations.zones.connection import ServerConnection, parse_connection
 from operations.zones.lifecycle import (
     ZoneRequest,
@@ -48,6 +49,14 @@ def is_transferred(zone: Manifest | None) -> WaitState:
     if requested not in (None, secondary_status(zone).get("retransfer")):
         return WaitState(False, "waiting for the transfer")
     return is_served(zone)
+
+
+async def wait_for_transfer(client: Client, zone: StoredZone, timeout_s: float) -> None:
+    """Wait until a secondary zone is served. Raises NotInEffectError if the transfer fails."""
+    if problems := await wait_for(client, ZONES, [zone.manifest], is_transferred, timeout_s):
+        summary = f"zone {zone.domain} is saved, but the transfer has not succeeded"
+        fix = f"it is retried; to change the primary or the key, run `dns-api zone set {zone.domain} --primary ADDRESS`"
+        raise NotInEffectError("\n  ".join([summary, *problems, fix]))
 
 
 def has_tried_transfer(zone: Manifest | None) -> WaitState:

@@ -1,12 +1,11 @@
-"""Planning and applying changes to the settings of zones.
+"""Changes to the settings of zones.
 
 Settings are stored in the ZoneClass, which several zones can share. A plan lists each zone that it changes.
 """
 
 from __future__ import annotations
 
-import hashlib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -18,20 +17,17 @@ from kube.client import Client
 from kube.errors import Conflict, Forbidden, NotFound
 from kube.objects import ObjectKey
 from operations.change.builder import ApexError, head_from_parameters
-from operations.change.records import (
-    Change,
-    ZoneEditor,
-    apply_changes,
-    check_changes,
-    format_diff,
-    is_served,
-    wait_for_changes,
-)
-from operations.output.errors import CommandError
+from operations.change.checks import describe_override
+from operations.change.diff import Row, Section, compare_lines
+from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
+from operations.change.records import Change, ZoneEditor, apply_changes, check_changes, is_served, wait_for_changes
+from operations.change.waiting import as_wait
+from operations.output.errors import CommandError, StalePlanError
 from operations.read.apex import build_apex_records, published_by_key, read_snapshot
 from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.glue import build_glue
 from operations.read.manifests import Manifest, class_key, zone_ref_key
+from operations.read.objects import StoredZone, parse_each
 from operations.read.published import is_generated
 from operations.read.setting import (
     ALLOW_TRANSFER,
@@ -59,63 +55,41 @@ SYSTEM_NAMESPACE: Final = "dns-api-system"
 
 
 @dataclass(frozen=True, slots=True)
-class SettingChange:
-    label: str
-    old: list[str]
-    new: list[str]
-
-    def format_lines(self) -> list[str]:
-        if sorted(self.old) == sorted(self.new):
-            return [f"~ {self.label}: {' '.join(self.new)} (new order)"]
-        removed = [f"- {self.label}: {each}" for each in self.old if each not in self.new]
-        return removed + [f"+ {self.label}: {each}" for each in self.new if each not in self.old]
-
-
-@dataclass(frozen=True, slots=True)
-class ZoneEffect:
+class HeaderChange:
     """What a change of settings does to one zone.
 
     Attributes:
         is_requested: False for a zone that changes only because it shares the ZoneClass.
         header: The new SOA, name servers and transfer rules, or None if they stay as they are.
-        lines: The records that stop and start being served.
+        rows: The records that stop and start being served.
         changes: The edits to RecordSets that would otherwise hide a name server's new addresses.
     """
 
-    zone: Manifest
+    zone: StoredZone
     is_requested: bool
     header: ZoneHeader | None = None
-    lines: Sequence[str] = ()
+    rows: Sequence[Row] = ()
     changes: Sequence[Change] = ()
     notes: Sequence[str] = ()
 
     @property
     def domain(self) -> str:
-        return str(self.zone["spec"]["domainName"])
+        return self.zone.domain
 
 
 @dataclass(frozen=True, slots=True)
-class SettingsPlan:
+class EditClass(Step):
     """A change to one ZoneClass. `may_hide_zones` is set if the user cannot list all Zones that can use it."""
 
     zone_class: Manifest
     spec: Manifest
-    zones: Sequence[ZoneEffect] = field(default_factory=list)
+    zones: Sequence[HeaderChange] = field(default_factory=list)
     may_hide_zones: bool = False
+    system_namespace: str = SYSTEM_NAMESPACE
 
     @property
     def key(self) -> ObjectKey:
         return ObjectKey.parse(self.zone_class)
-
-    @property
-    def owner(self) -> Owner | None:
-        return find_owner(self.zone_class)
-
-    @property
-    def settings(self) -> list[SettingChange]:
-        old = normalize(self.zone_class["spec"])
-        changes = (SettingChange(each.label, each.shown(old), each.shown(self.spec)) for each in SETTINGS.values())
-        return [each for each in changes if each.old != each.new]
 
     @property
     def record_changes(self) -> list[Change]:
@@ -135,10 +109,68 @@ class SettingsPlan:
         return ", ".join(each.domain for each in self.zones if not each.is_requested)
 
     @property
-    def token(self) -> str:
-        """A digest that differs if anything that the plan shows does."""
-        effects = [(each.domain, each.lines) for each in self.zones]
-        return hashlib.sha256(repr((self.settings, effects, self.others)).encode()).hexdigest()
+    def owner(self) -> Owner | None:
+        """What manages the ZoneClass, if that changes."""
+        return find_owner(self.zone_class) if self.settings else None
+
+    @property
+    def settings(self) -> list[Row]:
+        rows, old_spec = [], normalize(self.zone_class["spec"])
+        for setting in SETTINGS.values():
+            old, new = setting.shown(old_spec), setting.shown(self.spec)
+            if old != new:
+                remarks = [f"{' '.join(new)} (new order)"] if sorted(old) == sorted(new) else []
+                rows.append(Row(setting.label, "", old, new, remarks))
+        return rows
+
+    @property
+    def requested(self) -> str:
+        return ", ".join(each.domain for each in self.zones if each.is_requested)
+
+    def warnings(self) -> Iterator[str]:
+        yield from (note for each in self.zones for note in each.notes)
+        if self.others:
+            yield f"this also changes {self.others}, because ZoneClass {self.key} holds the settings of all of them"
+        if self.owner:
+            yield describe_override(f"ZoneClass {self.key}", self.owner)
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(each.zone, each.changes) for each in self.zones]
+
+    def sections(self) -> Sequence[Section]:
+        records = [Section(each.rows, f"Records of {each.domain}") for each in self.zones]
+        return [Section(self.settings, f"Settings of {self.requested}"), *records]
+
+    def manifests(self) -> Sequence[Manifest]:
+        return [self.zone_class | {"spec": self.spec}, *(each.new.manifest for each in self.record_changes if each.new)]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        await _write_class(client, self, dry_run=True)
+        return await check_changes(client, self.record_changes, FIELD_MANAGER)
+
+    async def write(self, context: WriteContext) -> Wait:
+        zone_class = await _write_class(context.client, self, dry_run=False)
+        written = await apply_changes(context.client, self.record_changes, FIELD_MANAGER)
+        return as_wait(partial(self._wait, context.client, zone_class, written))
+
+    async def _wait(
+        self, client: Client, zone_class: Manifest, written: Sequence[Change], timeout_s: float
+    ) -> list[str]:
+        """Wait until the requested zones are served with the new settings. Returns a message for each problem."""
+        problems = await wait_for(client, ZONE_CLASSES, [zone_class], ConditionGoal("Accepted").evaluate, timeout_s)
+        for each in self.zones:
+            if each.is_requested and each.header and not problems:
+                problems = await _wait_for_header(client, each.zone, each.header, timeout_s, self.system_namespace)
+        return problems or await wait_for_changes(client, written, timeout_s)
+
+
+def propose_settings(steps: Sequence[EditClass], system_namespace: str = SYSTEM_NAMESPACE) -> Proposal:
+    """Propose the result of `edit_classes`. `system_namespace` has the name servers to wait for."""
+    return Proposal(
+        [replace(each, system_namespace=system_namespace) for each in steps],
+        notes=[f"The settings of {each.requested} are unchanged." for each in steps if each.is_empty],
+        warnings=[text for each in steps for text in each.warnings()],
+    )
 
 
 async def read_class(client: Client, zone: Manifest) -> Manifest:
@@ -160,15 +192,15 @@ async def read_shared_domains(client: Client, zone: Manifest, zone_class: Manife
     return []
 
 
-async def plan_settings(
-    client: Client, zones: Sequence[Manifest], edits: Edits, mode: ListMode = ListMode.REPLACE
-) -> list[SettingsPlan]:
-    """Return one plan for each ZoneClass of `zones`. Raises CommandError, which is an InputError for a bad value."""
-    by_class: dict[ObjectKey, dict[ObjectKey, Manifest]] = {}
+async def edit_classes(
+    client: Client, zones: Sequence[StoredZone], edits: Edits, mode: ListMode = ListMode.REPLACE
+) -> list[EditClass]:
+    """Return one step for each ZoneClass of `zones`. Raises CommandError, which is an InputError for a bad value."""
+    by_class: dict[ObjectKey, dict[ObjectKey, StoredZone]] = {}
     for zone in zones:
         _require_supported(zone, edits)
         by_class.setdefault(class_key(zone), {})[ObjectKey.parse(zone)] = zone
-    return [await _plan_class(client, requested, edits, mode) for requested in by_class.values()]
+    return [await _edit_class(client, requested, edits, mode) for requested in by_class.values()]
 
 
 def _require_supported(zone: Manifest, edits: Edits) -> None:
@@ -190,22 +222,22 @@ def _require_supported(zone: Manifest, edits: Edits) -> None:
             )
 
 
-async def _plan_class(
-    client: Client, requested: dict[ObjectKey, Manifest], edits: Edits, mode: ListMode
-) -> SettingsPlan:
+async def _edit_class(
+    client: Client, requested: dict[ObjectKey, StoredZone], edits: Edits, mode: ListMode
+) -> EditClass:
     first = next(iter(requested.values()))
     zone_class = await read_class(client, first)
-    plan = SettingsPlan(zone_class, edit_spec(zone_class["spec"], edits, mode))
+    step = EditClass(zone_class, edit_spec(zone_class["spec"], edits, mode))
     affected = dict(requested)
     try:
-        affected |= {ObjectKey.parse(each): each for each in await zones_of_class(client, zone_class)}
+        affected |= {each.key: each for each in parse_each(StoredZone.parse, await zones_of_class(client, zone_class))}
     except Forbidden:
-        plan = replace(plan, may_hide_zones=True)
-    effects = [ZoneEffect(zone, key in requested) for key, zone in affected.items()]
+        step = replace(step, may_hide_zones=True)
+    effects = [HeaderChange(zone, key in requested) for key, zone in affected.items()]
     if not any(SETTINGS[name].is_hosted_only for name in edits):
-        return replace(plan, zones=effects)
+        return replace(step, zones=effects)
 
-    validate_hosted(plan.spec)
+    validate_hosted(step.spec)
     # Only addresses that the user has entered now may replace those of a RecordSet.
     entered = [NAME_SERVERS.parse(each) for each in edits.get(NAME_SERVERS.name, ()) if "=" in each]
     readdressed = frozenset(each["name"] for each in entered if mode is not ListMode.REMOVE)
@@ -213,13 +245,13 @@ async def _plan_class(
     for index, effect in enumerate(effects):
         key = ObjectKey.parse(effect.zone)
         own = [each for each in records if zone_ref_key(each.manifest) == key]
-        effects[index] = plan_zone(effect, zone_class["spec"], plan.spec, own, readdressed)
-    return replace(plan, zones=effects)
+        effects[index] = plan_zone(effect, zone_class["spec"], step.spec, own, readdressed)
+    return replace(step, zones=effects)
 
 
 def plan_zone(
-    effect: ZoneEffect, old_spec: Manifest, new_spec: Manifest, records: Sequence[Record], readdressed: frozenset[str]
-) -> ZoneEffect:
+    effect: HeaderChange, old_spec: Manifest, new_spec: Manifest, records: Sequence[Record], readdressed: frozenset[str]
+) -> HeaderChange:
     """Compare what a hosted zone serves with two specs of its class. Raises InputError if it cannot use the new one."""
     zone, domain = effect.zone, Fqdn(effect.domain)
     if not effect.is_requested and not zone.get("status", {}).get("nameServers"):
@@ -236,21 +268,19 @@ def plan_zone(
     changes, notes = _plan_addresses(zone, old, new, records, readdressed if effect.is_requested else frozenset())
 
     header = None if new == old else new
-    return replace(
-        effect, header=header, lines=_compare(zone, old, new, records, changes), changes=changes, notes=notes
-    )
+    return replace(effect, header=header, rows=_compare(zone, old, new, records, changes), changes=changes, notes=notes)
 
 
 def _compare(
     zone: Manifest, old: ZoneHeader, new: ZoneHeader, records: Sequence[Record], changes: Sequence[Change]
-) -> list[str]:
+) -> list[Row]:
     replaced = {each.record.key for each in changes}
     remaining = [each for each in records if each.key not in replaced] + [each.new for each in changes if each.new]
     before, after = _format_apex(zone, old, records), _format_apex(zone, new, remaining)
     for change in changes:
         before += change.old.format_lines() if change.old else ()
         after += change.new.format_lines() if change.new else ()
-    return format_diff(before, after)
+    return compare_lines(before, after)
 
 
 def _format_apex(zone: Manifest, header: ZoneHeader, records: Sequence[Record]) -> list[str]:
@@ -297,48 +327,16 @@ def _plan_addresses(
     return changes, notes
 
 
-async def check_settings(client: Client, plan: SettingsPlan) -> Manifest:
-    """Let the API server validate and authorize a plan, and return the ZoneClass that would result. Raises KubeError."""
-    await check_changes(client, plan.record_changes, FIELD_MANAGER)
-    return await _write_class(client, plan, dry_run=True)
-
-
-async def _write_class(client: Client, plan: SettingsPlan, *, dry_run: bool) -> Manifest:
-    if not plan.settings:
-        return plan.zone_class
+async def _write_class(client: Client, step: EditClass, *, dry_run: bool) -> Manifest:
+    if not step.settings:
+        return step.zone_class
     while True:
-        live = await client.get(ZONE_CLASSES, **plan.key._asdict())
-        if live["spec"] != plan.zone_class["spec"]:
-            raise CommandError(f"ZoneClass {plan.key} changed after the plan was made; try again")
+        live = await client.get(ZONE_CLASSES, **step.key._asdict())
+        if live["spec"] != step.zone_class["spec"]:
+            raise StalePlanError(f"ZoneClass {step.key} changed after the plan was made", "try again")
         with suppress(Conflict):  # Its status is written concurrently.
-            desired = live | {"spec": plan.spec}
+            desired = live | {"spec": step.spec}
             return await client.update(ZONE_CLASSES, desired, dry_run=dry_run, field_manager=FIELD_MANAGER)
-
-
-@dataclass(frozen=True, slots=True)
-class AppliedSettings:
-    plan: SettingsPlan
-    zone_class: Manifest
-    written: Sequence[Change]
-
-
-async def apply_settings(client: Client, plan: SettingsPlan) -> AppliedSettings:
-    """Write a plan that has passed `check_settings`. Raises CommandError after a concurrent edit."""
-    zone_class = await _write_class(client, plan, dry_run=False)
-    written = await apply_changes(client, plan.record_changes, FIELD_MANAGER, is_checked=True)
-    return AppliedSettings(plan, zone_class, written)
-
-
-async def wait_for_settings(
-    client: Client, applied: AppliedSettings, timeout_s: float, system_namespace: str = SYSTEM_NAMESPACE
-) -> list[str]:
-    """Wait until the requested zones are served with the new settings. Returns a message for each problem."""
-    accepted = ConditionGoal("Accepted").evaluate
-    problems = await wait_for(client, ZONE_CLASSES, [applied.zone_class], accepted, timeout_s)
-    for effect in applied.plan.zones:
-        if effect.is_requested and effect.header and not problems:
-            problems = await _wait_for_header(client, effect.zone, effect.header, timeout_s, system_namespace)
-    return problems or await wait_for_changes(client, applied.written, timeout_s)
 
 
 async def read_catalog_rules(client: Client, zone: Manifest) -> list[Transfer]:

@@ -4,17 +4,15 @@ from __future__ import annotations
 
 from typing import Final
 
-from controllers.api.group import ZONES
 from kube.client import Client
-from kube.errors import Conflict
-from kube.objects import ObjectKey
-from operations.output.errors import CommandError
+from operations.change.proposal import Proposal
+from operations.change.steps import PatchZone
 from operations.read.manifests import Manifest
-from operations.read.store import find_owner, require_writable
+from operations.read.objects import StoredZone
+from operations.read.store import require_writable
 
 FIELD: Final = "allow-all-namespaces"
 """The name of the flag and of the form field."""
-_WRITE_ATTEMPTS: Final = 5
 
 
 def allows_all_namespaces(zone: Manifest) -> bool:
@@ -28,33 +26,19 @@ def describe_sharing(zone: Manifest) -> str:
     return "the namespaces in spec.allowedRecordSets" if _grants_of(zone) else ""
 
 
-async def set_all_namespaces(
-    client: Client, zone: Manifest, *, allowed: bool, force: bool, dry_run: bool = False
-) -> Manifest:
-    """Add or remove the grant for all namespaces, and return the Zone. Other grants stay.
-
-    Raises CommandError or KubeError.
-    """
-    key = ObjectKey.parse(zone)
+async def propose_sharing(client: Client, zone: StoredZone, *, allowed: bool, force: bool) -> Proposal:
+    """Propose to add or remove the grant for all namespaces. Other grants stay. Raises CommandError or KubeError."""
+    grants = [each for each in _grants_of(zone) if not _is_for_all(each)]
+    notes = [f"The records of namespaces without another grant will stay in {zone.domain}, but be frozen."]
     if allowed:
         require_writable(zone)
-    for _ in range(_WRITE_ATTEMPTS):
-        stored = await client.get(ZONES, **key._asdict())
-        if allows_all_namespaces(stored) == allowed:
-            return stored
-        if owner := find_owner(stored):
-            owner.require_editable(f"Zone {key}", force)
-        grants = [each for each in _grants_of(stored) if not _is_for_all(each)]
-        if allowed:
-            grants.append({"namespaces": {"from": "All"}})
-        # The patch replaces the whole list, so the version keeps it from restoring a grant that was just revoked.
-        metadata = {"resourceVersion": stored["metadata"]["resourceVersion"]}
-        patch = {"metadata": metadata, "spec": {"allowedRecordSets": grants or None}}
-        try:
-            return await client.patch_merge(ZONES, patch, **key._asdict(), dry_run=dry_run)
-        except Conflict:
-            continue
-    raise CommandError(f"Zone {key} keeps changing; try again")
+        grants.append({"namespaces": {"from": "All"}})
+        notes = [
+            f"Every namespace will be able to publish A, AAAA and CNAME records below {zone.domain}.",
+            "The apex, wildcards and names with an underscore need a grant of their own.",
+        ]
+    patch = {} if allows_all_namespaces(zone) == allowed else {"allowedRecordSets": grants or None}
+    return (await PatchZone.build(client, zone, patch, force=force)).propose(notes)
 
 
 def _grants_of(zone: Manifest) -> list[Manifest]:

@@ -3,24 +3,31 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
 
-from controllers.api.group import CORE_FINALIZER, RECORD_SETS, UNDELETE, ZONES
+from controllers.api.group import CORE_FINALIZER, RECORD_SETS, UNDELETE, ZONE_CLASSES, ZONES
 from controllers.api.zone_history import ZONE_HISTORIES
 from kube.client import Client
 from kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey, ObjectMeta
 from kube.ratelimit import map_concurrently
-from operations.change.records import MAX_CONCURRENT_WRITES, is_served
+from operations.change.diff import Row, Section, compare_changes
+from operations.change.proposal import Effect, Fate, Proposal, Step, Wait, WriteContext
+from operations.change.records import MAX_CONCURRENT_WRITES, Change, is_served
+from operations.change.waiting import as_wait
 from operations.output.errors import CommandError
 from operations.output.notices import warn
 from operations.read.conditions import DeletionGoal
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone, parse_required
 from operations.read.reader import is_partial
 from operations.read.store import Record, get_zone, list_records, short_name
 from operations.read.values import InputError, parse_domain
 from operations.read.waiting import wait_for
+from operations.zones.lifecycle import read_future_group
 from operations.zones.saved import (
     RETENTION,
     SavedObjects,
@@ -32,7 +39,6 @@ from operations.zones.saved import (
     load_zone,
     read_histories,
 )
-from zonemodel.name import Fqdn
 
 
 async def annotate_zone(client: Client, zone: Manifest, annotation: str) -> None:
@@ -42,52 +48,72 @@ async def annotate_zone(client: Client, zone: Manifest, annotation: str) -> None
         await client.patch_merge(ZONES, patch, **ObjectKey.parse(zone)._asdict())
 
 
-async def undelete_zone(
-    client: Client, zone: Manifest, records: Sequence[Record], timeout_s: float, *, dry_run: bool
-) -> list[Manifest]:
-    """Replace a terminating Zone and its terminating RecordSets with new objects, and return their manifests.
+@dataclass(frozen=True, slots=True)
+class CancelDeletion(Step):
+    """Replace a terminating Zone and its terminating RecordSets with new objects.
 
-    The RecordSets that `zone delete` has already removed return too.
-    Raises CommandError if the Zone is not terminating or the manager does not release it.
+    Attributes:
+        removed: The RecordSets that `zone delete` has already removed. They return from its `copy`.
     """
-    key = ObjectKey.parse(zone)
-    if not ObjectMeta.parse(zone).deleting:
-        raise CommandError(f"Zone {key} is not being deleted")
-    readable = (each.manifest for each in records if not is_partial(each.manifest))
-    deleted = [each for each in readable if _awaits_cleanup(ObjectMeta.parse(each))]
-    manifests = [as_new(ZONES, zone), *(as_new(RECORD_SETS, each) for each in deleted)]
-    saved = next((each for each in await list_saved_zones(client, key.namespace) if each.id == copy_id(zone)), None)
-    objects = await load_zone(client, saved) if saved else None
-    if objects:
-        present = {each.key for each in records if each.status != "Deleting"}.union(map(ObjectKey.parse, deleted))
-        manifests += (each for each in objects.record_sets if ObjectKey.parse(each) not in present)
-    await _check_creatable(client, manifests[0], manifests[1:])
-    if dry_run:
-        return manifests
-    histories = await read_histories(client, key)
-    await _release(client, zone, timeout_s)
-    with suppress(AlreadyExists):  # A GitOps tool may be faster.
-        await _create_with_history(client, manifests[0], histories)
-    await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
-    for manifest in manifests[1:]:
+
+    zone: StoredZone
+    terminating: Sequence[Record]
+    removed: Sequence[Manifest] = ()
+    copy: SavedObjects | None = None
+
+    @property
+    def record_sets(self) -> list[Manifest]:
+        return [*(as_new(RECORD_SETS, each.manifest) for each in self.terminating), *self.removed]
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone, _as_creations(self.record_sets, self.zone))]
+
+    def sections(self) -> Sequence[Section]:
+        return [Section(compare_changes(_as_creations(self.record_sets, self.zone)))]
+
+    def manifests(self) -> Sequence[Manifest]:
+        return [as_new(ZONES, self.zone.manifest), *self.record_sets]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         with suppress(AlreadyExists):
-            await client.create(RECORD_SETS, manifest)
-    if objects is None:
-        return manifests
-    for problem in objects.problems:
-        warn(problem)
-    if not objects.problems:  # Otherwise the copy has the only trace of some records.
-        await discard_copy(client, copy_id(zone), objects.namespaces)
-    return manifests
+            await client.create(ZONES, as_new(ZONES, self.zone.manifest), dry_run=True)
+        await self._create_record_sets(client, dry_run=True)
+        return ()
+
+    async def write(self, context: WriteContext) -> None:
+        client = context.client
+        histories = await read_histories(client, self.zone.key)
+        await _release(client, self.zone, context.timeout_s)
+        with suppress(AlreadyExists):  # A GitOps tool may be faster.
+            await _create_with_history(client, as_new(ZONES, self.zone.manifest), histories)
+        terminating = [each.manifest for each in self.terminating]
+        await wait_for(client, RECORD_SETS, terminating, DeletionGoal().evaluate, context.timeout_s)
+        await self._create_record_sets(client, dry_run=False)
+        if self.copy and not self.copy.problems:  # Otherwise the copy has the only trace of some records.
+            await discard_copy(client, copy_id(self.zone), self.copy.namespaces)
+
+    async def _create_record_sets(self, client: Client, *, dry_run: bool) -> None:
+        for manifest in self.record_sets:
+            with suppress(AlreadyExists):
+                await client.create(RECORD_SETS, manifest, dry_run=dry_run)
 
 
-async def _check_creatable(client: Client, zone: Manifest, record_sets: Sequence[Manifest]) -> None:
-    """Find out about missing permissions or a terminating namespace while nothing is lost yet."""
-    with suppress(AlreadyExists):
-        await client.create(ZONES, zone, dry_run=True)
-    for record_set in record_sets:
-        with suppress(AlreadyExists):
-            await client.create(RECORD_SETS, record_set, dry_run=True)
+def _as_creations(record_sets: Sequence[Manifest], zone: StoredZone) -> list[Change]:
+    return [Change(None, Record(each, zone.domain)) for each in record_sets]
+
+
+async def propose_cancellation(client: Client, zone: StoredZone, records: Sequence[Record]) -> Proposal:
+    """Propose to cancel a Zone's deletion. Raises CommandError if it is not terminating."""
+    if not zone.deleting:
+        raise CommandError(f"Zone {zone.key} is not being deleted")
+    terminating = [each for each in records if _awaits_cleanup(each.meta)]
+    copies = {each.id: each for each in await list_saved_zones(client, zone.key.namespace)}
+    if copy_id(zone) not in copies:
+        return Proposal([CancelDeletion(zone, terminating)])
+    copy = await load_zone(client, copies[copy_id(zone)])
+    present = {each.key for each in records if not each.meta.deleting or _awaits_cleanup(each.meta)}
+    removed = [each for each in copy.record_sets if ObjectKey.parse(each) not in present]
+    return Proposal([CancelDeletion(zone, terminating, removed, copy)], warnings=copy.problems)
 
 
 async def _release(client: Client, zone: Manifest, timeout_s: float) -> None:
@@ -135,7 +161,7 @@ async def list_deleted_zones(client: Client, namespace: str, *, prune: bool = Fa
     return deleted
 
 
-async def find_undeletable(client: Client, text: str, namespace: str) -> Manifest | SavedZone:
+async def find_undeletable(client: Client, text: str, namespace: str) -> StoredZone | SavedZone:
     """Return the terminating Zone or the copy that `text` names, as `get_zone` reads it. Raises CommandError."""
     deleted = [each for each in await list_deleted_zones(client, namespace) if _is_named(each, text)]
     # Anyone can forge a copy in their own namespace, and it would be restored with this user's permissions.
@@ -163,54 +189,86 @@ def _is_named(saved: SavedZone, text: str) -> bool:
     return False
 
 
-def format_restoration(objects: SavedObjects) -> Iterator[str]:
-    """Yield what a copy would create, including the access that its Zone gives to other namespaces."""
-    key, spec = ObjectKey.parse(objects.zone), objects.zone["spec"]
-    yield f"+ Zone {short_name(key)}"
-    yield from (f"+ {ref.kind} {short_name(ObjectKey.parse(each))}" for ref, each in objects.dependencies)
-    yield from (f"+ grant {json.dumps(each)}" for each in spec.get("allowedRecordSets", ()))
-    for each in objects.record_sets:
-        with suppress(ValueError, LookupError, TypeError, AttributeError):  # The API server will reject it.
-            yield from [f"+ {line}" for line in Record(each, Fqdn(spec["domainName"])).format_lines()]
+@dataclass(frozen=True, slots=True)
+class RestoreZone(Step):
+    """Create a deleted zone again from its copy. `record_sets` are those of the copy that the API server accepts.
 
-
-async def restore_zone(
-    client: Client, saved: SavedZone, objects: SavedObjects, *, dry_run: bool
-) -> tuple[Manifest, list[str]]:
-    """Create a deleted zone again. Returns its Zone, and a message for each part that is missing. Raises KubeError.
-
-    The Zone comes last. It is thus never served without its records, and an interrupted call can be repeated.
+    The Zone comes last. It is thus never served without its records, and an interrupted step can be repeated.
     """
-    zone = await client.create(ZONES, objects.zone, dry_run=True)
-    for ref, manifest in objects.dependencies:
-        with suppress(AlreadyExists):
-            await client.create(ref, manifest, dry_run=dry_run)
 
-    async def create(manifest: Manifest) -> str:
+    saved: SavedZone
+    copy: SavedObjects
+    zone: StoredZone
+    record_sets: Sequence[Manifest]
+    server_group: str
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone, _as_creations(self.record_sets, self.zone), Fate.CREATED, self.server_group)]
+
+    def sections(self) -> Sequence[Section]:
+        objects = [(ZONES, self.copy.zone), *self.copy.dependencies]
+        rows = [Row(ref.kind, "", [], [short_name(ObjectKey.parse(each))]) for ref, each in objects]
+        rows += [Row("Grant", "", [], [json.dumps(each.dump())]) for each in self.zone.spec.allowed_record_sets or ()]
+        return [Section(rows + compare_changes(_as_creations(self.record_sets, self.zone)))]
+
+    def manifests(self) -> Sequence[Manifest]:
+        return [self.copy.zone, *self.record_sets]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        await client.create(ZONES, self.copy.zone, dry_run=True)
+        await self._create_dependencies(client, dry_run=True)
+        return ()
+
+    async def write(self, context: WriteContext) -> Wait:
+        client = context.client
+        await self._create_dependencies(client, dry_run=False)
+        failures = await _create_each(client, self.record_sets, dry_run=False)
+        zone = await _create_with_history(client, self.copy.zone, self.copy.histories)
+        if failures:
+            raise CommandError("\n  ".join(["the zone is restored, except for these records:", *failures.values()]))
+        is_complete = not self.copy.problems and len(self.record_sets) == len(self.copy.record_sets)
+        if is_complete:  # Otherwise the copy has the only trace of some records.
+            await discard_copy(client, self.saved.id, self.copy.namespaces)
+        return as_wait(partial(_wait_until_restored, client, zone, self.copy))
+
+    async def _create_dependencies(self, client: Client, *, dry_run: bool) -> None:
+        for ref, manifest in self.copy.dependencies:
+            with suppress(AlreadyExists):
+                await client.create(ref, manifest, dry_run=dry_run)
+
+
+async def propose_restoration(client: Client, saved: SavedZone) -> Proposal:
+    """Propose to create a deleted zone again, skipping the parts that cannot return. Raises CommandError or KubeError."""
+    copy = await load_zone(client, saved)
+    zone = parse_required(StoredZone.parse, copy.zone)
+    failures = await _create_each(client, copy.record_sets, dry_run=True)
+    accepted = [each for each in copy.record_sets if ObjectKey.parse(each) not in failures]
+    group = await read_future_group(client, zone, [each for ref, each in copy.dependencies if ref == ZONE_CLASSES])
+    skipped = [CommandError(each) for each in (*copy.problems, *failures.values())]
+    return Proposal([RestoreZone(saved, copy, zone, accepted, group)], skipped=skipped)
+
+
+async def _create_each(client: Client, record_sets: Sequence[Manifest], *, dry_run: bool) -> dict[ObjectKey, str]:
+    """Create RecordSets, and return a message for each one that the API server refuses."""
+    failures = {}
+
+    async def create(manifest: Manifest) -> None:
+        key = ObjectKey.parse(manifest)
         try:
             with suppress(AlreadyExists):
                 await client.create(RECORD_SETS, manifest, dry_run=dry_run)
         except (BadRequest, Forbidden, Invalid, NotFound) as error:
-            return f"RecordSet {short_name(ObjectKey.parse(manifest))} is not restored: {error.message}"
-        return ""
+            failures[key] = f"RecordSet {short_name(key)}: {error.message}"
 
-    problems = [
-        *objects.problems,
-        *filter(None, await map_concurrently(create, objects.record_sets, MAX_CONCURRENT_WRITES)),
-    ]
-    if dry_run:
-        return zone, problems
-    zone = await _create_with_history(client, objects.zone, objects.histories)
-    if not problems:  # Otherwise the copy has the only trace of some records.
-        await discard_copy(client, saved.id, objects.namespaces)
-    return zone, problems
+    await map_concurrently(create, record_sets, MAX_CONCURRENT_WRITES)
+    return dict(sorted(failures.items()))
 
 
 def _awaits_cleanup(meta: ObjectMeta) -> bool:
     return meta.deleting and CORE_FINALIZER in meta.finalizers
 
 
-async def wait_until_restored(client: Client, zone: Manifest, objects: SavedObjects, timeout_s: float) -> list[str]:
+async def _wait_until_restored(client: Client, zone: Manifest, objects: SavedObjects, timeout_s: float) -> list[str]:
     """Wait until a restored Zone and its records are served. Returns a message for each one that is not."""
     if problems := await wait_for(client, ZONES, [zone], is_served, timeout_s):
         return problems

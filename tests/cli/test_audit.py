@@ -139,13 +139,13 @@ def test_import_rollback_and_child_deletion_warn_too(cli: Cli, served_zone: str,
     cli.ok("record", "add", f"www.{served_zone}", "CNAME", "host")
     sleep(SETTLE_S)  # The history merges changes that follow each other closely.
     cli.ok("record", "add", f"host.{served_zone}", "A", "192.0.2.1")
-    assert f"breaks www.{served_zone} CNAME" in cli.ok("zone", "rollback", served_zone, "--dry-run")
+    assert f"breaks www.{served_zone} CNAME" in cli.run("zone", "rollback", served_zone, "--dry-run").stderr
 
     kept = [line for line in cli.ok("zone", "export", served_zone).splitlines() if "192.0.2.1" not in line]
     (source := tmp_path / "source.zone").write_text("\n".join([*kept, ""]))
     command = ("zone", "import", str(source), "--apply", "--dry-run")
-    assert "breaks" not in cli.ok(*command)
-    assert f"breaks www.{served_zone} CNAME" in cli.ok(*command, "--prune")
+    assert "breaks" not in cli.run(*command).stderr
+    assert f"breaks www.{served_zone} CNAME" in cli.run(*command, "--prune").stderr
 
     for label, flag, is_broken in (("auto", "--delegate", False), ("manual", "--no-delegate", True)):
         child = f"{label}.{served_zone}"

@@ -17,10 +17,11 @@ from controllers.core.history.controller import _find_source
 from kube.errors import NotFound
 from kube.objects import ObjectKey, ObjectMeta
 from operations.change.records import ZoneEditor
-from operations.imports.convergence import RecordsPlan, plan_records
+from operations.imports.convergence import Convergence, plan_records
+from operations.read.objects import StoredZone
 from operations.read.store import Record, find_owner
-from operations.zones.deletion import plan_deletion
-from operations.zones.history import RollbackPlan, _Planner
+from operations.zones.deletion import Deletion, propose_deletion
+from operations.zones.history import History, _Planner
 from operations.zones.lifecycle import find_zone
 from tests.cli.manifest import record_set, zone
 from zonemodel.name import Fqdn, OwnerName
@@ -47,7 +48,7 @@ def editor(*existing: dict[str, Any]) -> ZoneEditor:
     return ZoneEditor(ZONE, [Record(each, DOMAIN, find_owner(each)) for each in existing], "n")
 
 
-def plan_import(existing: ZoneEditor, *record_sets: dict[str, Any]) -> RecordsPlan:
+def plan_import(existing: ZoneEditor, *record_sets: dict[str, Any]) -> Convergence:
     source = Mock(domain=DOMAIN, record_sets=record_sets, skipped=(), signer_sets=set(), is_fragment=False)
     return plan_records(source, existing, prune=True)
 
@@ -82,9 +83,10 @@ def test_history_names_the_included_zone_so_that_a_rollback_skips_its_copies() -
 def test_rollback_restores_an_override(metadata: dict[str, Any], steps: int) -> None:
     holder, item = ObjectKey("n", "a"), Mock(type="A", deletion_requested=False)
     item.name = "www"
-    planner = _Planner(ZONE, {holder: www("A", metadata)}, {holder: item}, {}, RollbackPlan(1))
-    planner.restore(ObjectKey("n", "override"), {"name": "www", "type": "A", "ttl": 60, "a": BODIES["A"]}, None)
-    assert len(planner.finish().steps) == steps
+    records = {holder: Record(www("A", metadata), DOMAIN)}
+    planner = _Planner(StoredZone.parse(ZONE), records, History([], 1, {holder: item}, True), 1, {})
+    planner.restore(ObjectKey("n", "override"), {"name": "www", "type": "A", "ttl": 60, "a": BODIES["A"]})
+    assert len(planner.finish()) == steps
 
 
 @pytest.mark.parametrize(
@@ -112,8 +114,9 @@ async def test_deletion_names_the_view_and_those_that_include_it(
     view["spec"] |= other
     client = Mock(list=AsyncMock(side_effect=lambda ref, **_: Mock(items=[ZONE, view] if ref == ZONES else [])))
     client.create, client.get = AsyncMock(), AsyncMock(side_effect=NotFound("no class", code=404))
-    deletion = await plan_deletion(cast("Any", client), ZONE, [])
-    assert (deletion.subject, len(deletion.warnings)) == (subject, warnings)
+    proposal = await propose_deletion(cast("Any", client), StoredZone.parse(ZONE), [])
+    (deletion,) = proposal.steps_of(Deletion)
+    assert (deletion.subject, len(proposal.warnings)) == (subject, warnings)
 
 
 def test_server_group_of_an_import_is_never_ignored() -> None:

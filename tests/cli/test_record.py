@@ -19,10 +19,10 @@ from controllers.api.group import RECORD_SETS
 from kube import system
 from kube.client import Client
 from kube.config import connect
-from kube.errors import Conflict, Forbidden, KubeError, Unavailable
+from kube.errors import Forbidden, KubeError, Unavailable
 from operations.change.predict.dry_run import PARSERS
 from operations.change.records import ZoneEditor, apply_changes, wait_for_changes
-from operations.output.errors import CommandError
+from operations.output.errors import CommandError, StalePlanError
 from operations.read.store import Record, find_owner, get_zone, infer_zone, list_records
 from operations.read.values import InputError, parse_domain, parse_value
 from tests.cli.command import TIMEOUT_S, Cli
@@ -98,7 +98,7 @@ def test_each_command_returns_when_its_change_is_served(cli: Cli, up: Up, domain
     poll_until(lambda: cli.ok("zone", "list").split()[-3:] == ["2", "-", "Live"], "the Zone's status")
     cli.ok("record", "delete", name, "A")
     assert resolve(up, name, "A") == []
-    assert "--with-records" in cli.fails("zone", "delete", domain)
+    assert "--yes" in cli.fails("zone", "delete", domain)
     cli.ok("zone", "delete", domain, "--with-records")
     poll_until(lambda: not cli.object("zones,recordsets,zoneclasses")["items"], "all objects to be deleted")
 
@@ -205,7 +205,7 @@ def test_preview_evaluates_only_related_records(cli: Cli, served_zone: str, monk
     cli.ok("wait", "recordsets")
     monkeypatch.setitem(PARSERS, RECORD_SETS, parse := Mock(wraps=PARSERS[RECORD_SETS]))
     cli.ok("record", "add", f"www.{served_zone}", "TXT", "text", "--dry-run")
-    assert [call.args[0]["spec"]["name"] for call in parse.call_args_list] == ["www"]
+    assert [call.args[0]["spec"]["name"] for call in parse.call_args_list] == ["www", "www"]
 
 
 async def test_refused_zone_of_another_tenant_is_not_inferred() -> None:
@@ -259,7 +259,7 @@ def test_only_a_concurrent_spec_change_is_a_conflict(up: Up, namespace: str, ser
             stale = ZoneEditor(zone, [created[0].record], namespace)
             await apply_changes(client, stale.set(WWW, RecordType.A, ["192.0.2.2"]))
             for changes in (stale.add(WWW, RecordType.A, ["192.0.2.3"]), stale.set(WWW, RecordType.CNAME, ["a.test"])):
-                with pytest.raises(Conflict):
+                with pytest.raises(StalePlanError):
                     await apply_changes(client, changes)
             assert [each.values for each in await list_records(client, [zone], namespace)] == [("192.0.2.2",)]
 

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from operations.change.diff import compare_changes, format_rows
 from operations.change.occlusion import ZoneAfterChanges
 from operations.change.records import Change, ZoneEditor
 from operations.read.store import Record
@@ -34,7 +35,7 @@ def editor(body: str = "", provider: str = "hosted") -> ZoneEditor:
 
 
 def lines(changes: list[Change]) -> list[str]:
-    return [line.replace(".t.example", "") for each in changes for line in each.format_lines()]
+    return [line.replace(".t.example", "") for each in changes for line in format_rows(compare_changes([each]))]
 
 
 def test_alias_replaces_a_cname_only_with_set() -> None:
@@ -91,7 +92,8 @@ def test_comment_survives_a_change_of_type() -> None:
 def test_unanswered_records_are_reported(body: str, record: str, warning: str | None) -> None:
     zone, (name, kind, value) = editor(body), record.split()
     result = ZoneAfterChanges(zone.records, zone.add(OwnerName(name), RecordType(kind), [value]))
-    assert [str(warning) in each for each in result.warnings()] == ([True] if warning else [])
+    found = [text for _, text in result.written_in_vain()] + [f"hides {each}" for each in result.newly_hidden()]
+    assert [str(warning) in each for each in found] == ([True] if warning else [])
 
 
 def test_instance_names_can_be_typed() -> None:

@@ -118,7 +118,7 @@ def test_network_is_renumbered(up: Up, cli: Cli, run: Callable[[str], str], doma
     cli.fails(*command, stdin="n\n")
     assert find("10.92.0.0/24") == {}
     result = cli.run(*command, "--yes")
-    assert (result.code, f"not changed: {domain} TXT" in result.stdout) == (3, True), result
+    assert (result.code, f"skipped {domain} TXT" in result.stdout) == (3, True), result
     assert find("10.91.0.0/24").keys() == {f"{domain} TXT"}
     assert resolve(up, f"nas.{domain}", "A") == ["300 10.91.1.5", "300 10.92.0.5"]
     assert resolve(up, f"ns.{domain}", "A")[0].endswith(" 10.92.0.53")

@@ -99,7 +99,7 @@ def test_export_import_and_renumbering_make_no_duplicates(cli: Cli, run: Run, ex
     cli.ok("zone", "import", "-", "--apply", stdin=exported)
     records = json.loads(run("record list 63.10.in-addr.arpa PTR -o json"))
     assert [each["name"][:3] for each in records if "managedBy" not in each] == ["6.0", "6.1"]
-    assert "no reverse zone of its view" in cli.run("record", "replace", "10.63.1.5", "10.64.0.5", "--dry-run").stdout
+    assert "no reverse zone of its view" in cli.run("record", "replace", "10.63.1.5", "10.64.0.5", "--dry-run").stderr
 
 
 @pytest.mark.slow

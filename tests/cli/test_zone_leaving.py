@@ -78,7 +78,7 @@ def test_deletion_can_keep_the_records(site: Site, has_policy: bool) -> None:
         site.cli.ok("zone", "set", DOMAIN, "--record-deletion-policy", "Retain", "--yes")
     result = site.cli.run("zone", "delete", DOMAIN, "--yes", *([] if has_policy else ["--keep-records"]))
     assert result.code == 0, result
-    assert f"will stay at the server 127.0.0.1:{site.primary.port}" in result.stderr
+    assert f"will stay at the server 127.0.0.1:{site.primary.port}" in result.stdout
     assert (site.on_server, site.names("zones"), site.names("recordsets")) == (before, [], [])
 
 
@@ -91,8 +91,9 @@ def test_undeletion_keeps_the_history_and_deletion_keeps_the_name_server(site: S
     site.cli.ok("wait", f"zone/{DOMAIN}")
     assert site.cli.ok("zone", "history", DOMAIN) == history
 
-    assert f"erased from the server 127.0.0.1:{site.primary.port}" in site.cli.fails(
-        "zone", "delete", DOMAIN, stdin="n\n"
+    assert (
+        f"erased from the server 127.0.0.1:{site.primary.port}"
+        in site.cli.run("zone", "delete", DOMAIN, stdin="n\n").stdout
     )
     site.cli.ok("zone", "delete", DOMAIN, "--with-records")
     assert {each[:2] for each in site.on_server} == {(DOMAIN, "NS"), (f"ns1.{DOMAIN}", "A")}

@@ -10,14 +10,16 @@ import pytest
 from cli.zone.settings_command import SettingFlags
 from kube.errors import Invalid, StatusCause
 from operations.change.builder import head_from_parameters
+from operations.change.diff import format_rows
 from operations.change.rejection import explain_rejection
 from operations.read.apex import build_apex_records
 from operations.read.classless import classless_name, reverse_zones
+from operations.read.objects import StoredZone
 from operations.read.registrar import build_delegation
 from operations.read.setting import SETTINGS, ListMode, edit_spec, validate_hosted
 from operations.read.store import Record, find_owner
 from operations.read.values import InputError
-from operations.zones.settings import ZoneEffect, check_snapshot, plan_zone
+from operations.zones.settings import HeaderChange, check_snapshot, plan_zone
 from tests.cli.manifest import record_set, zone
 from zonemodel.name import Fqdn
 
@@ -121,25 +123,28 @@ def test_each_setting_has_a_flag() -> None:
     assert flags == SETTINGS.keys() - {"dnssec"}
 
 
-def plan(server: str, *records: Record, is_requested: bool = True, subject: Any = ZONE) -> ZoneEffect:
+def plan(server: str, *records: Record, is_requested: bool = True, subject: Any = ZONE) -> HeaderChange:
     new = edit_spec(SPEC, {"name-server": [server]}, ADD)
     readdressed = frozenset([server.partition("=")[0]] if "=" in server else [])
-    return plan_zone(ZoneEffect(subject, is_requested), SPEC, new, records, readdressed)
+    return plan_zone(HeaderChange(StoredZone.parse(subject), is_requested), SPEC, new, records, readdressed)
 
 
 def test_new_address_is_served_even_if_a_record_set_replaces_the_glue() -> None:
-    assert plan("ns1.z.test=192.0.2.2").lines == ["- ns1.z.test 3600 A 192.0.2.1", "+ ns1.z.test 3600 A 192.0.2.2"]
+    assert format_rows(plan("ns1.z.test=192.0.2.2").rows) == [
+        "- ns1.z.test 3600 A 192.0.2.1",
+        "+ ns1.z.test 3600 A 192.0.2.2",
+    ]
     effect = plan("ns1.z.test=192.0.2.2", record("ns1", "192.0.2.9"), record("www"))
-    assert effect.lines == ["- ns1.z.test 60 A 192.0.2.9", "+ ns1.z.test 60 A 192.0.2.2"]
+    assert format_rows(effect.rows) == ["- ns1.z.test 60 A 192.0.2.9", "+ ns1.z.test 60 A 192.0.2.2"]
     assert [each.record.values for each in effect.changes] == [("192.0.2.2",)]
     assert plan("ns1.z.test=192.0.2.9", record("ns1", "192.0.2.9")).changes == []
     effect = plan("ns1.z.test=2001:db8::1", record("ns1", "192.0.2.9"))
-    assert effect.lines == ["- ns1.z.test 60 A 192.0.2.9", "+ ns1.z.test 3600 AAAA 2001:db8::1"]
+    assert format_rows(effect.rows) == ["- ns1.z.test 60 A 192.0.2.9", "+ ns1.z.test 3600 AAAA 2001:db8::1"]
 
 
 def test_record_sets_that_the_user_did_not_mean_are_kept() -> None:
     override = record("ns1", "192.0.2.9")
-    assert plan("ns1.z.test", override) == ZoneEffect(ZONE, True, None, [], [], [])
+    assert plan("ns1.z.test", override) == HeaderChange(StoredZone.parse(ZONE), True, None, [], [], [])
     assert plan("ns1.z.test=192.0.2.2", override, is_requested=False).changes == []
     assert plan("ns3.z.test=2001:db8::1", record("ns3")).changes == []
     for foreign, manager in [
@@ -147,13 +152,13 @@ def test_record_sets_that_the_user_did_not_mean_are_kept() -> None:
         (record("ns1", "192.0.2.9", labels={"kustomize.toolkit.fluxcd.io/name": "dns"}), "Flux"),
     ]:
         effect = plan("ns1.z.test=192.0.2.2", foreign)
-        assert (effect.lines, effect.changes) == ([], [])
+        assert (format_rows(effect.rows), effect.changes) == ([], [])
         assert manager in effect.notes[0]
 
 
 def test_invalid_class_can_be_repaired() -> None:
     invalid = edit_spec(SPEC, {"notify": ["192.0.2.999"]})
-    assert plan_zone(ZoneEffect(ZONE, True), invalid, SPEC, [], frozenset()).lines == []
+    assert plan_zone(HeaderChange(StoredZone.parse(ZONE), True), invalid, SPEC, [], frozenset()).rows == []
 
 
 def test_name_server_that_would_break_the_zone_is_refused() -> None:

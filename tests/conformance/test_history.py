@@ -24,8 +24,12 @@ from controllers.api.zone_history import (
 )
 from kube.errors import Forbidden, Unavailable
 from kube.objects import ObjectKey, ResourceRef
+from operations.change.diff import format_values
+from operations.change.plan import apply, review
+from operations.change.proposal import Proposal, WriteContext
 from operations.output.errors import CommandError
-from operations.zones.history import History, RollbackPlan, apply_rollback, format_content, plan_rollback, read_history
+from operations.read.reader import Reader
+from operations.zones.history import History, propose_rollback, read_history
 from tests.conformance.harness import (
     EXISTING_ZONES,
     INTRUDER,
@@ -74,11 +78,13 @@ class Scenario:
         revisions = [each for each in self.history().revisions if each.number > number]
         return sorted((change.name, change.action, change.author) for each in revisions for change in each.changes)
 
-    def plan(self, to: int | None) -> RollbackPlan:
-        return self.run(plan_rollback(self.client, self.key, to))
+    def plan(self, to: int | None) -> Proposal:
+        return self.run(propose_rollback(Reader(self.client, self.key.namespace), self.key, to))
 
     def roll_back(self, to: int) -> None:
-        for each in self.run(apply_rollback(self.client, self.plan(to))):
+        plan = self.run(review(Reader(self.client, self.key.namespace), self.plan(to), is_thorough=False))
+        self.run(apply(WriteContext(self.client, 60), plan))
+        for each in plan.proposal.changes:
             (self.harness.wait if each.new else self.harness.wait_until_deleted)(each.record.manifest)
 
     def remove(self, manifest: Object) -> None:
@@ -131,7 +137,7 @@ def test_changes_made_without_a_manager_are_recorded_and_rolled_back(harness: Ha
     case.roll_back(good)
     assert case.answers(*names) == answers
     assert [author for *_, author in case.changes_after(bad)] == ["dns-api-rollback"] * 5
-    assert case.plan(good).steps == []
+    assert case.plan(good).changes == []
 
 
 @pytest.mark.slow
@@ -142,7 +148,7 @@ def test_failing_history_blocks_nothing_and_lost_changes_are_recovered(harness: 
     with case.changes_lost():
         harness.publish(case.a("changed", NEW), case.a("added"))
     assert case.changes_after(good) == [("added", "create", "test"), ("changed", "change", "test")]
-    assert [format_content("A", each.change.new) for each in case.plan(good).steps] == [[f"60 {OLD}"], []]
+    assert [format_values(each.new) for each in case.plan(good).changes] == [[f"60 {OLD}"], []]
 
     before = harness.list_objects(ZONE_HISTORIES)
     harness.restart_manager()
@@ -198,7 +204,7 @@ def test_large_history_is_archived_and_survives_an_interrupted_move(
     publish("last", 10)
     assert [name for name, _, _ in case.changes_after(0)] == ["interrupted", "large", "last", "small"]
     assert [each.number for each in case.history().revisions] == [1, 2, 3, 4]
-    assert len(case.plan(0).steps) == 4
+    assert len(case.plan(0).changes) == 4
 
 
 @pytest.mark.slow
@@ -222,7 +228,7 @@ def test_rollback_past_truncated_or_lost_changes_fails(harness: Harness, monkeyp
     for number, name in enumerate(("first", "second", "third"), 1):
         harness.publish(case.a(name))
         assert case.history().latest == number
-    assert len(case.plan(1).steps) == 2
+    assert len(case.plan(1).changes) == 2
     for to in (0, 4):
         with pytest.raises(CommandError, match="from 1 to 3"):
             case.plan(to)
@@ -249,7 +255,7 @@ def test_rollback_skips_sources_and_unreadable_namespaces(harness: Harness, monk
     case.remove(case.a("taken"))
     case.remove(removed)
     harness.publish(generated, record_set(INTRUDER, case.zone, "tenant", "A", OLD))
-    assert [each.change.key.namespace for each in case.plan(good).steps] == [INTRUDER]
+    assert [each.record.key.namespace for each in case.plan(good).changes] == [INTRUDER]
     assert {each["metadata"]["namespace"] for each in harness.list_objects(ZONE_HISTORIES)} == {OWNER}
     list_objects = case.client.list
 
@@ -260,8 +266,8 @@ def test_rollback_skips_sources_and_unreadable_namespaces(harness: Harness, monk
 
     monkeypatch.setattr(case.client, "list", list_own)
     plan = case.plan(good)
-    assert plan.steps == []
-    assert sorted(each.change.name for each in plan.skipped) == ["removed", "taken", "taken", "tenant"]
+    assert plan.changes == []
+    assert sorted(each.problem.partition(".")[0] for each in plan.skipped) == ["removed", "taken", "taken", "tenant"]
 
 
 @pytest.mark.parametrize(("sizes_kb", "kept"), [((200, 200, 100), [2, 3]), ((1, 600), [])])
@@ -285,6 +291,6 @@ def test_rollback_skips_a_namespace_whose_changes_were_dropped(
         assert case.history().latest == number
         harness.publish(record_set(INTRUDER, case.zone, "tenant", "A", f"192.0.2.{number}"))
     plan = case.plan(0)
-    assert [each.change.name for each in plan.steps] == ["www"]
+    assert [each.record.name for each in plan.changes] == ["www"]
     assert [INTRUDER in each for each in plan.warnings] == [True]
     assert case.plan(3).warnings == []

@@ -17,8 +17,6 @@ import dns.update
 import pytest
 
 from cli.console.cluster import Cluster, Problem, find_problems
-from operations.change.records import Change
-from operations.change.retention import find_retention_warnings
 from operations.read.setting import edit_spec, settings_of
 from operations.read.store import Record
 from operations.read.values import InputError
@@ -168,7 +166,7 @@ async def test_undelete_and_delete(url: str, up: Up, cli: Cli, served_zone: str)
         page = (await session.send("/zones/deleted"))[1]
         (copy,) = re.findall(f'id=(\\w+)" aria-label="Undelete {served_zone}', page)
         assert "not reviewed" in (await session.send(f"/zones/deleted?id={copy}"))[1]
-        assert "Restored" in (await session.send("/zones/deleted", {"id": copy}))[1]
+        assert "Restored" in await confirm(session, "/zones/deleted", {"id": copy})
         await asyncio.to_thread(poll_until, lambda: resolve(up, name, "A") == ["300 192.0.2.1"], "the zone to return")
 
 
@@ -192,7 +190,7 @@ async def test_reverse_zones_are_offered(url: str, up: Up, namespace: str) -> No
     form = {"zone": "10.79.0.0/23", "namespace": namespace}
     async with sign_in(url) as session:
         assert "needs 2 reverse zones" in (await session.send("/zones/new", form))[1]
-        assert "Created 2 reverse zones" in (await session.send("/zones/new", form | {"all": form["zone"]}))[1]
+        assert "Created 2 reverse zones" in await confirm(session, "/zones/new", form)
         await asyncio.to_thread(poll_until, lambda: resolve(up, "1.79.10.in-addr.arpa", "SOA"), "the second zone")
 
 
@@ -211,12 +209,12 @@ async def test_derived_records_show_their_origin(url: str, up: Up, cli: Cli, ser
 
 
 def test_clock_jump_is_a_problem() -> None:
-    conditions = [{"type": each, "status": "True"} for each in ("Accepted", "Programmed")]
+    conditions = [{"type": each, "status": "True", "reason": each} for each in ("Accepted", "Programmed")]
     status = {"conditions": conditions, "provider": {"data": {"dnssec": {"clockWarning": "It went back."}}}}
     assert [each.message for each in find_problems(zone("z.test") | {"status": status}, [])] == ["It went back."]
 
 
-async def test_deletion_policies_belong_to_cloud_zones() -> None:
+def test_deletion_policies_belong_to_cloud_zones() -> None:
     hosted, cloud = zone("z.test", namespace="n"), zone("z.test", namespace="n")
     cloud["spec"]["provider"] = {"name": "route53.dns.appthrust.io", "version": "v1alpha1"}
     assert "record-deletion-policy" in settings_of(cloud).keys() - settings_of(hosted).keys()
@@ -224,14 +222,6 @@ async def test_deletion_policies_belong_to_cloud_zones() -> None:
     spec = edit_spec(zone_class()["spec"], {"record-deletion-policy": ["retain"]})
     with pytest.raises(InputError, match="retain the zone too"):
         edit_spec(spec, {"zone-deletion-policy": ["Delete"]})
-
-    client, record = AsyncMock(), Record(record_set("www"), Fqdn("z.test"))
-    metadata = {"namespace": "n", "name": "class", "uid": "1", "resourceVersion": "1"}
-    client.get.return_value = zone_class() | {"spec": spec, "metadata": metadata}
-    assert await find_retention_warnings(client, cloud, [Change(record, None)])
-    assert not await find_retention_warnings(client, cloud, [Change(record, None), Change(None, record)])
-    client.get.return_value = zone_class() | {"metadata": metadata}
-    assert not await find_retention_warnings(client, cloud, [Change(record, None)])
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 
 from cli.main import build_app
 from controllers.api.group import NAMESPACES
-from tests.cli.zone.objects import SERVED, Run, report
+from tests.cli.zone.objects import SERVED, Run, refuse, report
 from tests.kube.fake_api import FakeApi
 from tests.kube.fake_api_fixtures import client
 from tests.simulation.world import Process, active_world
@@ -36,16 +36,22 @@ def _namespace(api: FakeApi) -> None:
     api.put(NAMESPACES.path(), {"metadata": {"name": "own"}})
 
 
-@pytest.fixture
-def run(api: FakeApi, tmp_path: Path) -> Run:
-    """Run a command line in the namespace `own`, check its exit code and return all output. New objects are served."""
-    kubeconfig = tmp_path / "kubeconfig"
+def write_kubeconfig(api: FakeApi, directory: Path) -> Path:
+    kubeconfig = directory / "kubeconfig"
     context = {"name": "fake", "context": {"cluster": "fake", "user": "fake", "namespace": "own"}}
     entries = {"clusters": [{"name": "fake", "cluster": {"server": api.url}}], "users": [{"name": "fake", "user": {}}]}
     kubeconfig.write_text(json.dumps({"current-context": "fake", "contexts": [context], **entries}))
+    return kubeconfig
+
+
+@pytest.fixture
+def run(api: FakeApi, tmp_path: Path) -> Run:
+    """Run a command line in the namespace `own`, check its exit code and return all output. New objects are served."""
+    kubeconfig = write_kubeconfig(api, tmp_path)
     for plural in ("zones", "zoneclasses", "recordsets"):
         report(api, "POST", plural, SERVED)
     report(api, "PATCH", "recordsets", SERVED)
+    refuse(api, "GET", "recordwithdrawalwaivers")  # The test decides what the manager says, so nothing is predicted.
 
     async def invoke(line: str, code: int = 0, stdin: str = "") -> str:
         arguments = line.split()

@@ -14,6 +14,7 @@ from controllers.api.zone import BlockCause, BlockedChange
 from controllers.api.zone_history import CONTENT_FIELDS
 from operations.change.builder import DEDICATED_ANNOTATION
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.store import Record, find_owner
 from tests.kube.fake_api import FakeApi, Request, error_response
 from zonemodel.name import Fqdn
@@ -62,6 +63,10 @@ def build(kind: str, key: str, spec: Manifest, meta: Manifest | None = None, sta
 def zone(key: str = "z", meta: Manifest | None = None, state: Manifest = SERVED, **spec: Any) -> Manifest:
     defaults = {"domainName": DOMAIN, "zoneClassRef": {"name": "c"}, "provider": HOSTED}
     return build("Zone", key, defaults | spec, meta, state)
+
+
+def parsed_zone(key: str = "z", **fields: Any) -> StoredZone:
+    return StoredZone.parse(zone(key, **fields))
 
 
 def zone_class(key: str = "c", meta: Manifest | None = None, provider: Manifest = HOSTED, **values: Any) -> Manifest:

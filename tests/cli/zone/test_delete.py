@@ -15,9 +15,10 @@ from kube.objects import ObjectKey
 from kube.timestamp import format_now, utc_now
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.store import Record, find_owner
 from operations.zones import saved
-from operations.zones.approval import BlockedRecords, read_blocked_change, wait_for_approval
+from operations.zones.approval import Approve, propose_approval
 from operations.zones.deletion import Deletion
 from operations.zones.eviction import set_eviction
 from operations.zones.lifecycle import delete_dedicated_class
@@ -35,6 +36,7 @@ from tests.cli.zone.objects import (
     build,
     content,
     keep_deleted,
+    parsed_zone,
     record,
     record_set,
     refuse,
@@ -96,7 +98,7 @@ async def test_only_the_generated_key_of_the_zone_is_deleted(
 async def test_records_are_deleted_after_confirmation(api: FakeApi, run: Run) -> None:
     store(api, zone(), record_set("www"), record_set("copy", meta=INCLUDED))
     assert "would delete zone z.test and 2 record sets" in await run("zone delete z --dry-run")
-    assert "--with-records" in await run("zone delete z", 1, "n\n")
+    assert "--yes" in await run("zone delete z", 1, "n\n")
     assert requests(api) == []
     assert "deleting zone" in await run("zone delete z --with-records --no-wait")
     assert requests(api) == ["DELETE zones/z", "PATCH zones/z", "DELETE recordsets/www"]
@@ -136,7 +138,7 @@ async def test_class_outlives_a_zone_that_is_still_terminating(api: FakeApi, run
 async def test_deletion_warns_of_what_depends_on_the_zone(api: FakeApi, run: Run) -> None:
     keys = [build("UpdateKey", f"key-{name}", {"zoneRef": {"name": name}}) for name in ("z", "y")]
     store(api, zone(state=status(dnssec={"ds": ["1 13 2 AB"]})), zone("a", include={"name": "z"}), zone("b"), *keys)
-    _, signed, key, view, summary = (await run("zone delete z --dry-run")).splitlines()
+    _, _, signed, key, view, summary = (await run("zone delete z --dry-run")).splitlines()
     assert ("DS records" in signed, "own/key-z" in key, "Zone own/a" in view) == (True, True, True)
     assert "z.test (own/z)" in summary
 
@@ -220,8 +222,9 @@ async def test_eviction_deletes_only_the_selected_records_after_confirmation(api
     ours = unit(record_set("shop/www"), record_set("shop/api"), text, record_set("blog/www"))
     store(api, zone(), ours, unit(record_set("shop/elsewhere", content("www")), zone_name="y"))
     assert (await run("zone evict z shop --name www --type A --dry-run")).splitlines() == [
-        "- www.z.test A (RecordSet shop/www)",
-        "Plan: evict the A records at www of namespace shop; 1 record set to delete",
+        "Evict the A records at www of namespace shop:",
+        "  - www.z.test 60 A 192.0.2.1",
+        "Plan: 0 to create, 0 to change, 1 to delete",
     ]
     await run("zone evict z shop", 1, "n\n")
     assert requests(api) == []
@@ -236,7 +239,7 @@ async def test_only_an_existing_eviction_is_lifted(api: FakeApi, run: Run) -> No
     store(api, zone(evictions=[{"namespace": "shop"}, {"namespace": "blog"}]), unit(record_set("shop/www")))
     assert "no such eviction" in await run("zone evict z shop --name www --lift", 1)
     assert (await run("zone evict z shop --lift")).splitlines() == [
-        "Plan: allow all records of namespace shop again",
+        "Allow all records of namespace shop again.",
         "z.test: lifted the eviction of all records of namespace shop",
     ]
     assert stored(api, "Zone")["z"]["spec"]["evictions"] == [{"namespace": "blog"}]
@@ -264,14 +267,15 @@ async def test_blocked_change_lists_every_kind_of_write(api: FakeApi, client: Cl
         record_set("new", state=status("Accepted", message=BLOCKED_BY_GUARD.message)),
         record_set("shop/hidden", meta=DELETING) | {"partial": True},
     ]
-    change = await read_blocked_change(client, zone(state=blocked()), list(map(record, manifests)))
-    assert [(each.name, each.old, each.new) for each in change.records[:3]] == [
-        ("edited", ["60 192.0.2.1"], ["60 192.0.2.2"]),
-        ("deleted", ["60 192.0.2.1"], []),
-        ("new", [], ["60 192.0.2.1"]),
+    proposal = await propose_approval(client, parsed_zone(state=blocked()), list(map(record, manifests)))
+    (change,) = proposal.steps_of(Approve)
+    assert [(each.name, each.old, each.new) for each in change.rows[:3]] == [
+        ("edited.z.test", ["60 192.0.2.1"], ["60 192.0.2.2"]),
+        ("deleted.z.test", ["60 192.0.2.1"], []),
+        ("new.z.test", [], ["60 192.0.2.1"]),
     ]
     assert [each.record.name for each in change.writes] == ["edited", "deleted", "new"]
-    assert change.notes[1].endswith("cannot read: shop.")
+    assert proposal.notes[1].endswith("cannot read: shop.")
 
 
 async def test_confirmation_covers_only_the_reviewed_change(api: FakeApi, client: Client, run: Run) -> None:
@@ -287,12 +291,12 @@ async def test_confirmation_covers_only_the_reviewed_change(api: FakeApi, client
     report(api, "PATCH", "zones", blocked("def"))
     assert "another change needs confirmation" in await run("zone confirm z --yes", 1)
     store(api, zone(state=SERVED))
-    assert await wait_for_approval(client, reviewed, BlockedRecords([], [], []), 60) == []
+    assert await Approve(StoredZone.parse(reviewed), [], [])._wait(client, 60) == []
 
 
 @pytest.mark.parametrize("keeps_records", [False, True])
 def test_record_of_another_team_holds_up_only_a_deletion_that_erases_it(keeps_records: bool) -> None:
     manifest = record_set("other/www") | {"partial": True}
     theirs = Record(manifest, Fqdn("z.test"), find_owner(manifest))
-    deletion = Deletion(zone(provider=ROUTE53), [theirs], keeps_records=keeps_records)
+    deletion = Deletion(parsed_zone(provider=ROUTE53), [theirs], keeps_records=keeps_records)
     assert len(deletion.own_records) == len(deletion.owners) == (0 if keeps_records else 1)

@@ -6,7 +6,7 @@ from datetime import timedelta
 from functools import reduce
 from operator import xor
 from typing import Any
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -14,17 +14,13 @@ from controllers.api.zone_history import RecordChange, Revision, ZoneHistorySpec
 from controllers.api.zone_unit import ZoneUnitSpec
 from kube.client import Client
 from kube.objects import ObjectKey
+from operations.change.prediction import Prediction
+from operations.change.proposal import Proposal
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
+from operations.read.reader import Reader
 from operations.zones import history
-from operations.zones.history import (
-    History,
-    RollbackPlan,
-    format_content,
-    plan_rollback,
-    read_history,
-    select_revisions,
-)
+from operations.zones.history import History, RollBack, format_content, propose_rollback, read_history, select_revisions
 from tests.cli.zone.objects import (
     DELETING,
     GENERATED,
@@ -76,9 +72,10 @@ def publish(api: FakeApi, published: Manifest, *revisions: Revision, **fields: A
     store(api, zone(), zone_class(), published, build("ZoneHistory", "z", spec))
 
 
-def describe(plan: RollbackPlan) -> list[str]:
-    steps = [f"{each.change.action} {each.change.key} {each.note}".strip() for each in plan.steps]
-    return steps + [f"skip {each.change.key}: {each.note}" for each in plan.skipped]
+def describe(proposal: Proposal) -> list[str]:
+    verbs = {(False, True): "create", (True, True): "change", (True, False): "delete"}
+    steps = [f"{verbs[bool(each.old), bool(each.new)]} {each.record.key}" for each in proposal.changes]
+    return steps + [f"skip {each}" for each in proposal.skipped]
 
 
 DELETION, EDIT = change("a", OLD, None), change("a", OLD, NEW)
@@ -93,17 +90,17 @@ OF_ANOTHER_ZONE = record_set("a", NEW | {"zoneRef": {"name": "y"}})
         ([change("a", None, NEW)], [record_set("a", NEW)], [], ["delete own/a"]),
         ([change("a", None, NEW)], [], [], []),
         ([EDIT], [record_set("a", OLD)], [], []),
-        ([EDIT], [record_set("a", NEW, GITOPS)], [], ["change own/a Flux may revert this"]),
+        ([EDIT], [record_set("a", NEW, GITOPS)], [], ["change own/a"]),
         # What a source generates is left to the source.
-        ([EDIT], [record_set("a", NEW, GENERATED)], [], ["skip own/a: managed by Service own/web"]),
-        ([change("a", OLD, None, "Ingress web")], [], [], ["skip own/a: managed by Ingress web"]),
+        ([EDIT], [record_set("a", NEW, GENERATED)], [], ["skip www.z.test A: managed by Service own/web"]),
+        ([change("a", OLD, None, "Ingress web")], [], [], ["skip www.z.test A: managed by Ingress web"]),
         # The name and type of a RecordSet cannot be edited, and a name that is in use cannot be reused.
         ([change("a", OLD, TEXT)], [record_set("a", TEXT)], [], ["create own/a-1", "delete own/a"]),
         ([DELETION], [], [OF_ANOTHER_ZONE], ["create own/a-1"]),
         ([DELETION], [], [record_set("a", OLD, DELETING)], ["create own/a-1"]),
         # Another RecordSet has the name now.
-        ([DELETION], [record_set("b", NEW)], [], ["skip own/a: RecordSet own/b now holds this name"]),
-        ([DELETION], [record_set("b", ALIAS)], [], ["skip own/a: RecordSet own/b now holds this name"]),
+        ([DELETION], [record_set("b", NEW)], [], ["skip www.z.test A: RecordSet own/b now holds this name"]),
+        ([DELETION], [record_set("b", ALIAS)], [], ["skip www.z.test A: RecordSet own/b now holds this name"]),
         ([DELETION], [record_set("b", TEXT)], [], ["create own/a"]),
         ([DELETION], [record_set("b", NEW, INCLUDED)], [], ["create own/a"]),
         ([DELETION, change("b", None, NEW)], [record_set("b", NEW)], [], ["change own/b"]),
@@ -123,7 +120,7 @@ OF_ANOTHER_ZONE = record_set("a", NEW | {"zoneRef": {"name": "y"}})
             [change("a", NEW, OLD)],
             [record_set("a", OLD, DELETING)],
             [],
-            ["skip own/a: its deletion is pending; roll back again once it is complete"],
+            ["skip www.z.test A: its deletion is pending; roll back again once it is complete"],
         ),
     ],
 )
@@ -138,13 +135,13 @@ async def test_plan(
     publish(api, unit(*published), revision(1), revision(2, *undone))
     store(api, *published, *unpublished)
     refuse(api, "GET", "providers")  # The manager's verdict cannot be predicted.
-    assert describe(await plan_rollback(client, KEY, 1)) == expected
+    assert describe(await propose_rollback(Reader(client, "own"), KEY, 1)) == expected
 
 
 async def test_record_set_that_is_being_withdrawn_does_not_hold_its_name(api: FakeApi, client: Client) -> None:
     publish(api, unit(record_set("b", NEW), deletionRequested=True), revision(1, DELETION))
     store(api, unit(record_set("c", NEW), zone_name="y"))
-    (write,) = (await plan_rollback(client, KEY, None)).writes
+    (write,) = (await propose_rollback(Reader(client, "own"), KEY, None)).changes
     assert write.record.manifest["spec"]["zoneRef"] == {"name": "z"}
 
 
@@ -153,23 +150,27 @@ async def test_namespaces_that_cannot_be_read_or_restored_are_left(api: FakeApi,
     publish(api, unit(), revision(1), revision(2, *changes), dropped={"trimmed": 2, "intact": 1})
     refuse(api, "GET", "namespaces/hidden")
     refuse(api, "GET", "providers")
-    plan = await plan_rollback(client, KEY, 1)
-    assert describe(plan) == ["create intact/a", "skip hidden/a: you cannot read RecordSets in namespace hidden"]
+    plan = await propose_rollback(Reader(client, "own"), KEY, 1)
+    assert describe(plan) == ["create intact/a", "skip hidden.z.test A: you cannot read RecordSets in namespace hidden"]
     assert [each.split()[1] for each in plan.warnings] == ["trimmed"]
 
 
 async def test_blocked_edit_is_undone_instead_of_the_last_revision(api: FakeApi, client: Client) -> None:
     publish(api, unit(record_set("a", OLD)), revision(1, change("a", None, OLD)))
     store(api, zone(state=blocked()), record_set("a", NEW, {"generation": 2}))
-    plan = await plan_rollback(client, KEY, None)
-    assert (plan.revision, describe(plan), plan.writes[0].record.values) == (1, ["change own/a"], ("192.0.2.1",))
+    plan = await propose_rollback(Reader(client, "own"), KEY, None)
+    assert (plan.steps_of(RollBack)[0].revision, describe(plan), plan.changes[0].record.values) == (
+        1,
+        ["change own/a"],
+        ("192.0.2.1",),
+    )
 
 
 @pytest.mark.parametrize(("to", "error"), [(4, "does not exist"), (1, "out of reach")])
 async def test_unreachable_revision_is_refused(api: FakeApi, client: Client, to: int, error: str) -> None:
     publish(api, unit(), revision(1), revision(2, incomplete=True), revision(3))
     with pytest.raises(CommandError, match=f"{error}.*from 2 to 3"):
-        await plan_rollback(client, KEY, to)
+        await propose_rollback(Reader(client, "own"), KEY, to)
 
 
 async def test_outdated_history_is_shown_but_not_restored(api: FakeApi, run: Run) -> None:
@@ -203,7 +204,7 @@ async def test_rollback_writes_only_after_confirmation(api: FakeApi, run: Run) -
     assert (await run("zone rollback z --dry-run")).splitlines()[1:4] == [
         "  - www.z.test 60 A 192.0.2.2",
         "  + www.z.test 60 A 192.0.2.1",
-        "    warning: Flux may revert this",
+        "Plan: 0 to create, 1 to change, 0 to delete",
     ]
     await run("zone rollback z", 1, "n\n")
     assert "revision 2" in await run("zone rollback z --to 1s")
@@ -277,7 +278,6 @@ async def test_step_that_the_manager_would_reject_is_skipped(
     api: FakeApi, client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     publish(api, unit(), revision(1, change("shop/a", OLD, None)))
-    verdict = Mock(key=ObjectKey("shop", "a"), result=Mock(status="False", message="taken"))
-    predicted = Mock(plan=Mock(zones=[Mock(record_sets=[verdict])]))
-    monkeypatch.setattr(history, "plan_changes", AsyncMock(return_value=predicted))
-    assert describe(await plan_rollback(client, KEY, None)) == ["skip shop/a: taken"]
+    predicted = Prediction({ObjectKey("shop", "a"): "taken"})
+    monkeypatch.setattr(history, "predict_changes", AsyncMock(return_value=predicted))
+    assert describe(await propose_rollback(Reader(client, "own"), KEY, None)) == ["skip taken"]

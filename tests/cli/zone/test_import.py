@@ -12,12 +12,15 @@ import pytest
 from controllers.api.group import DESCRIPTION
 from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
+from operations.change.diff import format_rows
 from operations.diagnose.verify import Comparison, VerifyRequest
-from operations.imports.apply import ImportOptions, ImportPlan, _is_accepted, plan_import
+from operations.imports.apply import ImportOptions, ImportRecords, PatchHeader, ProposedImport, propose_import
 from operations.imports.convergence import _breaks_routing, _merge_fields
 from operations.imports.formats.master_file import read_master_text
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
+from operations.read.reader import Reader
+from operations.zones.creation import CreateZone, _is_accepted
 from operations.zones.lifecycle import ZoneRequest, parse_provider
 from tests.cli.zone.objects import (
     DEDICATED,
@@ -61,8 +64,10 @@ def read(text: str) -> SourceZone:
     return replace(source, rrsets=[each for each in source.rrsets if each.owner != source.origin])
 
 
-async def plan(client: Client, text: str, *, prune: bool = False, **request: Any) -> ImportPlan:
-    return await plan_import(client, read(text), ZoneRequest(DOMAIN, "own", **request), replace(OPTIONS, prune=prune))
+async def plan(client: Client, text: str, *, prune: bool = False, **request: Any) -> ProposedImport:
+    return await propose_import(
+        Reader(client, "own"), read(text), ZoneRequest(DOMAIN, "own", **request), replace(OPTIONS, prune=prune)
+    )
 
 
 @pytest.fixture
@@ -118,26 +123,29 @@ async def test_only_own_records_are_changed(
 ) -> None:
     store(api, zone(), zone_class(), existing)
     planned = await plan(client, text, prune=prune)
-    assert planned.lines == lines
+    assert format_rows(planned.proposal.steps_of(ImportRecords)[0].rows) == lines
     assert [skipped in f"{each.name} {each.detail}" for each in planned.result.skipped] == [True] * bool(skipped)
 
 
 async def test_included_address_is_copied_if_its_sibling_would_override_it(api: FakeApi, client: Client) -> None:
     store(api, zone(), zone_class(), record_set("www", meta=INCLUDED))
-    assert (await plan(client, WWW)).records.changes == []
-    assert [each.record.type for each in (await plan(client, WWW + "www 60 AAAA ::1")).records.changes] == ["A", "AAAA"]
+    assert (await plan(client, WWW)).proposal.changes == []
+    assert [each.record.type for each in (await plan(client, WWW + "www 60 AAAA ::1")).proposal.changes] == [
+        "A",
+        "AAAA",
+    ]
     store(api, record_set("six", {"name": "www", "type": "AAAA", "ttl": 60, "aaaa": {"addresses": ["::1"]}}, INCLUDED))
-    assert len((await plan(client, WWW + "www 60 AAAA ::2")).records.changes) == 2
+    assert len((await plan(client, WWW + "www 60 AAAA ::2")).proposal.changes) == 2
     store(api, record_set("www"))
-    assert [each.record.type for each in (await plan(client, WWW + "www 60 AAAA ::2")).records.changes] == ["AAAA"]
+    assert [each.record.type for each in (await plan(client, WWW + "www 60 AAAA ::2")).proposal.changes] == ["AAAA"]
 
 
 async def test_health_check_survives_new_values(api: FakeApi, client: Client) -> None:
     store(api, zone(), zone_class(), record_set("www", content("www", "192.0.2.2") | CHECKED))
-    (change,) = (await plan(client, WWW)).records.changes
+    (change,) = (await plan(client, WWW)).proposal.changes
     assert change.record.manifest["spec"]["options"] == CHECKED["options"]
     store(api, record_set("www"))
-    assert [bool(each.record.alias) for each in (await plan(client, "www 60 ALIAS a.b. type=A")).records.changes] == [
+    assert [bool(each.record.alias) for each in (await plan(client, "www 60 ALIAS a.b. type=A")).proposal.changes] == [
         True
     ]
 
@@ -178,7 +186,7 @@ async def test_flags_may_repeat_the_settings_of_the_zone(
     api: FakeApi, client: Client, request_fields: Manifest
 ) -> None:
     store(api, zone(state=status(serverGroup="lan")))
-    assert not (await plan(client, WWW, **request_fields)).new_objects
+    assert not (await plan(client, WWW, **request_fields)).proposal.steps_of(CreateZone)
 
 
 @pytest.mark.parametrize(
@@ -194,17 +202,20 @@ async def test_serial_is_raised_only_in_the_zones_own_class(
     api: FakeApi, client: Client, objects: list[Manifest], is_raised: bool
 ) -> None:
     store(api, zone(), *objects)
-    assert (await plan(client, SOA + NS)).parameters == ({"soa": {"minSerial": 8}} if is_raised else {})
+    assert (await plan(client, SOA + NS)).proposal.steps_of(PatchHeader)[0].parameters == (
+        {"soa": {"minSerial": 8}} if is_raised else {}
+    )
 
 
 async def test_class_keeps_what_the_source_does_not_define(api: FakeApi, client: Client) -> None:
     store(api, zone(), zone_class(meta=GITOPS, negativeTTL=5, soa={"retry": 6}))
-    assert (await plan(client, WWW, with_class=True)).parameters == {}
+    assert (await plan(client, WWW, with_class=True)).proposal.steps_of(PatchHeader)[0].parameters == {}
 
 
 async def test_record_set_hides_the_glue_in_the_plan(api: FakeApi, client: Client) -> None:
     store(api, zone(), zone_class())
-    assert (await plan(client, "ns1 60 A 192.0.2.9")).lines == [
+    (step,) = (await plan(client, "ns1 60 A 192.0.2.9")).proposal.steps_of(ImportRecords)
+    assert format_rows(step.rows) == [
         f"- {GLUE} 3600 A 192.0.2.53",
         f"+ {GLUE} 60 A 192.0.2.9",
     ]
@@ -233,17 +244,17 @@ async def test_only_a_new_zone_is_made_to_adopt_the_source(api: FakeApi, client:
     source, request = read(WWW), ZoneRequest(DOMAIN, "own")
     options = replace(OPTIONS, adopted_id="Z1")
     store(api, zone_class(provider=ROUTE53))
-    adoption = (await plan_import(client, source, request, options)).zone["spec"]["adoption"]
+    adoption = (await propose_import(Reader(client, "own"), source, request, options)).zone["spec"]["adoption"]
     store(api, zone(provider=ROUTE53))
     with pytest.raises(CommandError, match="does not adopt the source"):
-        await plan_import(client, source, request, options)
+        await propose_import(Reader(client, "own"), source, request, options)
     store(api, zone(provider=ROUTE53, adoption=adoption))
-    assert (await plan_import(client, source, request, options)).records.changes
+    assert (await propose_import(Reader(client, "own"), source, request, options)).proposal.changes
 
 
 async def test_new_zone_is_checked_before_it_is_created(api: FakeApi, run: Run, file: Path, verify: AsyncMock) -> None:
     output = await run(f"zone import {file} --apply --dry-run")
-    assert "Import into the new Zone own/z.test, with the new ZoneClass own/z.test:" in output
+    assert "Import into the new Zone own/z.test with the new ZoneClass own/z.test:" in output
     assert (requests(api), requests(api, dry_run=True)[:2]) == ([], ["POST zoneclasses", "POST zones"])
     await run(f"zone import {file} --apply --output-file {file.with_suffix('.yaml')}")
     assert "kind: ZoneClass" in file.with_suffix(".yaml").read_text()
@@ -368,7 +379,10 @@ async def test_export_warns_that_aliases_are_not_standard(api: FakeApi, run: Run
 
 async def test_pruned_records_are_not_reported_as_extra(api: FakeApi, client: Client) -> None:
     store(api, zone(), zone_class(), record_set("old"))
-    assert [len((await plan(client, WWW, prune=each)).records.extra) for each in (False, True)] == [1, 0]
+    assert [
+        len((await plan(client, WWW, prune=each)).proposal.steps_of(ImportRecords)[0].records.extra)
+        for each in (False, True)
+    ] == [1, 0]
 
 
 def test_routing_of_the_source_replaces_the_served_one() -> None:

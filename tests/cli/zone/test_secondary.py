@@ -8,11 +8,14 @@ import pytest
 
 from kube.client import Client
 from kube.errors import Forbidden
+from operations.change.proposal import WriteContext
 from operations.imports import conversion
-from operations.imports.conversion import ConversionPlan, convert_zone, plan_conversion
+from operations.imports.apply import PatchHeader
+from operations.imports.conversion import BecomePrimary, StageRecords, propose_conversion
 from operations.imports.formats.master_file import read_master_text
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.zones.secondary import (
     create_with_key,
     has_tried_transfer,
@@ -136,8 +139,9 @@ async def test_conversion_changes_only_the_zones_own_class(
 ) -> None:
     transfer(monkeypatch, head + RECORDS)
     store(api, COPY, *objects)
-    plan = await plan_conversion(client, COPY)
-    assert (bool(plan.parameters), bool(plan.lines), plan.losses) == (is_changed, not is_changed, [])
+    proposal = await propose_conversion(client, StoredZone.parse(COPY))
+    (header,), (records,) = proposal.steps_of(PatchHeader), proposal.steps_of(StageRecords)
+    assert (bool(header.parameters), bool(records.rows), proposal.skipped) == (is_changed, not is_changed, [])
 
 
 async def test_conversion(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -148,6 +152,7 @@ async def test_conversion(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatc
     store(api, zone(secondary=SECONDARY))
     assert (await run("zone convert z --dry-run")).splitlines() == [
         "+ staged.z.test 60 A 192.0.2.1",
+        "The zone stops following its primary server, and keeps answering throughout.",
         "would convert z.test to a primary zone with 1 record set",
     ]
     assert requests(api) == []
@@ -159,13 +164,15 @@ async def test_conversion(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatc
 async def test_losses_must_be_accepted(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     transfer(monkeypatch, HEAD + RECORDS + SIGNATURE)
     store(api, zone(state=TRANSFERRED), zone_class())  # An earlier attempt has removed spec.secondary.
-    assert "lost: the primary's DNSSEC signatures" in await run("zone convert z --dry-run")
+    assert "skipped the primary's DNSSEC signatures" in await run("zone convert z --dry-run")
     assert "--accept-losses" in await run("zone convert z", 1)
     assert requests(api) == []
     report(api, "PATCH", "zones", CONVERTED)
     await run("zone convert z --accept-losses")
     steps = [
-        each.body["spec"]["secondary"] for each in api.requests if each.method == "PATCH" and "/zones/" in each.path
+        each.body["spec"]["secondary"]
+        for each in api.requests
+        if each.method == "PATCH" and "/zones/" in each.path and not each.is_dry_run
     ]
     assert steps == [SECONDARY | {"forceConversion": True}, None]
 
@@ -184,7 +191,7 @@ async def test_conversion_ends_if_the_primary_has_added_a_record(api: FakeApi, c
     store(api, COPY)
     report(api, "PATCH", "zones", status("Programmed", "ExternalResourceMismatch", "A record is missing."))
     with pytest.raises(CommandError, match="A record is missing"):
-        await convert_zone(client, ConversionPlan(COPY, [], {}, [], []), 3600)
+        await BecomePrimary(StoredZone.parse(COPY), has_losses=False).write(WriteContext(client, 3600))
 
 
 def test_conversion_is_judged_by_the_current_status() -> None:

@@ -12,20 +12,14 @@ from controllers.providers.hosted.dnssec.keys import Role
 from controllers.providers.hosted.dnssec.secret import NO_DS_ANNOTATION, RETIRE_ANNOTATION
 from kube.client import Client
 from operations.change.builder import head_from_parameters
+from operations.change.proposal import WriteContext
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.setting import ListMode
 from operations.read.views import _check_included_records
 from operations.zones.dnssec_keys import _format_keys, confirm_no_ds, start_rollover
-from operations.zones.settings import (
-    AppliedSettings,
-    SettingsPlan,
-    ZoneEffect,
-    apply_settings,
-    is_signed,
-    plan_settings,
-    wait_for_settings,
-)
+from operations.zones.settings import EditClass, HeaderChange, edit_classes, is_signed
 from tests.cli.zone.objects import (
     DELETING,
     DOMAIN,
@@ -37,6 +31,7 @@ from tests.cli.zone.objects import (
     SECONDARY,
     Run,
     build,
+    parsed_zone,
     record_set,
     refuse,
     report,
@@ -80,7 +75,7 @@ async def test_setting_that_a_zone_lacks_is_refused(
     client: Client, subject: Manifest, edits: Manifest, error: str
 ) -> None:
     with pytest.raises(CommandError, match=error):
-        await plan_settings(client, [subject], edits)
+        await edit_classes(client, [StoredZone.parse(subject)], edits)
 
 
 async def test_cloud_class_is_not_validated_as_a_hosted_one(api: FakeApi, run: Run) -> None:
@@ -97,10 +92,10 @@ async def test_generated_zone_takes_only_the_transfer_rules_from_its_class(
     api: FakeApi, client: Client, subject: Manifest
 ) -> None:
     store(api, subject, zone_class(), zone("y"))
-    (plan,) = await plan_settings(client, [subject], {"notify": ["192.0.2.1"]})
+    (plan,) = await edit_classes(client, [StoredZone.parse(subject)], {"notify": ["192.0.2.1"]})
     assert plan.zones[0].header is not None
-    (plan,) = await plan_settings(client, [zone("y")], {"soa-ttl": ["61"]})
-    assert [(bool(each.header), bool(each.lines)) for each in plan.zones] == [(True, True), (False, False)]
+    (plan,) = await edit_classes(client, [parsed_zone("y")], {"soa-ttl": ["61"]})
+    assert [(bool(each.header), bool(each.rows)) for each in plan.zones] == [(True, True), (False, False)]
 
 
 async def test_class_of_a_tool_or_of_unknown_zones_needs_consent(api: FakeApi, run: Run) -> None:
@@ -109,7 +104,7 @@ async def test_class_of_a_tool_or_of_unknown_zones_needs_consent(api: FakeApi, r
     assert "are unchanged" in await run("zone set z --notify none")
     assert "managed by Flux" in await run("zone set z --soa-ttl 61", 1)
     assert "zones that you cannot list" in await run("zone set z --soa-ttl 61 --force", 1)
-    assert "which share ZoneClass own/c" in await run("zone set z --soa-ttl 61 --whole-class --dry-run")
+    assert "because ZoneClass own/c holds" in await run("zone set z --soa-ttl 61 --whole-class --dry-run")
     assert "Nothing was changed" in await run("zone set z --soa-ttl 61 --whole-class --force", 1, "n\n")
     assert requests(api) == []
 
@@ -126,18 +121,18 @@ async def test_lists_are_extended_reordered_and_shortened(api: FakeApi, run: Run
 
 async def test_removed_name_server_keeps_its_record_set(api: FakeApi, client: Client) -> None:
     store(api, zone(), zone_class(nameServers=[NS1, {"name": "ns.example.net"}]), record_set("ns1"))
-    (plan,) = await plan_settings(client, [zone()], {"name-server": ["ns1.z.test=192.0.2.53"]}, ListMode.REMOVE)
+    (plan,) = await edit_classes(client, [parsed_zone()], {"name-server": ["ns1.z.test=192.0.2.53"]}, ListMode.REMOVE)
     assert plan.record_changes == []
 
 
 async def test_concurrent_edit_of_the_class_is_not_overwritten(api: FakeApi, client: Client) -> None:
     store(api, zone(), zone_class())
-    (plan,) = await plan_settings(client, [zone()], {"soa-ttl": ["61"]})
-    (empty,) = await plan_settings(client, [zone()], {"notify": ["none"]})
+    (plan,) = await edit_classes(client, [parsed_zone()], {"soa-ttl": ["61"]})
+    (empty,) = await edit_classes(client, [parsed_zone()], {"notify": ["none"]})
     store(api, zone_class(negativeTTL=5))
-    await apply_settings(client, empty)
+    await empty.write(WriteContext(client, 60))
     with pytest.raises(CommandError, match="changed after the plan"):
-        await apply_settings(client, plan)
+        await plan.write(WriteContext(client, 60))
     assert requests(api) == []
 
 
@@ -148,23 +143,23 @@ async def test_rejected_settings_fail_the_command(api: FakeApi, run: Run) -> Non
 
 
 HEADER = head_from_parameters({"nameServers": [{"name": "ns.example.net"}]}, DOMAIN)
-DELETED = zone("deleted")
+DELETED = parsed_zone("deleted")
 
 
 @pytest.mark.parametrize(
     ("effects", "problems"),
     [
-        ([ZoneEffect(DELETED, True, HEADER), ZoneEffect(zone(catalog=True), True, HEADER)], 1),
-        ([ZoneEffect(DELETED, False, HEADER), ZoneEffect(DELETED, True)], 0),
-        ([ZoneEffect(zone("deleted", catalog=True), True, HEADER)], 0),
+        ([HeaderChange(DELETED, True, HEADER), HeaderChange(parsed_zone(catalog=True), True, HEADER)], 1),
+        ([HeaderChange(DELETED, False, HEADER), HeaderChange(DELETED, True)], 0),
+        ([HeaderChange(parsed_zone("deleted", catalog=True), True, HEADER)], 0),
     ],
 )
 async def test_only_the_requested_zones_with_a_new_header_are_awaited(
-    api: FakeApi, client: Client, effects: list[ZoneEffect], problems: int
+    api: FakeApi, client: Client, effects: list[HeaderChange], problems: int
 ) -> None:
     (accepted,) = store(api, zone_class())
-    applied = AppliedSettings(SettingsPlan(accepted, accepted["spec"], effects), accepted, [])
-    assert len(await wait_for_settings(client, applied, 60)) == problems
+    step = EditClass(accepted, accepted["spec"], effects)
+    assert len(await step._wait(client, accepted, [], 60)) == problems
 
 
 async def test_show(api: FakeApi, run: Run) -> None:
@@ -228,7 +223,7 @@ async def test_included_records_are_pending_until_the_copies_match(
 
 async def test_dnssec_is_switched_and_awaited(api: FakeApi, run: Run) -> None:
     store(api, zone(state=status(dnssec={"phase": "Error", "nextAction": "Restore the keys."})), zone_class())
-    assert await run("dnssec enable z --dry-run") == "DNSSEC would be enabled in ZoneClass own/c\n"
+    assert (await run("dnssec enable z --dry-run")).endswith("DNSSEC would be enabled in ZoneClass own/c\n")
     assert requests(api) == []
     await run("dnssec enable z --no-wait")
     assert stored(api, "ZoneClass")["c"]["spec"]["parameters"]["dnssec"] == {"enabled": True}
@@ -236,7 +231,7 @@ async def test_dnssec_is_switched_and_awaited(api: FakeApi, run: Run) -> None:
     store(api, zone(state=SIGNED))
     assert "DNSSEC phase Secure" in await run("dnssec enable z --timeout 30")
     store(api, zone())
-    assert await run("dnssec disable z --timeout 30") == "DNSSEC is disabled in ZoneClass own/c\n"
+    assert (await run("dnssec disable z --timeout 30")).endswith("DNSSEC is disabled in ZoneClass own/c\n")
 
 
 def test_zone_is_signed_once_it_is_served_with_signatures() -> None:
@@ -273,8 +268,8 @@ async def test_generated_zone_is_awaited_with_its_own_name_servers(api: FakeApi,
     spec = {"domainName": DOMAIN, "serial": 1, "soa": HEADER.soa.dump(), "nameServers": [{"name": "invalid"}]}
     loaded = {"servers": [{"name": "a", "observedGeneration": 1}]}
     accepted, _ = store(api, zone_class(), build("HostedZone", "z", spec, state=loaded))
-    plan = SettingsPlan(accepted, accepted["spec"], [ZoneEffect(zone(catalog=True), True, HEADER)])
-    assert await wait_for_settings(client, AppliedSettings(plan, accepted, []), 30) == []
+    plan = EditClass(accepted, accepted["spec"], [HeaderChange(parsed_zone(catalog=True), True, HEADER)])
+    assert await plan._wait(client, accepted, [], 30) == []
 
 
 async def test_networks_are_stored_as_networks(api: FakeApi, run: Run) -> None:

@@ -1,0 +1,143 @@
+"""How every command shows, confirms and applies a change."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import suppress
+from functools import partial
+
+import typer
+
+from cli.connection import run_with_client
+from cli.write_flags import WriteFlags
+from kube.client import Client
+from operations.change.diff import format_rows
+from operations.change.plan import Plan, apply, review
+from operations.change.proposal import Proposal, WriteContext
+from operations.change.waiting import with_progress
+from operations.output.errors import StalePlanError
+from operations.output.escaping import escape_line
+from operations.output.notices import listen
+from operations.read.reader import CachingReader, Reader
+
+Propose = Callable[[Reader], Awaitable[Proposal]]
+Question = Callable[[Plan], str]
+"""Returns what to ask before a plan is applied, or empty text if it needs no confirmation."""
+Report = Callable[[Client, Plan], Awaitable[None]]
+
+
+def ask_always(plan: Plan) -> str:
+    return "Apply this plan?"
+
+
+def run_change(
+    flags: WriteFlags, propose: Propose, *, ask: Question | None = None, then: Report | None = None, attempts: int = 1
+) -> Plan:
+    """Review and show a proposal, and apply it unless this is a dry run. Exits on an error, or if the user declines.
+
+    Args:
+        propose: Reads the current state. It is called again after a prompt, which can stay open for hours.
+        ask: None for a command that never asks, or with --yes.
+        then: Reports the result of a plan that was applied.
+        attempts: How often to try after a concurrent edit. Only an edit that is safe to repeat may have several.
+    """
+    connection = flags.connect()
+    plans: list[Plan] = []
+
+    async def make_plan(client: Client) -> Plan:
+        reader = CachingReader(client, connection.namespace)
+        return await review(reader, await propose(reader), is_thorough=flags.dry_run or ask is not None)
+
+    def question_for(plan: Plan) -> str:
+        return ask(plan) if ask and not flags.dry_run and not plan.is_empty else ""
+
+    async def finish(client: Client, plan: Plan, confirmed: str | None = None) -> None:
+        timeout_s = flags.timeout_s + plan.proposal.delay_s
+        outcome = await apply(WriteContext(client, timeout_s), plan, confirmed)
+        if flags.wait:
+            await with_progress(outcome.wait(timeout_s))
+        if then:
+            await then(client, plan)
+
+    async def start(client: Client) -> None:
+        plan = await make_plan(client)
+        if not plans or plan.token != plans[-1].token:
+            show_plan(plan, flags.report)
+        plans.append(plan)
+        if not (flags.dry_run or plan.is_empty or question_for(plan)):
+            await finish(client, plan)
+
+    async def resume(client: Client) -> int:
+        with listen(lambda _: None):  # The first review has shown its notices.
+            current = await make_plan(client)
+        await finish(client, current, confirmed=plans[-1].token)
+        return 0
+
+    run_with_client(connection, partial(_repeat_if_stale, start, attempts))
+    plan = plans[-1]
+    if question := question_for(plan):
+        require_confirmation(question)
+        run_with_client(connection, resume)
+    _print_manifests(plan.proposal, flags)
+    return plan
+
+
+def _print_manifests(proposal: Proposal, flags: WriteFlags) -> None:
+    flags.print_manifests(proposal.manifests)
+    if flags.prints_manifests_only:
+        for each in proposal.changes:
+            if not each.new:
+                flags.report(f"remove the manifest of RecordSet {each.record.key}")
+
+
+async def _repeat_if_stale(action: Callable[[Client], Awaitable[None]], attempts: int, client: Client) -> int:
+    for _ in range(attempts - 1):
+        with suppress(StalePlanError):
+            await action(client)
+            return 0
+    await action(client)
+    return 0
+
+
+def require_confirmation(question: str = "Apply this plan?", flag: str = "--yes") -> None:
+    """Exit unless the user confirms. Call this outside the event loop, so that Ctrl-C interrupts it."""
+    try:
+        confirmed = typer.confirm(question, err=True)
+    except typer.Abort:
+        confirmed = False
+    if not confirmed:
+        typer.echo(f"Nothing was changed. Use {flag} to continue without a prompt.", err=True)
+        raise typer.Exit(1)
+
+
+def show_plan(plan: Plan, report: Callable[[str], None]) -> None:
+    """Pass a plan's text to `report`, and print its warnings. Raises CommandError if it would be rejected."""
+    if text := "\n".join(map(escape_line, _format_plan(plan))):
+        report(text)
+    for warning in plan.warnings:
+        typer.echo(f"warning: {escape_line(warning)}", err=True)
+    plan.require_acceptable()
+
+
+def _format_plan(plan: Plan) -> Iterator[str]:
+    proposal = plan.proposal
+    if proposal.title:
+        yield f"{proposal.title}:"
+    for section in plan.sections:
+        if section.heading:
+            yield f"{section.heading}:"
+        indent = "  " if proposal.title or section.heading else ""
+        yield from (indent + line for line in format_rows(section.rows))
+    yield from (f"  skipped {each}" for each in proposal.skipped)
+    yield from plan.derived
+    if proposal.title:
+        yield _format_totals(proposal)
+    yield from proposal.notes
+
+
+def _format_totals(proposal: Proposal) -> str:
+    changes = proposal.changes
+    created = sum(each.old is None for each in changes)
+    deleted = sum(each.new is None for each in changes)
+    totals = f"Plan: {created:,} to create, {len(changes) - created - deleted:,} to change, {deleted:,} to delete"
+    return f"{totals}, {len(proposal.skipped):,} skipped" if proposal.skipped else totals

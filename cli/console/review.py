@@ -1,0 +1,76 @@
+"""How every page shows, confirms and applies a change."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from cli.console.server import Page, Redirect, Request
+from kube.errors import KubeError
+from operations.change.checks import Severity
+from operations.change.plan import Outcome, apply, review
+from operations.change.proposal import Proposal, WriteContext
+from operations.output.errors import NotInEffectError
+from operations.output.notices import Notice, listen
+from operations.read.objects import StoredZone
+
+WAIT_S: Final = 3
+"""How long a request waits for a change to be served. After that, the live status takes over."""
+LIFE_CYCLE_WAIT_S: Final = 60
+"""How long a request waits if further writes depend on the result, and thus cannot be left to the live status."""
+
+
+@dataclass(frozen=True, slots=True)
+class Dialog:
+    """The wording and navigation of one page's review.
+
+    Attributes:
+        done: Where to go once the change is saved, and what to say there.
+        zone: The zone whose tabs surround the plan.
+        verb: The label of the button that confirms.
+        has_form: The user came from a form, and can go back to it.
+        always_asks: False if that form says all there is to say, unless the review has a warning.
+        wait_s: How long to wait for the effect. 0 is for a page that shows the progress itself.
+    """
+
+    done: Redirect
+    zone: StoredZone | None = None
+    heading: str = ""
+    verb: str = "Apply"
+    has_form: bool = False
+    always_asks: bool = True
+    wait_s: float = WAIT_S
+
+
+async def review_change(request: Request, proposal: Proposal, dialog: Dialog) -> Page | Redirect:
+    """Show the plan for a proposal, or apply it if the request confirms that very plan."""
+    notices: list[Notice] = []
+    with listen(notices.append):
+        plan = await review(request.cluster, proposal, is_thorough=True)
+    confirmed = request.form.get("confirm")
+    must_ask = confirmed is None and (dialog.always_asks or bool(plan.concerns))
+    is_stale = confirmed not in (None, plan.token)
+    if not request.is_post or must_ask or is_stale or plan.rejections:
+        shown = {"plan": plan, "warnings": [*plan.warnings, *_warnings_in(notices)], "is_stale": is_stale}
+        return Page("plan", 409 if is_stale else 200, zone=dialog.zone, dialog=dialog, **shown)
+
+    with listen(notices.append):
+        outcome = await apply(WriteContext(request.cluster.client, LIFE_CYCLE_WAIT_S), plan, confirmed)
+        state = await _await_state(outcome, dialog.wait_s)
+    sentences = [dialog.done.message, state, *(f"Warning: {each}" for each in _warnings_in(notices))]
+    return Redirect(dialog.done.path, " ".join(filter(None, sentences)))
+
+
+def _warnings_in(notices: Sequence[Notice]) -> list[str]:
+    return list(dict.fromkeys(each.text for each in notices if each.is_warning))
+
+
+async def _await_state(outcome: Outcome, timeout_s: float) -> str:
+    if not outcome.waits or not timeout_s:
+        return ""
+    try:
+        await outcome.wait(timeout_s)
+    except (NotInEffectError, KubeError):  # The write succeeded even if the user cannot watch it.
+        return "Check the status below for progress."
+    return "A delegation or DNAME hides the change." if outcome.plan.has(Severity.HIDDEN) else "The change is live."

@@ -1,0 +1,245 @@
+"""The checks that every change passes. To add one, write its function here and list it in `CHECKS`.
+
+A check looks only at effects, so it cannot tell which operation or front end has proposed them.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Final
+
+from controllers.api.group import GROUP
+from controllers.api.server_group import group_in
+from kube.errors import Forbidden
+from kube.text import format_list
+from operations.change.occlusion import ZoneAfterChanges, find_answered_below
+from operations.change.prediction import Prediction
+from operations.change.proposal import Effect, Fate
+from operations.change.records import ADDRESSES, Change
+from operations.read.apex import is_hosted
+from operations.read.classless import is_private_reverse_zone
+from operations.read.glue import read_zone_class, retains_records
+from operations.read.objects import StoredZone
+from operations.read.reader import Reader, is_partial
+from operations.read.store import Owner, Record, derivation_in, is_refused, is_unpublished, list_records, short_name
+from operations.read.switches import find_health_warnings
+from zonemodel.name import is_at_or_below
+from zonemodel.records import RecordType
+
+_MAX_LISTED: Final = 20
+_RFC2136: Final = f"rfc2136.{GROUP}"
+_RETAINED: Final = "because the zone's record deletion policy is Retain"
+
+
+class Severity(Enum):
+    WARNING = auto()
+    HIDDEN = auto()
+    """A warning that a written record will not be answered."""
+    OUTAGE = auto()
+    """A warning that names which the user did not mention will stop being answered."""
+    REJECTION = auto()
+    """The plan cannot be applied."""
+
+
+@dataclass(frozen=True, slots=True)
+class Concern:
+    text: str
+    severity: Severity = Severity.WARNING
+
+
+@dataclass(frozen=True, slots=True)
+class Evidence:
+    """The input of a check. See `Proposal` for `is_linted`."""
+
+    reader: Reader
+    effects: Sequence[Effect]
+    prediction: Prediction
+    is_linted: bool
+
+    def having(self, *fates: Fate) -> list[Effect]:
+        return [each for each in self.effects if each.fate in fates]
+
+    @property
+    def changes(self) -> list[Change]:
+        return [change for effect in self.effects for change in effect.changes]
+
+    async def read_zones(self) -> list[StoredZone]:
+        """Return the Zones that the user can see. A check must not need more permissions than the change does."""
+        with suppress(Forbidden):
+            return await self.reader.list_zones()
+        return []
+
+    async def read_records(self, zone: StoredZone) -> list[Record]:
+        """Return the records that a zone publishes now, as far as the user can see them."""
+        with suppress(Forbidden):
+            listed = await self.reader.list_record_sets([zone.key])
+            records = await list_records(self.reader.client, [zone], self.reader.namespace, listed)
+            return [each for each in records if each.status != "Deleting" and not is_unpublished(each.manifest)]
+        return []
+
+
+async def retained_records(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report deleted records that the provider goes on serving. To call such a record disabled would be false."""
+    for effect in evidence.having(Fate.KEPT, Fate.DELETED):
+        removals = _removals(effect)
+        if is_hosted(effect.zone) or not removals:
+            continue
+        if not retains_records(await read_zone_class(evidence.reader.client, effect.zone)):
+            continue
+        if deleted := [each for each in removals if each.new is None]:
+            yield Concern(f"the provider keeps serving deleted records, {_RETAINED}: {_list_changes(deleted)}")
+        if disabled := [each for each in removals if each.new is not None]:
+            problem = f"{_list_changes(disabled)} cannot be disabled, {_RETAINED}"
+            yield Concern(f"{problem}; change that in the zone's settings", Severity.REJECTION)
+
+
+async def name_server_addresses(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report the addresses that stay because a server such as BIND refuses to leave a name server without any."""
+    for effect in evidence.having(Fate.KEPT, Fate.DELETED):
+        if effect.zone.spec.provider.name != _RFC2136:
+            continue
+        for change in _removals(effect):
+            record = change.record
+            if record.type in ADDRESSES and record.fqdn in (effect.zone.status.name_servers or ()):
+                text = f"{record.fqdn} is a name server of the zone, so its last address stays on the server"
+                yield Concern(text, Severity.WARNING if change.new is None else Severity.REJECTION)
+
+
+def _removals(effect: Effect) -> list[Change]:
+    """Return the changes that delete or disable published records. A type change does remove the old ones."""
+    successors: dict[str, set[RecordType]] = defaultdict(set)
+    for change in effect.changes:
+        if change.new and not change.new.disabled:
+            successors[change.new.name].add(change.new.type)
+
+    def is_replaced(record: Record) -> bool:
+        return any(kind is record.type or RecordType.CNAME in (kind, record.type) for kind in successors[record.name])
+
+    return [each for each in effect.changes if each.removes_records and not is_replaced(each.record)]
+
+
+def _list_changes(changes: Sequence[Change]) -> str:
+    return format_list([str(each.record) for each in changes], _MAX_LISTED)
+
+
+async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report the records that will be below a delegation or DNAME of their own zone."""
+    for effect in evidence.having(Fate.KEPT, Fate.CREATED):
+        if all(each.removes_records for each in effect.changes):
+            continue
+        after = ZoneAfterChanges(await evidence.read_records(effect.zone), effect.changes)
+        for record, occlusion in after.written_in_vain():
+            text = f"{record} is not served, because it is {occlusion}; add it to the zone that answers for it"
+            yield Concern(text, Severity.HIDDEN)
+        if hidden := after.newly_hidden():
+            yield Concern(f"this change hides {format_list(hidden, _MAX_LISTED)}", Severity.OUTAGE)
+
+
+async def names_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report the records of a parent zone that a new zone answers for, but does not have."""
+    for child in evidence.having(Fate.CREATED):
+        own = (change for each in evidence.effects if each.zone.key == child.zone.key for change in each.changes)
+        taken_over = {str(each.new) for each in own if each.new and not each.new.disabled}
+        for parent in _find_parents(child, await evidence.read_zones()):
+            below = find_answered_below(await evidence.read_records(parent), child.zone.domain)
+            if hidden := [each for each in below if str(each) not in taken_over]:
+                problem = f"the new zone {child.zone.domain} hides {format_list(hidden, _MAX_LISTED)}"
+                yield Concern(f"{problem} of Zone {short_name(parent.key)}; add them to the new zone", Severity.OUTAGE)
+
+
+def _find_parents(child: Effect, zones: Sequence[StoredZone]) -> list[StoredZone]:
+    """Return the Zones that answer for a new zone's names until it exists."""
+    domain = child.zone.domain
+    # The view of another team's Zone is unknown, so it may be the same.
+    in_view = [each for each in zones if is_partial(each) or group_in(each.provider_data) == child.server_group]
+    enclosing = [each for each in in_view if is_at_or_below(domain, each.domain) and not is_refused(each)]
+    nearest = max((each.domain for each in enclosing), key=len, default=domain)
+    if nearest == domain:
+        return []
+    return [each for each in enclosing if each.domain == nearest]
+
+
+async def likely_mistakes(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report what is wrong with a record by itself. Admission says the same, but a client passes that on only once."""
+    from controllers.audit.records import record_set_warnings  # Slow to import.
+
+    if evidence.is_linted:
+        return
+    for new in (each.new for each in evidence.changes if each.new):
+        for text in record_set_warnings(new.manifest, new.domain):
+            yield Concern(f"{new}: {text}")
+
+
+async def broken_records(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report what the audit would find afterwards, such as a CNAME whose target is gone."""
+    from operations.change.audit import find_change_warnings, find_deletion_warnings  # Slow to import.
+
+    changes = [change for each in evidence.having(Fate.KEPT) for change in each.changes]
+    warnings = await find_change_warnings(evidence.reader, changes, after_admission=True)
+    if deleted := [each.zone.key for each in evidence.having(Fate.DELETED)]:
+        warnings += await find_deletion_warnings(evidence.reader, zones=deleted)
+    for text in warnings:
+        yield Concern(text)
+
+
+async def unchecked_health(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report health checks that will not run."""
+    written = [each.new.manifest for each in evidence.changes if each.new]
+    for text in await find_health_warnings(evidence.reader.client, written):
+        yield Concern(text)
+
+
+async def managed_records(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report the records that a source, a GitOps tool or an update key may write again."""
+    for old in (each.old for each in evidence.changes):
+        if old and old.owner and derivation_in(old.manifest) is None:
+            yield Concern(describe_override(str(old), old.owner))
+
+
+async def public_reverse_zones(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report that the default server group still answers for private addresses when an internal view is added."""
+    for group in sorted({each.server_group for each in evidence.having(Fate.CREATED)} - {""}):
+        for zone in await evidence.read_zones():
+            is_public = is_hosted(zone) and not is_partial(zone) and not group_in(zone.provider_data)
+            if is_public and is_private_reverse_zone(zone.domain):
+                fix = f"if those are public, move it to the server group {group}"
+                yield Concern(f"the private reverse zone {zone.domain} stays on the default name servers; {fix}")
+
+
+async def rejected_records(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report the RecordSets that the manager would not accept, for example for lack of a grant."""
+    if evidence.prediction.is_denied:
+        yield Concern("no permission to check grants and conflicts with other namespaces")
+    written = {each.new.key for each in evidence.changes if each.new}
+    for key, rejection in evidence.prediction.rejections.items():
+        yield Concern(rejection, Severity.REJECTION if key in written else Severity.WARNING)
+
+
+async def guarded_zones(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report that the change guard will ask for its own confirmation."""
+    for domain in evidence.prediction.guarded:
+        yield Concern(f"the change guard will block this change to {domain} until you confirm it")
+
+
+CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
+    retained_records,
+    name_server_addresses,
+    hidden_records,
+    names_of_parent,
+    likely_mistakes,
+    broken_records,
+    unchecked_health,
+    managed_records,
+    public_reverse_zones,
+    rejected_records,
+    guarded_zones,
+)
+
+
+def describe_override(subject: str, owner: Owner) -> str:
+    """Return the warning for a change to an object that something else manages."""
+    return f"{subject} is managed by {owner.name}, which may undo this change; {owner.hint}"

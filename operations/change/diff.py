@@ -1,0 +1,121 @@
+"""The differences that a plan shows, in a form that the CLI and the console can both lay out."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+from controllers.api.reverse import PtrChoice
+from controllers.api.routing import ROUTING
+from operations.change.records import Change
+from operations.output.escaping import escape_line
+from operations.read.routing import flatten_options
+from operations.read.store import DISABLED_MARK, Record
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """The values of one record set or setting, before and after a change.
+
+    Attributes:
+        name: A full name, or the label of a setting.
+        type: The record type, or empty for a setting. A record's values start with their TTL.
+        remarks: What changes besides the values, such as the comment.
+    """
+
+    name: str
+    type: str
+    old: Sequence[str]
+    new: Sequence[str]
+    remarks: Sequence[str] = ()
+
+    @property
+    def is_changed(self) -> bool:
+        return set(self.old) != set(self.new) or bool(self.remarks)
+
+    def format_lines(self) -> list[str]:
+        """Mark the removed values with -, the added ones with + and the remarks with ~."""
+        old, new = set(self.old), set(self.new)
+        subject = f"{self.name} {self.type}" if self.type else f"{self.name}:"
+        lines = [f"- {self._format_value(each)}" for each in self.old if each not in new]
+        lines += [f"+ {self._format_value(each)}" for each in self.new if each not in old]
+        return lines + [f"~ {subject} {each}" for each in self.remarks]
+
+    def _format_value(self, value: str) -> str:
+        if not self.type:
+            return f"{self.name}: {value}"
+        ttl, _, data = value.partition(" ")
+        return f"{self.name} {ttl} {self.type} {data}"
+
+
+@dataclass(frozen=True, slots=True)
+class Section:
+    rows: Sequence[Row]
+    heading: str = ""
+
+
+def format_rows(rows: Iterable[Row]) -> list[str]:
+    return [line for row in rows for line in row.format_lines()]
+
+
+def compare_changes(changes: Iterable[Change]) -> list[Row]:
+    """Return a row for each change that makes a difference."""
+    rows = []
+    for change in changes:
+        old, new = _served_values(change.old, change.glue), _served_values(change.new, change.glue)
+        rows.append(Row(change.record.fqdn, change.record.type, old, new, list(_remarks(change))))
+    return _in_dns_order(rows)
+
+
+def compare_remarks(changes: Iterable[Change]) -> list[Row]:
+    """Like `compare_changes`, but leave out the values."""
+    return _in_dns_order(Row(each.record.fqdn, each.record.type, (), (), list(_remarks(each))) for each in changes)
+
+
+def compare_lines(before: Iterable[str], after: Iterable[str]) -> list[Row]:
+    """Compare records in the form `NAME TTL TYPE DATA`. This is for those without a RecordSet, such as the SOA."""
+    old, new = _group_lines(before), _group_lines(after)
+    return _in_dns_order([Row(*key, old[key], new[key]) for key in old | new])
+
+
+def _group_lines(lines: Iterable[str]) -> defaultdict[tuple[str, str], list[str]]:
+    values = defaultdict(list)
+    for line in lines:
+        name, ttl, kind, data = line.split(" ", 3)
+        values[name, kind].append(f"{ttl} {data}")
+    return values
+
+
+def _in_dns_order(rows: Iterable[Row]) -> list[Row]:
+    """Sort the changed rows by name. A deleted record set precedes the one that replaces it."""
+    changed = (row for row in rows if row.is_changed)
+    return sorted(changed, key=lambda row: (row.name.split(".")[::-1], bool(row.new)))
+
+
+def _served_values(record: Record | None, glue: Record | None) -> list[str]:
+    if record is None or record.disabled:
+        return format_values(record) + format_values(glue)
+    return format_values(record)
+
+
+def format_values(record: Record | None) -> list[str]:
+    """Return the TTL and value of each record, followed by its routing and any provider options."""
+    if record is None:
+        return []
+    mark = DISABLED_MARK if record.disabled else ""
+    options = {name: value for name, value in record.options.items() if name != ROUTING}
+    others = [
+        escape_line(f"option {path} {text}") for path, text in flatten_options(options) if path != "alias.dnsName"
+    ]
+    return [f"{record.ttl or '-'} {value}{mark}" for value in (*record.answer_lines, *record.routing_lines, *others)]
+
+
+def _remarks(change: Change) -> Iterator[str]:
+    old, new = change.old, change.new
+    if new is None:
+        return
+    if new.comment != (old.comment if old else ""):
+        yield f"; {new.comment}" if new.comment else "has no comment"
+    if new.ptr_choice != (old.ptr_choice if old else PtrChoice.AUTO):
+        yield f"automatic PTR: {new.ptr_choice}"

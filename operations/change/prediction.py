@@ -1,0 +1,93 @@
+"""What the manager will say about changes to records, computed with its own code as `dns-api plan` does."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from controllers.api.group import RECORD_SETS
+from kube.errors import Forbidden
+from kube.objects import ObjectKey
+from kube.timestamp import format_now
+from operations.change.records import Change, find_overridden_copies
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.reader import Reader
+from operations.read.store import LIVE, summarize_status
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn
+from zonemodel.records import RecordType
+
+
+@dataclass(frozen=True, slots=True)
+class Prediction:
+    """The manager's expected response.
+
+    Attributes:
+        rejections: A message for each RecordSet that would not be accepted. It starts with the name and type.
+        guarded: The domains in which the change guard would block the change.
+        derived: The lines that describe the changes to derived records.
+        is_denied: Nothing is known, because the user cannot read the objects that a prediction needs.
+    """
+
+    rejections: Mapping[ObjectKey, str] = field(default_factory=dict)
+    guarded: Sequence[str] = ()
+    derived: Sequence[str] = ()
+    is_denied: bool = False
+
+
+async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Prediction:
+    """Predict the effect of changes that `check_changes` has returned. Raises KubeError."""
+    if not changes:
+        return Prediction()
+    # These are slow to import, and most commands do not predict.
+    from controllers.core.zoneunit.dry_run import make_plan
+    from operations.change.predict.derived import has_followers, predict_derived
+    from operations.change.predict.dry_run import PARSERS, parse_state
+    from operations.change.predict.name_servers import reject_name_server_redirects
+    from operations.change.predict.report import PlanReport
+
+    try:
+        objects = {ref: await reader.list_objects(ref) for ref in PARSERS}
+    except Forbidden:
+        return Prediction(is_denied=True)
+    stored = objects[RECORD_SETS]
+    before = parse_state(objects | {RECORD_SETS: _select_related(stored, changes)})
+    written = parse_state({RECORD_SETS: _as_written(stored, changes)}).record_sets
+    after = replace(before, record_sets={**before.record_sets, **written})
+    plan = make_plan(before, after, [each.new.key for each in changes if each.new])
+
+    derived = []
+    if has_followers(before, plan):
+        everything = parse_state({RECORD_SETS: stored}).record_sets
+        old, new = replace(before, record_sets=everything), replace(before, record_sets={**everything, **written})
+        derived = predict_derived(old, new, plan)
+    plan = reject_name_server_redirects(plan, before)
+    rejections = {}
+    for zone in plan.zones:
+        for each in zone.record_sets:
+            if each.result and each.result.status == "False":
+                name = owner_fqdn(OwnerName(each.owner), Fqdn(str(zone.domain_name)))
+                rejections[each.key] = f"{name} {each.type}: {each.result.reason}: {each.result.message}"
+    guarded = [str(zone.domain_name) for zone in plan.zones if zone.guard_result]
+    return Prediction(rejections, guarded, list(PlanReport(plan, (), (), (), derived=derived).format_derived()))
+
+
+def _select_related(stored: Sequence[Manifest], changes: Sequence[Change]) -> list[Manifest]:
+    """Leave out the programmed RecordSets at other names. Their ZoneUnit items stay as they are without them."""
+    zones = {each.record.zone_key for each in changes}
+    names = {each.record.name for each in changes}
+    affects_other_zones = any(each.record.type is RecordType.NS for each in changes)
+
+    def is_related(obj: Manifest) -> bool:
+        if zone_ref_key(obj) not in zones:
+            return affects_other_zones
+        return obj["spec"].get("name") in names or summarize_status(obj) != LIVE
+
+    return list(filter(is_related, stored))
+
+
+def _as_written(stored: Sequence[Manifest], changes: Sequence[Change]) -> list[Manifest]:
+    """Return the RecordSets that differ afterwards. The deleted ones are terminating."""
+    new = [each.new for each in changes if each.new]
+    deleted = [each.record.manifest for each in changes if not each.new] + find_overridden_copies(stored, new)
+    mark = {"deletionTimestamp": format_now()}
+    return [each.manifest for each in new] + [each | {"metadata": each["metadata"] | mark} for each in deleted]

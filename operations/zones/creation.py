@@ -1,0 +1,121 @@
+"""The step that creates a zone."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+
+from controllers.api.group import ZONES
+from kube.client import Client
+from kube.objects import ObjectKey
+from operations.change.proposal import Effect, Fate, Step, Wait, WriteContext
+from operations.change.records import Change, is_served
+from operations.change.waiting import wait_error
+from operations.read.conditions import ConditionGoal, WaitState
+from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone, parse_required
+from operations.read.store import format_keys, is_rejected
+from operations.read.waiting import wait_for
+from operations.zones.connection import is_turned_away
+from operations.zones.deletion import Deletion, delete_zone, finish_deletion
+from operations.zones.lifecycle import ZoneRequest, build_zone, read_future_group
+from operations.zones.parent import wait_for_delegation, with_delegation
+from operations.zones.secondary import create_with_key, has_tried_transfer, wait_for_transfer
+from operations.zones.settings import is_signed
+
+
+@dataclass(frozen=True, slots=True)
+class CreateZone(Step):
+    """Create a Zone, and the class and credentials that it needs. A Zone that is rejected is deleted again.
+
+    Attributes:
+        objects: The result of `build_zone`.
+        key_text: The TSIG key of a secondary zone.
+        precedes_records: Later steps write to the zone, so this one waits until it is accepted.
+    """
+
+    request: ZoneRequest
+    objects: Sequence[Manifest]
+    server_group: str
+    key_text: str | None = field(default=None, repr=False)
+    precedes_records: bool = False
+
+    @classmethod
+    async def build(
+        cls, client: Client, request: ZoneRequest, *, delegate: bool | None, key_text: str | None = None
+    ) -> CreateZone:
+        """Choose the class. With a `delegate` of None, the zone is delegated if a parent can do that.
+
+        Raises CommandError or KubeError, or ZoneImportError if `request.apex` is needed and invalid.
+        """
+        *classes, zone = await with_delegation(client, await build_zone(client, request), delegate)
+        group = await read_future_group(client, parse_required(StoredZone.parse, zone), classes)
+        return cls(request, [*classes, zone], group, key_text)
+
+    @property
+    def zone(self) -> StoredZone:
+        return StoredZone.parse(self.objects[-1])
+
+    @property
+    def creates_class(self) -> bool:
+        return len(self.objects) > 1
+
+    def __str__(self) -> str:
+        name, class_name = format_keys([self.zone.key, self.zone.class_key])
+        return f"Zone {name} with {'the new ' if self.creates_class else ''}ZoneClass {class_name}"
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone, fate=Fate.CREATED, server_group=self.server_group)]
+
+    def manifests(self) -> Sequence[Manifest]:
+        return self.objects
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        await create_with_key(client, self.objects, self.key_text, self.request.connection, dry_run=True)
+        return ()
+
+    async def write(self, context: WriteContext) -> Wait | None:
+        zone = await create_with_key(context.client, self.objects, self.key_text, self.request.connection)
+        if self.precedes_records:
+            await wait_for_new_zone(context.client, zone, _is_accepted, context.timeout_s)
+            return None
+        return partial(self._wait, context.client, zone)
+
+    async def _wait(self, client: Client, zone: Manifest, timeout_s: float) -> None:
+        if self.request.primaries:
+            await wait_for_new_zone(client, zone, has_tried_transfer, timeout_s)
+            await wait_for_transfer(client, StoredZone.parse(zone), timeout_s)
+            return
+        await wait_for_new_zone(client, zone, is_signed if self.request.dnssec else is_served, timeout_s)
+        if self.zone.spec.delegation is not None:  # The zone is usable without it, and its status shows a problem.
+            await wait_for_delegation(client, zone, timeout_s)
+
+
+def describe_network(text: str, domains: Sequence[str]) -> list[str]:
+    """Return a note if what the user entered takes several zones, as a /22 does."""
+    return [f"{text} needs {len(domains)} reverse zones: {', '.join(domains)}"] if len(domains) > 1 else []
+
+
+def _is_accepted(zone: Manifest | None) -> WaitState:
+    return WaitState(True) if ConditionGoal("Accepted").evaluate(zone).reached else is_served(zone)
+
+
+async def wait_for_new_zone(
+    client: Client, zone: Manifest, check: Callable[[Manifest | None], WaitState], timeout_s: float
+) -> Manifest:
+    """Return the Zone once it passes `check`. Raises CommandError otherwise, after deleting it if it was rejected."""
+
+    def check_unless_turned_away(obj: Manifest | None) -> WaitState:
+        return replace(is_served(obj), terminal=True) if obj and is_turned_away(obj) else check(obj)
+
+    problems = await wait_for(client, ZONES, [zone], check_unless_turned_away, timeout_s)
+    zone = await client.get(ZONES, **ObjectKey.parse(zone)._asdict())
+    if not problems:
+        return zone
+    is_discarded = is_rejected(zone) or is_turned_away(zone)
+    if is_discarded:
+        # There is nothing to undelete, and a copy would keep the TSIG key.
+        await delete_zone(client, Deletion(StoredZone.parse(zone), unsaved=[zone["metadata"]["namespace"]]))
+        problems += await finish_deletion(client, zone, timeout_s)
+    raise wait_error(problems, discarded=is_discarded)

@@ -1,0 +1,423 @@
+"""Every check through every operation, in the CLI and the console.
+
+`OPERATIONS` says how each front end is asked for a change. `SITUATIONS` has a state and a change that each check objects
+to. The tests are generated from the two tables.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import html
+import json
+import re
+import shlex
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import pytest
+from aiohttp.test_utils import make_mocked_request
+from typer.testing import CliRunner
+
+from cli import change as cli_change
+from cli.connection import Connection
+from cli.console.cluster import Cluster
+from cli.console.command import VIEWS
+from cli.console.server import Console, Page, Request
+from cli.main import build_app
+from controllers.api.group import CORE_FINALIZER, NAMESPACES, PROVIDERS
+from controllers.api.switches import HEALTH_CHECKS, UP_SETTINGS_ANNOTATION
+from controllers.providers.hosted.contract import provider_manifest
+from kube.client import Client
+from operations.change import checks, plan
+from operations.change.checks import Concern, Evidence, Severity
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
+from operations.zones.saved import copy_id, save_zone
+from tests.cli.zone.conftest import api, client, write_kubeconfig
+from tests.cli.zone.objects import (
+    DELETING,
+    GITOPS,
+    HOSTED,
+    ROUTE53,
+    SECONDARY,
+    SERVED,
+    blocked,
+    content,
+    record,
+    record_set,
+    report,
+    requests,
+    store,
+    unit,
+    zone,
+    zone_class,
+)
+from tests.cli.zone.test_history import change, publish, revision
+from tests.cli.zone.test_secondary import HEAD, transfer
+from tests.kube.fake_api import FakeApi
+from tools.process import ROOT
+
+__all__ = ["api", "client"]
+
+
+@dataclass(frozen=True)
+class Operation:
+    """A way to add, edit or remove a record of `z.test`, or to create or configure that zone.
+
+    Attributes:
+        needs: The state that the operation starts from. See `Site.arrange`.
+        exempt: The checks that have nothing to say here.
+    """
+
+    kinds: str
+    command: str = ""
+    page: str = ""
+    form: Mapping[str, str] = field(default_factory=dict)
+    needs: str = ""
+    exempt: Sequence[object] = ()
+
+
+# The manager's answer is predicted for RecordSets that are written to a running primary zone.
+UNPREDICTED = checks.rejected_records, checks.guarded_zones
+FIELDS = {"name": "{name}", "type": "{type}", "values": "{value}"}
+OPERATIONS = {
+    "add": Operation("add", "record add {name}.z.test {type} {value}", "/record", FIELDS),
+    "set": Operation(
+        "edit",
+        "record set {name}.z.test {type} {value} --force",
+        "/record",
+        FIELDS | {"key": "own/it", "version": "{version}"},
+    ),
+    "delete": Operation(
+        "remove", "record delete {name}.z.test {type} --force", "/record", {"key": "own/it", "delete": ""}
+    ),
+    "selection": Operation("remove", "", "/selection", {"select:own/it": "", "delete": ""}),
+    "replace": Operation(
+        "edit",
+        "record replace 192.0.2.1 {value} --force",
+        "//search",
+        {"value": "192.0.2.1", "new": "{value}", "force": ""},
+    ),
+    "import": Operation("add edit", "zone import {file} --origin z.test --apply", "/import", {"text": "{line}"}),
+    # It leaves what a tool manages.
+    "prune": Operation("remove", "zone import {file} --origin z.test --apply --prune", exempt=[checks.managed_records]),
+    "import zone": Operation("create", "zone import {file} --origin z.test --apply --zone-class c"),
+    "rollback": Operation("add edit remove", "zone rollback z --to 0", "/rollback", {"to": "0"}),
+    "create": Operation("create", "zone create z.test --zone-class c", "//zones/new", {"zone": "z.test", "class": "c"}),
+    "delete zone": Operation("remove", "zone delete z --force", "/delete", exempt=UNPREDICTED),
+    "release": Operation("configure", "zone delete z --keep-records", "/release"),
+    "restore": Operation("create", "zone undelete z", "//zones/deleted", {"id": "{copy}"}, "copy"),
+    # The audit leaves out terminating and secondary zones.
+    "undelete": Operation(
+        "add", "zone undelete z", "/undelete", {}, "terminating", [*UNPREDICTED, checks.broken_records]
+    ),
+    "convert": Operation("add", "zone convert z", "/convert", {}, "secondary", [*UNPREDICTED, checks.broken_records]),
+    "confirm": Operation("configure", "zone confirm z", "/approve", needs="blocked"),
+    # A tool cannot undo an eviction.
+    "evict": Operation(
+        "remove",
+        "zone evict z shop",
+        "/evictions",
+        {"namespace": "shop"},
+        "tenant",
+        [*UNPREDICTED, checks.managed_records],
+    ),
+    "settings": Operation("configure", "zone set z --soa-ttl 61", "/settings", {"soa-ttl": "61"}),
+    "dnssec": Operation("configure", "dnssec enable z", "/dnssec", {"dnssec": "on"}),
+    "delegate": Operation("configure", "zone set z --delegate", "/delegation", {"delegation": "on"}),
+    "share": Operation("configure", "zone set z --allow-all-namespaces", "/sharing", {"allow-all-namespaces": "on"}),
+    "sources": Operation("configure", "zone sources z --select all", "/sources", {"select": "all"}),
+    "include": Operation("configure", "zone include z none"),
+}
+
+
+@dataclass(frozen=True)
+class Situation:
+    """The change of one record from `old` to `new`, and the state that makes `check` say `expected`."""
+
+    kind: str
+    check: object = None
+    expected: str = ""
+    old: Manifest | None = None
+    new: Manifest | None = None
+    meta: Manifest = field(default_factory=dict)
+    others: Sequence[Manifest] = ()
+    provider: Manifest = field(default_factory=lambda: HOSTED)
+    parameters: Manifest = field(default_factory=dict)
+    class_spec: Manifest = field(default_factory=dict)
+
+
+def other_zone(domain: str, fields: Manifest, group: str = "") -> list[Manifest]:
+    state = SERVED | {"provider": {"data": {"serverGroup": group} if group else {}}}
+    neighbor = zone("y", state=state, domainName=domain, zoneClassRef={"name": "y"})
+    return [neighbor, zone_class("y"), record_set("other", fields | {"zoneRef": {"name": "y"}})]
+
+
+WWW, MOVED = content("www"), content("www", "192.0.2.2")
+CUT = {"name": "lab", "type": "NS", "ttl": 60, "ns": {"nameServers": ["ns.example.net"]}}
+CHECKED = {"options": {"routing": {"healthCheck": {"protocol": "TCP", "port": 80}}}}
+RFC2136 = {"name": "rfc2136.dns.appthrust.io", "version": "v1alpha1"}
+GUARD = {"changeGuard": {"maxPercent": 1, "minRecords": 0}}
+SITUATIONS = [
+    Situation(
+        "remove",
+        checks.retained_records,
+        "keeps serving deleted records",
+        WWW,
+        provider=ROUTE53,
+        parameters={"recordDeletionPolicy": "Retain"},
+    ),
+    Situation("remove", checks.name_server_addresses, "its last address stays", content("ns1"), provider=RFC2136),
+    Situation("add", checks.hidden_records, "hides www.lab.z.test A", new=CUT, others=[record_set("www.lab")]),
+    Situation("add", checks.hidden_records, "is not served", new=content("www.lab"), others=[record_set("lab", CUT)]),
+    Situation("create", checks.names_of_parent, "hides db.z.test A", others=other_zone("test", content("db.z"))),
+    Situation("add", checks.likely_mistakes, "p must be", new=content("_dmarc", "v=DMARC1; p=rejct", "TXT")),
+    Situation("add", checks.broken_records, "gone.z.test does not exist", new=content("www", "gone.z.test", "CNAME")),
+    Situation(
+        "remove",
+        checks.broken_records,
+        "breaks app.y.test",
+        WWW,
+        others=other_zone("y.test", content("app", "www.z.test", "CNAME")),
+    ),
+    Situation("edit", checks.unchecked_health, "counts as healthy", WWW | CHECKED, MOVED | CHECKED),
+    Situation("edit", checks.managed_records, "managed by Flux", WWW, MOVED, GITOPS),
+    Situation("remove", checks.managed_records, "managed by Flux", WWW, None, GITOPS),
+    Situation(
+        "create",
+        checks.public_reverse_zones,
+        "10.in-addr.arpa stays",
+        others=other_zone("10.in-addr.arpa", WWW),
+        parameters={"serverGroup": "inner"},
+    ),
+    Situation(
+        "add",
+        checks.rejected_records,
+        "would be rejected",
+        new=WWW,
+        class_spec={"controllerName": "another.example/controller"},
+    ),
+    Situation("edit", checks.guarded_zones, "change guard will block", WWW, MOVED, class_spec=GUARD),
+    Situation("remove", checks.guarded_zones, "change guard will block", WWW, class_spec=GUARD),
+]
+HARMLESS = {
+    "add": Situation("add", new=WWW),
+    "edit": Situation("edit", old=WWW, new=MOVED),
+    "remove": Situation("remove", old=WWW),
+    "create": Situation("create"),
+    "configure": Situation("configure"),
+}
+LIVE = {"conditions": [each | {"observedGeneration": 1} for each in SERVED["conditions"]]}
+
+
+@dataclass
+class Site:
+    """Both front ends on a fake API server."""
+
+    api: FakeApi
+    cluster: Cluster
+    directory: Path
+    monkeypatch: pytest.MonkeyPatch
+    values: dict[str, str] = field(default_factory=dict)
+
+    async def arrange(self, operation: Operation, situation: Situation) -> None:
+        subject = record(record_set("it", situation.new or situation.old or WWW))
+        line = f"{subject.name} 60 {subject.type} {subject.values[0]}\n" if situation.new else ""
+        file = self.directory / "source.zone"
+        file.write_text(HEAD + line)
+        self.values = {"name": subject.name, "type": subject.type, "value": subject.values[0], "line": line}
+        self.values |= {"file": str(file), "copy": copy_id(zone())}
+
+        if situation.kind != "create":
+            self._store_zone(operation.needs, situation)
+        settings = zone_class(provider=situation.provider, **situation.parameters)
+        store(self.api, settings | {"spec": settings["spec"] | situation.class_spec, "status": LIVE}, *situation.others)
+        if operation.needs == "copy":
+            await save_zone(self.cluster.client, StoredZone.parse(zone()), (), (), keeps_records=False)
+        transfer(self.monkeypatch, HEAD + line)
+        self.api.requests.clear()
+
+    def _store_zone(self, needs: str, situation: Situation) -> None:
+        key, existing = "shop/it" if needs == "tenant" else "it", []
+        held = {"finalizers": [CORE_FINALIZER]}
+        if situation.old:
+            fields = situation.old | {"provider": situation.provider}
+            existing = store(self.api, record_set(key, fields, held | situation.meta, LIVE))
+            self.values["version"] = "{uid}/{generation}".format_map(existing[0]["metadata"])
+        published = unit(*existing)
+        published["spec"]["zone"]["controllerName"] = zone_class()["spec"]["controllerName"]
+        names = "recordSetNamespace", "recordSetName", "observedGeneration"
+        results = [{name: item[name] for name in names} | LIVE for item in published["spec"]["recordSets"]]
+        undone = [change(key, situation.new, situation.old)] if situation.old != situation.new else []
+        publish(self.api, published | {"status": {"recordSets": results}}, revision(1, *undone))
+        variants = {
+            "terminating": [zone(meta=DELETING), record_set(key, situation.new, held | DELETING)],
+            "secondary": [zone(secondary=SECONDARY)],
+            "blocked": [zone(state=blocked())],
+        }
+        store(self.api, *variants.get(needs, [zone(provider=situation.provider)]))
+
+    async def run(self, operation: Operation, *flags: str) -> str:
+        arguments = [*shlex.split(operation.command.format_map(self.values)), *flags]
+        environment = {"KUBECONFIG": str(self.directory / "kubeconfig")}
+        app = build_app(*arguments[:2])
+        return (await asyncio.to_thread(CliRunner().invoke, app, arguments, "y\n", environment, False)).output
+
+    async def post(self, operation: Operation, **extra: str) -> str:
+        """Return the page that a form leads to, or empty text if its change is made. `//` starts a path outside the zone."""
+        is_global = operation.page.startswith("//")
+        (route,) = (
+            each for each in VIEWS if (each == operation.page[1:] if is_global else each.endswith("}" + operation.page))
+        )
+        form = {name: text.format_map(self.values) for name, text in operation.form.items()} | extra
+        page = await VIEWS[route](Request(self.cluster, {"namespace": "own", "zone": "z"}, form, is_post=True))
+        if not isinstance(page, Page):
+            return ""
+        response = Console(self.cluster, "token", {})._render(make_mocked_request("POST", "/"), page, form=form)
+        return html.unescape(response.text or "")
+
+    async def preview(self, operation: Operation, front: str) -> str:
+        return await (self.run(operation, "--dry-run") if front == "cli" else self.post(operation))
+
+    def add_check(self, *concerns: Concern) -> list[Concern]:
+        """Append a check that reports the content of the returned list."""
+        reported = list(concerns)
+
+        async def check(evidence: Evidence) -> AsyncIterator[Concern]:
+            assert "z.test" in [each.zone.domain for each in evidence.effects]
+            for each in reported:
+                yield each
+
+        self.monkeypatch.setattr(plan, "CHECKS", (*checks.CHECKS, check))
+        return reported
+
+
+@pytest.fixture
+async def site(api: FakeApi, client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Site]:
+    write_kubeconfig(api, tmp_path)
+    settings = json.dumps({"configFile": "config.yaml", "off": [HEALTH_CHECKS.key]})
+    api.put(
+        NAMESPACES.path(), {"metadata": {"name": "dns-api-system", "annotations": {UP_SETTINGS_ANNOTATION: settings}}}
+    )
+    api.put(NAMESPACES.path(), {"metadata": {"name": "own"}})
+    api.put(PROVIDERS.path(), provider_manifest())
+    report(api, "POST", "zones", SERVED)
+    cluster = Cluster(Connection(client, "own", "fake"), None, "dns-api-system")
+    yield Site(api, cluster, tmp_path, monkeypatch)
+    await cluster.close()
+
+
+WAYS = [(name, "cli") for name, each in OPERATIONS.items() if each.command]
+WAYS += [(name, "console") for name, each in OPERATIONS.items() if each.page]
+PROMPTING = "replace", "rollback", "create", "delete zone", "settings", "delegate", "share"
+
+
+def cells() -> Iterator[object]:
+    for name, front in WAYS:
+        for each in SITUATIONS:
+            if each.kind in OPERATIONS[name].kinds and each.check not in OPERATIONS[name].exempt:
+                yield pytest.param(OPERATIONS[name], front, each, id=f"{name}-{front}-{each.kind}-{each.expected}")
+
+
+async def arrange_harmless(site: Site, name: str) -> Operation:
+    operation = OPERATIONS[name]
+    await site.arrange(operation, HARMLESS[operation.kinds.split()[0]])
+    return operation
+
+
+def test_every_check_has_a_situation() -> None:
+    assert {each.check for each in SITUATIONS} == set(checks.CHECKS)
+
+
+@pytest.mark.parametrize(("operation", "front", "situation"), list(cells()))
+async def test_check_speaks_before_anything_is_written(
+    site: Site, operation: Operation, front: str, situation: Situation
+) -> None:
+    await site.arrange(operation, situation)
+    assert situation.expected in await site.preview(operation, front)
+    assert requests(site.api) == []
+
+
+@pytest.mark.parametrize(("name", "front"), WAYS)
+async def test_new_check_can_stop_any_operation_while_the_others_are_silent(site: Site, name: str, front: str) -> None:
+    operation = await arrange_harmless(site, name)
+    site.add_check(Concern("Not today", Severity.REJECTION))
+    text = await (site.run(operation) if front == "cli" else site.post(operation))
+    assert "Not today" in text
+    assert {each.expected for each in SITUATIONS if each.expected in text} == {"would be rejected"}
+    assert requests(site.api) == []
+
+
+@pytest.mark.parametrize("name", [name for name, front in WAYS if front == "console"])
+async def test_console_applies_only_the_plan_that_was_shown(site: Site, name: str) -> None:
+    operation = await arrange_harmless(site, name)
+    concerns = site.add_check(Concern("Shown"))
+    (token,) = re.findall(r'name="confirm" value="(\w+)"', await site.post(operation))
+    concerns.append(Concern("Not shown"))
+    has_own_scope = name in ("confirm", "evict")
+    assert "Nothing was saved" in await site.post(operation, confirm="another" if has_own_scope else token)
+    assert requests(site.api) == []
+    if not has_own_scope:
+        concerns.pop()
+    with suppress(CommandError):  # No manager answers.
+        await site.post(operation, confirm=token)
+    assert requests(site.api)
+
+
+@pytest.mark.parametrize("name", PROMPTING)
+@pytest.mark.parametrize("is_stale", [False, True])
+async def test_command_applies_only_the_plan_that_was_shown(site: Site, name: str, is_stale: bool) -> None:
+    operation = await arrange_harmless(site, name)
+    concerns = site.add_check(Concern("Shown", Severity.OUTAGE))
+    if is_stale:
+        site.monkeypatch.setattr(cli_change, "require_confirmation", lambda _: concerns.append(Concern("Not shown")))
+    assert ("nothing was saved" in await site.run(operation, "--no-wait")) == is_stale
+    assert bool(requests(site.api)) != is_stale
+
+
+async def test_record_that_is_added_during_the_prompt_stops_a_deletion(site: Site) -> None:
+    operation = await arrange_harmless(site, "delete zone")
+    site.monkeypatch.setattr(cli_change, "require_confirmation", lambda _: store(site.api, record_set("late")))
+    assert "nothing was saved" in await site.run(operation)
+    assert requests(site.api) == []
+
+
+@pytest.mark.parametrize(
+    ("others", "new"),
+    [
+        pytest.param(other_zone("test", content("quiz")), None, id="outside"),
+        pytest.param(other_zone("test", content("db.z"), "inner"), None, id="other view"),
+        pytest.param(other_zone("test", CUT | {"name": "z"}), None, id="delegated"),
+        pytest.param(other_zone("test", content("www.z")), WWW, id="imported"),
+    ],
+)
+async def test_new_zone_hides_nothing(site: Site, others: list[Manifest], new: Manifest | None) -> None:
+    await site.arrange(OPERATIONS["import zone"], Situation("create", new=new, others=others))
+    text = await site.preview(OPERATIONS["import zone"], "cli")
+    assert ("Plan:" in text, "hides" in text) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("policy", "new", "is_retained"),
+    [
+        ("Retain", content("www", "hello", "TXT"), True),
+        ("Retain", content("www", "a.example", "CNAME"), False),
+        ("Delete", None, False),
+    ],
+)
+async def test_only_a_replacement_removes_a_retained_record(
+    site: Site, policy: str, new: Manifest | None, is_retained: bool
+) -> None:
+    situation = Situation("remove", old=WWW, new=new, provider=ROUTE53, parameters={"recordDeletionPolicy": policy})
+    await site.arrange(OPERATIONS["prune"], situation)
+    text = await site.preview(OPERATIONS["prune"], "cli")
+    assert ("1 to delete" in text, "keeps serving" in text) == (True, is_retained)
+
+
+def test_only_the_review_makes_a_plan_and_only_apply_writes_a_step() -> None:
+    sources = [each for package in ("cli", "operations") for each in (ROOT / package).rglob("*.py")]
+    pattern = re.compile(r"\bPlan\(|\w\.write\((context|WriteContext)")
+    assert [each.name for each in sources if pattern.search(each.read_text())] == ["plan.py"]
