@@ -11,7 +11,7 @@ from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_
 from cli.progress import show_progress
 from cli.verify import parse_resolvers
 from kube.client import Client
-from operations.diagnose.trace.result import Status
+from operations.diagnose.finding import Status
 from operations.diagnose.trace.run import TraceRequest, trace_name
 from operations.read.reader import Reader
 

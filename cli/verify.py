@@ -14,6 +14,7 @@ from controllers.probe.address import Address, ServerName, parse_server
 from kube.client import Client
 from kube.objects import ObjectKey
 from operations.diagnose.verify import VerifyRequest, verify_zone
+from operations.read.reader import Reader
 from operations.read.store import get_zone
 
 
@@ -55,7 +56,7 @@ def verify_command(
         key = ObjectKey.parse(await get_zone(client, zone, connection.namespace))
         request = VerifyRequest(key.name, key.namespace, servers, addresses, timeout, system_namespace)
         with show_progress() as on_progress:
-            comparison = await verify_zone(client, request, on_progress)
+            comparison = await verify_zone(Reader(client, key.namespace), request, on_progress)
         for warning in comparison.warnings:
             typer.echo(f"warning: {warning}", err=True)
         if output is not OutputFormat.TABLE:

@@ -20,6 +20,7 @@ from zonemodel.policies import MAX_POLICY_CHARS, MAX_SPF_LOOKUPS, SPF_POLICY, Sp
 from zonemodel.records.model import name_text
 from zonemodel.records.rdata import format_rdata
 from zonemodel.records.txt import join_strings
+from zonemodel.spelling import find_similar_name
 
 MAX_CHECKED_VALUES: Final = 64
 MAX_PROBLEMS_PER_RECORD: Final = 5
@@ -82,14 +83,35 @@ class CheckedRecord:
 
 
 @dataclass(frozen=True, slots=True)
+class DeadEnd:
+    """The place where a chain fails, which is where to repair it.
+
+    Attributes:
+        name: The name that lacks records, or at which a loop closes.
+        referrer: The owner of the CNAME that points there. Empty if there is none but the checked record.
+        domain: The zone that would have the missing records, if it is known.
+        similar: An existing name of which `name` is probably a misspelling.
+    """
+
+    name: str
+    referrer: str = ""
+    domain: str = ""
+    similar: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class Problem:
-    """What is wrong with a record set. Replacing the values in `remove` with those in `add` repairs it."""
+    """What is wrong with a record set. Replacing the values in `remove` with those in `add` ends it.
+
+    If there is a `dead_end`, removing the values is only the last resort.
+    """
 
     cause: Cause
     message: str
     fix: str
     remove: tuple[str, ...] = ()
     add: tuple[str, ...] = ()
+    dead_end: DeadEnd | None = None
 
     @property
     def advice(self) -> str:
@@ -212,39 +234,51 @@ def _resolve(name: str, types: Sequence[str], scope: Scope) -> tuple[ChainEnd, b
             break
     assert answer is not None, "there is at least one type"
     starts_with_cname = end.starts_with_cname or (end.name == name and answer.starts_with_cname)
-    return replace(answer, starts_with_cname=starts_with_cname), True
+    return replace(answer, starts_with_cname=starts_with_cname, referrer=end.referrer), True
 
 
 def _check_target(record: CheckedRecord, value: str, scope: Scope) -> Iterator[Problem]:
     target = target_of(value)
     if _IPV4_ADDRESS.fullmatch(target):  # No top-level domain is a number, so this needs no lookup.
-        fix = "create an A record for it and use that name, or remove the reference"
-        yield Problem(Cause.TARGET_MISSING, f"the target {target} is an address, not a name", fix, (value,))
+        fix = "create an A record for it and use that name"
+        yield Problem(
+            Cause.TARGET_MISSING, f"the target {target} is an address, not a name", fix, (value,), (UNKNOWN_VALUE,)
+        )
         return
     needs_address = record.type in HOST_TYPES or (bool(record.alias) and record.entry[1] in ADDRESS_TYPES)
     end, is_outside = _resolve(target, ADDRESS_TYPES, scope) if needs_address else _resolve_any(target, scope)
     if end.outcome is Outcome.LOOP:
-        state = "points to itself" if target == record.name else "leads into a loop"
-        yield Problem(Cause.LOOP, f"the target {target} {state}", "point it elsewhere, or remove it", (value,))
-        return
+        yield _describe_loop(record, value, end, scope)
+    elif defect := _find_defect(end, needs_address=needs_address, is_outside=is_outside):
+        if not _may_dangle(record, is_outside=is_outside):
+            yield _describe_missing_target(record, value, end, defect, scope, is_outside=is_outside)
+    elif end.starts_with_cname and record.type in HOST_TYPES:
+        yield _describe_cname_target(value, end, is_named=scope.names_other_records)
+
+
+def _find_defect(end: ChainEnd, *, needs_address: bool, is_outside: bool) -> str:
+    """Say what the last name of a chain lacks. Returns an empty string if that is nothing, or unknown."""
     if end.outcome is Outcome.MISSING:
-        defect = "does not exist"
-    elif end.outcome is Outcome.EXISTS and needs_address and end.node.keys().isdisjoint(ADDRESS_TYPES):
-        defect = "has no address"
-    elif end.outcome is Outcome.EXISTS and not end.node and not is_outside:
-        defect = "has no records"
-    else:
-        if end.starts_with_cname and record.type in HOST_TYPES:
-            yield _describe_cname_target(value, end, is_named=scope.names_other_records)
-        return
-    if not _may_dangle(record, is_outside=is_outside):
-        yield _describe_missing_target(value, end, defect, scope, is_outside=is_outside)
+        return "does not exist"
+    if end.outcome is not Outcome.EXISTS:
+        return ""
+    if needs_address and end.node.keys().isdisjoint(ADDRESS_TYPES):
+        return "has no address"
+    # The resolver was asked for one type only, so the name may have others.
+    return "" if end.node or is_outside else "has no records"
+
+
+def _describe_loop(record: CheckedRecord, value: str, end: ChainEnd, scope: Scope) -> Problem:
+    target = target_of(value)
+    message = f"the target {target} {'points to itself' if target == record.name else 'leads into a loop'}"
+    dead_end = DeadEnd(end.name, end.referrer) if scope.names_other_records else None
+    return Problem(Cause.LOOP, message, "point it elsewhere", (value,), (UNKNOWN_VALUE,), dead_end)
 
 
 def _resolve_any(name: str, scope: Scope) -> tuple[ChainEnd, bool]:
     end = follow(name, scope.find_zone)
     if end.outcome is Outcome.UNKNOWN and not end.node and (answer := scope.ask_resolver(end.name, "A")):
-        return answer, True
+        return replace(answer, referrer=end.referrer), True
     return end, False
 
 
@@ -260,17 +294,37 @@ def _may_dangle(record: CheckedRecord, *, is_outside: bool) -> bool:
     return record.type == "CNAME" and (is_validation_name(record.name) or is_classless or is_spare_key)
 
 
-def _describe_missing_target(value: str, end: ChainEnd, defect: str, scope: Scope, *, is_outside: bool) -> Problem:
+def _describe_missing_target(
+    record: CheckedRecord, value: str, end: ChainEnd, defect: str, scope: Scope, *, is_outside: bool
+) -> Problem:
     target = target_of(value)
-    is_named = end.name == target or scope.names_other_records
-    missing = end.name if is_named else "a name"
-    message = f"the target {target} {defect}"
-    if end.name != target:
-        message = f"the target {target} leads to {missing}, which {defect}"
     if is_outside:
-        return Problem(Cause.TARGET_MISSING, f"{message}, according to the resolver", "correct or remove it", (value,))
-    fix = f"create records for {missing}" if is_named else f"ask the owner of {target} to repair it"
-    return Problem(Cause.TARGET_MISSING, message, f"{fix}, or remove the reference", (value,))
+        defect += ", according to the resolver"
+    if end.name != target and not scope.names_other_records:
+        message = f"the target {target} leads to a name, which {defect}"
+        fix = f"ask the owner of {target} to repair it, or point the record elsewhere"
+        return Problem(Cause.TARGET_MISSING, message, fix, (value,), (UNKNOWN_VALUE,))
+    subject = target if end.name == target else f"{target} leads to {end.name}, which"
+    dead_end = _examine_dead_end(record, end, scope)
+    fix = "correct or remove it" if is_outside else f"create records for {end.name}, or remove the reference"
+    if dead_end.similar:
+        fix = f"you may mean {dead_end.similar}; otherwise {fix}"
+    return Problem(Cause.TARGET_MISSING, f"the target {subject} {defect}", fix, (value,), dead_end=dead_end)
+
+
+def _examine_dead_end(record: CheckedRecord, end: ChainEnd, scope: Scope) -> DeadEnd:
+    zone = scope.find_zone(end.name)
+    if zone is None or zone.is_delegated(end.name):
+        return DeadEnd(end.name, end.referrer)
+    dead_end = DeadEnd(end.name, end.referrer, zone.domain)
+    may_be_typo = end.outcome is Outcome.MISSING and end.name not in zone.vacated
+    if not may_be_typo or not scope.names_other_records:
+        return dead_end
+    similar = find_similar_name(end.name, zone.domain, zone.leads_to_address)
+    if similar is None or similar in (record.name, end.referrer):  # Pointing there would make a loop.
+        return dead_end
+    scope.find_zone(similar)  # The advice must end when that name goes.
+    return replace(dead_end, similar=similar)
 
 
 def _describe_cname_target(value: str, end: ChainEnd, *, is_named: bool) -> Problem:
@@ -307,7 +361,13 @@ def _check_glue(record: CheckedRecord, zone: ZoneContent) -> Iterator[Problem]:
         needs_glue = is_at_or_below(server, record.name) and zone.knows(server)
         if needs_glue and (zone.match(server) or {}).keys().isdisjoint(ADDRESS_TYPES):
             fix = f"add A or AAAA records for {server} to this zone, or remove the reference"
-            yield Problem(Cause.LAME_DELEGATION, f"the name server {server} is missing glue", fix, (server,))
+            yield Problem(
+                Cause.LAME_DELEGATION,
+                f"the name server {server} is missing glue",
+                fix,
+                (server,),
+                dead_end=DeadEnd(server, domain=zone.domain),
+            )
 
 
 def _check_ds(values: tuple[str, ...], child: ChildZone) -> Iterator[Problem]:
@@ -438,8 +498,12 @@ def _guess_typos(record: CheckedRecord, domain: str) -> Iterator[tuple[str, str]
     if repeated := next((each for each in targets if is_at_or_below(each, doubled)), None):
         meant = repeated.removesuffix(f".{domain}")
         yield f"the target {repeated} repeats the domain, as if a trailing dot was missing", f'did you mean "{meant}"?'
-    if record.type != "TXT":
-        return
+    if record.type == "TXT":
+        yield from _guess_pasting_mistakes(record)
+
+
+def _guess_pasting_mistakes(record: CheckedRecord) -> Iterator[tuple[str, str]]:
+    """Recognize a text that was copied from a zone file, with its quotes or as separate strings."""
     if any(_ZONE_FILE_SYNTAX.search(each[:MAX_POLICY_CHARS]) for each in record.values):
         message = "a TXT value contains zone file syntax, which is published literally"
         yield message, "give only the text between the quotes"

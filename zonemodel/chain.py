@@ -30,12 +30,18 @@ class Outcome(Enum):
 
 @dataclass(frozen=True, slots=True)
 class ChainEnd:
-    """The last name of a chain, and its records. `starts_with_cname` means that the first name is a CNAME."""
+    """The last name of a chain, and its records.
+
+    Attributes:
+        starts_with_cname: Whether the first name is a CNAME.
+        referrer: The owner of the CNAME record that points to the last name, if one does.
+    """
 
     outcome: Outcome
     name: str
     node: Node = field(default_factory=dict)
     starts_with_cname: bool = False
+    referrer: str = ""
 
 
 class ZoneContent:
@@ -93,6 +99,10 @@ class ZoneContent:
         """Return the records that have exactly this name."""
         return dict(self._records.get(name, ()))
 
+    def leads_to_address(self, name: str) -> bool:
+        """Return whether exactly this name has an address or a CNAME."""
+        return name in self._records and not self.at(name).keys().isdisjoint(("CNAME", *ADDRESS_TYPES))
+
     def match(self, name: str) -> Node | None:
         """Return the records of the name or of its wildcard (RFC 4592), or None if it does not exist."""
         wildcard = self.wildcard_for(name)
@@ -141,29 +151,45 @@ def follow(name: str, find_zone: ZoneFinder, *, through_aliases: bool = False) -
     `through_aliases` also follows aliases, to the name that has the addresses.
     """
     seen: set[str] = set()
-    starts_with_cname = False
+    starts_with_cname, referrer = False, ""
     while len(seen) < MAX_REDIRECTIONS:
         seen.add(name)
-        zone = find_zone(name)
-        barrier = zone.find_barrier(name) if zone is not None else None
-        if zone is None or (barrier is not None and zone.is_cut(barrier)):
+        step = _look_up(name, find_zone(name), through_aliases=through_aliases)
+        if isinstance(step, ChainEnd):
+            return ChainEnd(step.outcome, name, step.node, starts_with_cname, referrer)
+        if len(seen) == 1:
+            starts_with_cname = bool(step.cname_owner)
+        if len(step.targets) != 1:
             break
-        if barrier is not None:
-            targets = [name.removesuffix(barrier) + each for each in zone.at(barrier)["DNAME"]]
-        elif (node := zone.match(name)) is None:
-            return ChainEnd(Outcome.MISSING if zone.knows(name) else Outcome.UNKNOWN, name, {}, starts_with_cname)
-        elif "CNAME" in node:
-            starts_with_cname = starts_with_cname or len(seen) == 1
-            targets = list(node["CNAME"])
-        elif not through_aliases or not (targets := _alias_targets(node)):
-            return ChainEnd(Outcome.EXISTS if zone.knows(name) else Outcome.UNKNOWN, name, node, starts_with_cname)
-        if len(targets) != 1:
-            break
-        name = targets[0]
+        name, referrer = step.targets[0], step.cname_owner
         # DNAMEs that lead to each other can lengthen a name in every round. Servers then answer YXDOMAIN.
-        if name in seen or (barrier is not None and len(name) > MAX_NAME_OCTETS):
-            return ChainEnd(Outcome.LOOP, name, {}, starts_with_cname)
-    return ChainEnd(Outcome.UNKNOWN, name, {}, starts_with_cname)
+        if name in seen or (step.is_dname and len(name) > MAX_NAME_OCTETS):
+            return ChainEnd(Outcome.LOOP, name, {}, starts_with_cname, referrer)
+    return ChainEnd(Outcome.UNKNOWN, name, {}, starts_with_cname, referrer)
+
+
+@dataclass(frozen=True, slots=True)
+class _Redirection:
+    targets: Sequence[str]
+    cname_owner: str = ""
+    is_dname: bool = False
+
+
+def _look_up(name: str, zone: ZoneContent | None, *, through_aliases: bool) -> ChainEnd | _Redirection:
+    """Take one step: a zone cut wins over a DNAME, and both over the name's own records."""
+    if zone is None:
+        return ChainEnd(Outcome.UNKNOWN, name)
+    if (barrier := zone.find_barrier(name)) is not None:
+        if zone.is_cut(barrier):
+            return ChainEnd(Outcome.UNKNOWN, name)
+        return _Redirection([name.removesuffix(barrier) + each for each in zone.at(barrier)["DNAME"]], is_dname=True)
+    if (node := zone.match(name)) is None:
+        return ChainEnd(Outcome.MISSING if zone.knows(name) else Outcome.UNKNOWN, name)
+    if "CNAME" in node:
+        return _Redirection(node["CNAME"], cname_owner=zone.wildcard_for(name) or name)
+    if through_aliases and (targets := _alias_targets(node)):
+        return _Redirection(targets)
+    return ChainEnd(Outcome.EXISTS if zone.knows(name) else Outcome.UNKNOWN, name, node)
 
 
 def _alias_targets(node: Node) -> list[str]:

@@ -15,12 +15,15 @@ from controllers.api.endpoint import EndpointReason, HostnameState
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
-from kube.errors import KubeError
+from controllers.api.zone import BlockCause
+from kube.errors import Forbidden, KubeError
 from kube.informer import Informer
 from kube.objects import ObjectKey, ResourceRef
-from operations.diagnose.doctor.finding import load_runbook
+from operations.diagnose.finding import Finding, Status
+from operations.diagnose.health import Health, read_health
+from operations.diagnose.runbook import explain_reason
 from operations.read.apex import ApexRecord, read_apex_records
-from operations.read.conditions import find_condition, get_conditions
+from operations.read.conditions import find_condition
 from operations.read.hostnames import RequestedHostname, list_endpoints, requested_hostnames
 from operations.read.identity import Identity, read_identity
 from operations.read.manifests import Manifest, zone_ref_key
@@ -28,7 +31,6 @@ from operations.read.objects import StoredZone
 from operations.read.reader import Reader, is_partial
 from operations.read.store import DISABLED, LIVE, NEEDS_CONFIRMATION, Record, list_records, summarize_status
 from operations.read.switches import describe_denied_checks
-from operations.zones.approval import guard_hash, guard_reason
 from operations.zones.secondary import secondary_status
 from standalone.tokens import Role
 from zonemodel.name import is_at_or_below
@@ -39,6 +41,8 @@ IN_PROGRESS: Final = frozenset({"Pending", "Deleting", "Reconciling", "ProviderC
 class Cluster(Reader):
     """A reader that caches the numerous kinds, so that refreshing a large zone does not load the API server."""
 
+    is_remote = True
+
     def __init__(self, connection: Connection, namespace: str | None, system_namespace: str) -> None:
         super().__init__(connection.client, namespace or connection.namespace)
         self.connection, self.selected_namespace, self.system_namespace = connection, namespace, system_namespace
@@ -46,6 +50,8 @@ class Cluster(Reader):
         self._identity: Identity | None = None
         self._zone_namespaces: set[str] | None = None
         self._decoded: dict[ObjectKey, Record] = {}
+        self._changes = 0
+        self._health: tuple[object, Health] | None = None
         self._copy: dict[tuple[str, int, int], list[ApexRecord]] = {}
         self._watches: dict[tuple[ResourceRef, str], tuple[Informer[Manifest], asyncio.Task[KubeError | None]]] = {}
 
@@ -64,11 +70,12 @@ class Cluster(Reader):
 
     def _forget(self, key: ObjectKey) -> None:
         self._decoded.pop(key, None)
+        self._changes += 1
 
     async def close(self) -> None:
         """Stop the watches and drop the caches. A later request starts them again."""
         tasks = [task for _, task in self._watches.values()]
-        self._watches, self._decoded = {}, {}
+        self._watches, self._decoded, self._health = {}, {}, None
         for task in tasks:
             task.cancel()
         if tasks:
@@ -110,6 +117,18 @@ class Cluster(Reader):
             self._copy = {version: await read_apex_records(self.client, zone, records)}
         return self._copy[version]
 
+    async def health(self, zones: Sequence[StoredZone]) -> Health:
+        """Check the records of Zones again only after a change, because pages refresh every few seconds."""
+        versions = []
+        with suppress(Forbidden):
+            versions = [each.meta.resource_version for each in await self.list_zones()]
+        keys = [each.key for each in zones]
+        members = await self.list_record_sets(keys)  # This restarts a watch that has failed.
+        version = keys, versions, len(members), self._changes
+        if self._health is None or self._health[0] != version:
+            self._health = version, await read_health(self, zones, await self.records(*zones))
+        return self._health[1]
+
     async def has_withdrawals(self, zone: Manifest) -> bool:
         with suppress(KubeError):
             listed = await self.list_visible(RECORD_WITHDRAWALS, zone["metadata"]["namespace"])
@@ -121,7 +140,7 @@ class Cluster(Reader):
 
         Those in `shown` are not repeated. A RecordSet's own problem has the details that a hostname's state leaves out.
         """
-        known = {(each.subject.partition(" ")[0], each.reason) for each in shown}
+        known = {(each.name, each.finding.cause) for each in shown}
         requested = (each for endpoint in await list_endpoints(self) for each in requested_hostnames(endpoint))
         found = [each for each in requested if each.needs_action or each.reason == EndpointReason.NO_TARGETS]
         found = [each for each in found if (each.hostname, each.reason) not in known]
@@ -152,10 +171,10 @@ async def _run_until_error(informer: Informer[Manifest]) -> KubeError | None:
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    subject: str
-    reason: str
-    message: str
-    fix: str
+    """A finding about the domain name `name`, and the page on which to deal with it."""
+
+    name: str
+    finding: Finding
     path: str
 
 
@@ -167,44 +186,58 @@ def dnssec_status(zone: Manifest) -> dict[str, Any]:
     return dict(zone.get("status", {}).get("provider", {}).get("data", {}).get("dnssec") or {})
 
 
-def find_problems(zone: Manifest, records: Sequence[Record]) -> list[Problem]:
-    """Return a Zone's problems, or else those of its records, which usually only repeat them."""
-    domain, path = zone["spec"]["domainName"], zone_path(zone)
-    problems = list(_explain([(domain, zone, path)]))
-    problems = problems or list(_explain((str(each), each.manifest, f"{path}?q={each.fqdn}") for each in records))
+def find_problems(zone: StoredZone, records: Sequence[Record], health: Health) -> list[Problem]:
+    """Return the problems of a Zone, and then those of its records."""
+    path = zone_path(zone)
+    problems = list(_find_zone_problems(zone))
+    zone_failure = _explain_status(zone.domain, zone.manifest)
+    if zone_failure is not None:
+        problems.append(Problem(zone.domain, zone_failure, path))
+    for record in records:
+        finding = health.fault_of(record)
+        if finding is None and zone_failure is None:  # A record's status usually only repeats that of a failed Zone.
+            finding = _explain_status(str(record), record.manifest)
+        if finding is not None:
+            problems.append(Problem(record.fqdn, finding, f"{path}?q={quote(record.fqdn)}"))
     if unchecked := next((each for each in records if describe_denied_checks(each.manifest)), None):
-        message = describe_denied_checks(unchecked.manifest)
-        problems.append(Problem(str(unchecked), "Not checked", message, "", f"{path}?q={unchecked.fqdn}"))
-    if guard_hash(zone):
-        message = guard_reason(zone)
-        fix = "Review and approve the change, or restore the previous values."
-        if "deletion protection" in message:
-            fix = "The records are still published. Review the deletion, and approve it if it is intended."
-        problems.insert(0, Problem(domain, "Approval required", message, fix, f"{path}/approve"))
-    if not get_conditions(zone) and not is_partial(zone):
-        fix = "If this persists, check that the manager is running."
-        problems.append(Problem(domain, "Pending", "The Zone has not been reconciled yet.", fix, "/doctor"))
-    if (dnssec := dnssec_status(zone)).get("phase") == "Error":
-        problems.append(Problem(domain, "DNSSEC", "Signing failed.", dnssec.get("nextAction", ""), f"{path}/dnssec"))
-    if jump := dnssec.get("clockWarning"):
-        problems.append(
-            Problem(domain, "Clock", jump, "Check that the manager's clock is right now.", f"{path}/dnssec")
+        finding = Finding(
+            Status.WARNING, describe_denied_checks(unchecked.manifest), subject=str(unchecked), cause="Not checked"
         )
+        problems.append(Problem(unchecked.fqdn, finding, f"{path}?q={quote(unchecked.fqdn)}"))
     return problems
+
+
+def _find_zone_problems(zone: StoredZone) -> Iterator[Problem]:
+    def report(status: Status, cause: str, message: str, fix: str, page: str) -> Problem:
+        return Problem(zone.domain, Finding(status, message, fix=fix, subject=zone.domain, cause=cause), page)
+
+    path, dnssec = zone_path(zone), dnssec_status(zone)
+    if blocked := zone.status.blocked_change:
+        fix = "Review and approve the change, or restore the previous values."
+        if blocked.cause is BlockCause.DELETION_PROTECTION:
+            fix = "The records are still published. Review the deletion, and approve it if it is intended."
+        yield report(Status.WARNING, "Approval required", blocked.message, fix, f"{path}/approve")
+    if not zone.status.conditions and not is_partial(zone):
+        fix = "If this persists, check that the manager is running."
+        yield report(Status.WARNING, "Pending", "The Zone has not been reconciled yet.", fix, "/doctor")
+    if dnssec.get("phase") == "Error":
+        yield report(Status.PROBLEM, "DNSSEC", "Signing failed.", dnssec.get("nextAction", ""), f"{path}/dnssec")
+    if jump := dnssec.get("clockWarning"):
+        yield report(Status.WARNING, "Clock", jump, "Check that the manager's clock is right now.", f"{path}/dnssec")
 
 
 def _explain_hostname(requested: RequestedHostname) -> Problem:
     message = f"Requested by {requested.source}. {requested.reason}: {requested.message}"
-    path = f"/trace?name={quote(requested.hostname)}"
-    return Problem(requested.hostname, requested.state, message, requested.fix, path)
+    status = Status.WARNING if requested.state == HostnameState.WAITING else Status.PROBLEM
+    finding = Finding(status, message, fix=requested.fix, subject=requested.hostname, cause=requested.state)
+    return Problem(requested.hostname, finding, f"/trace?name={quote(requested.hostname)}")
 
 
-def _explain(objects: Iterable[tuple[str, Manifest, str]]) -> Iterator[Problem]:
-    for subject, obj, path in objects:
-        reason = summarize_status(obj)
-        if reason == "Deleting":
-            reason = (find_condition(obj, "Stalled") or {}).get("reason", reason)
-        if reason not in (LIVE, "Shared", DISABLED, NEEDS_CONFIRMATION) and reason not in IN_PROGRESS:
-            meaning, fix = load_runbook().get(reason, ("", "Run `dns-api doctor`."))
-            message = next(each.get("message") for each in get_conditions(obj) if each.get("reason") == reason)
-            yield Problem(subject, reason, message or meaning, fix, path)
+def _explain_status(subject: str, obj: Manifest) -> Finding | None:
+    reason = summarize_status(obj)
+    if reason == "Deleting":
+        reason = (find_condition(obj, "Stalled") or {}).get("reason", reason)
+    if reason in (LIVE, "Shared", DISABLED, NEEDS_CONFIRMATION) or reason in IN_PROGRESS:
+        return None
+    message, fix = explain_reason(obj, reason)
+    return Finding(Status.PROBLEM, message, fix=fix, subject=subject, cause=reason)

@@ -17,11 +17,12 @@ from kube import system
 from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey
 from operations.diagnose.doctor.checks import build_checks, run_check
-from operations.diagnose.doctor.finding import CheckResult
+from operations.diagnose.doctor.report import RESULTS
 from operations.diagnose.trace.run import TraceRequest, trace_name
 from operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
 from operations.imports.gather import gather, missing_settings
 from operations.output.errors import CommandError
+from operations.output.ordering import zone_order
 from operations.read.apex import ApexRecord
 from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone, parse_each
@@ -65,8 +66,9 @@ async def zones(request: Request) -> Page | Redirect:
     members: dict[tuple[str, str], list[Record]] = defaultdict(list)
     for record in await cluster.records(*found):
         members[zone_ref_key(record.manifest)].append(record)
-    rows = [(zone, len(own := members[ObjectKey.parse(zone)]), find_problems(zone, own)) for zone in found]
-    rows.sort(key=lambda row: (not row[2], row[0]["spec"]["domainName"]))
+    health = await cluster.health(found)
+    rows = [(zone, len(members[zone.key]), find_problems(zone, members[zone.key], health)) for zone in found]
+    rows.sort(key=lambda row: (not row[2], zone_order(row[0].domain)))
     page, problems = paginate(request, rows), [each for row in rows for each in row[2]]
     problems += await cluster.hostname_problems(problems)
     return Page("zones", 422 if errors else 200, page=page, problems=problems, errors=errors, is_limited=is_limited)
@@ -87,9 +89,10 @@ async def records(request: Request) -> Page:
         "apex": search_records(fixed, query, kind) if page["number"] == 1 else [],
         "delegation": build_delegation(zone, fixed, found),
     }
-    problems = find_problems(zone, found)
-    problems += await request.cluster.hostname_problems(problems, zone["spec"]["domainName"])
-    return Page("records", zone=zone, page=page, problems=problems, **shown)
+    health = await request.cluster.health([zone])
+    problems = find_problems(zone, found, health)
+    problems += await request.cluster.hostname_problems(problems, zone.domain)
+    return Page("records", zone=zone, page=page, problems=problems, health=health, **shown)
 
 
 def search_records(records: Sequence[_Row], query: str, kind: str) -> list[_Row]:
@@ -116,7 +119,7 @@ async def trace(request: Request) -> Page:
     cluster, text = request.cluster, request.field("name")
     if not text:
         return Page("trace")
-    wanted = TraceRequest(text, request.field("type"), system_namespace=cluster.system_namespace, is_remote=True)
+    wanted = TraceRequest(text, request.field("type"), system_namespace=cluster.system_namespace)
     try:
         return Page("trace", trace=await trace_name(cluster, wanted))
     except InputError as error:
@@ -153,11 +156,11 @@ async def history(request: Request) -> Page:
 async def doctor(request: Request) -> Page:
     cluster = request.cluster
     await cluster.client.get_raw("/version")
-    checks = await build_checks(cluster.client, cluster.namespace, cluster.system_namespace)
+    checks = await build_checks(cluster, cluster.system_namespace)
     results = await asyncio.gather(*(run_check(name, check) for name, check in checks.items()))
     findings = [each for found in results for each in found]
-    by_result = {result.value: [each for each in findings if each.result is result] for result in CheckResult}
-    return Page("doctor", 200, **by_result)
+    by_result = {result: [each for each in findings if each.status is status] for status, result in RESULTS.items()}
+    return Page("doctor", 200, labels=RESULTS, **by_result)
 
 
 async def traffic(request: Request) -> Page:

@@ -7,6 +7,8 @@ from cli.console.pages import paginate, search_records
 from cli.console.review import Dialog, review_change
 from cli.console.server import Page, Redirect, Request
 from kube.objects import ObjectKey
+from operations.diagnose.health import Health
+from operations.output.ordering import zone_order
 from operations.read.apex import ApexRecord
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.search import parse_network
@@ -22,12 +24,13 @@ async def search(request: Request) -> Page | Redirect:
     rows: list[tuple[Manifest, Record | ApexRecord]] = []
     zones = await cluster.list_zones() if query else []
     records = await cluster.records(*zones) if zones else []
-    for zone in zones:
+    for zone in sorted(zones, key=lambda each: zone_order(each.domain)):
         own = [each for each in records if zone_ref_key(each.manifest) == ObjectKey.parse(zone)]
         rows += ((zone, each) for each in search_records(await cluster.apex_records(zone, own), query, ""))
         rows += ((zone, each) for each in search_records(own, query, ""))
     shown = {"page": paginate(request, rows), "is_network": parse_network(query) is not None}
-    return Page("search", 422 if errors else 200, errors=errors, **shown)
+    health = await cluster.health(zones) if zones else Health()
+    return Page("search", 422 if errors else 200, health=health, errors=errors, **shown)
 
 
 async def _replace(request: Request) -> Page | Redirect:

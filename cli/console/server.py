@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -210,6 +211,9 @@ class Console:
             storage_problem = await _find_storage_problem(cluster)
             if zone := result.context.get("zone"):
                 result.context["has_withdrawals"] = await cluster.has_withdrawals(zone)
+            if zone and "health" not in result.context:
+                with suppress(KubeError):  # The heading then shows only what the Zone's conditions say.
+                    result.context["health"] = await cluster.health([zone])
             result.context["role"] = await cluster.highest_role()
             result.context["shows_namespaces"] = await cluster.has_several_namespaces()
             return self._render(request, result, form=form, message=message, storage_problem=storage_problem)

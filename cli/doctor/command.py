@@ -10,7 +10,8 @@ from cli.connection import ContextOption, KubeconfigOption, SystemNamespaceOptio
 from cli.flags import OutputFormat, OutputFormatOption, print_data
 from kube.client import Client
 from operations.diagnose.doctor.checks import build_checks, run_check
-from operations.diagnose.doctor.finding import failed, format_findings, is_healthy, ok
+from operations.diagnose.doctor.report import dump_finding, failed, format_findings, is_healthy, ok
+from operations.read.reader import Reader
 from operations.read.scan import LowMemoryError, check_free_memory
 
 
@@ -45,7 +46,7 @@ def doctor_command(
         version = await client.get_raw("/version")  # Fail early: every check needs the API server.
         findings = [ok("api", connection.server, f"reachable: {version.get('gitVersion', 'version unknown')}")]
         try:
-            checks = await build_checks(client, namespace or connection.namespace, system_namespace)
+            checks = await build_checks(Reader(client, namespace or connection.namespace), system_namespace)
             for name, check in checks.items():
                 check_free_memory()
                 findings += await run_check(name, check)
@@ -53,7 +54,7 @@ def doctor_command(
             remedy = "run doctor on your own machine; if this is a manager's container, raise its memory limit"
             findings.append(failed("memory", "doctor", str(error), remedy))
         if output is not OutputFormat.TABLE:
-            report = {"healthy": is_healthy(findings), "findings": [each.dump() for each in findings]}
+            report = {"healthy": is_healthy(findings), "findings": [dump_finding(each) for each in findings]}
             print_data(report, output)
         else:
             typer.echo("\n".join(format_findings(findings, show_all=show_all)))

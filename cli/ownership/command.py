@@ -8,6 +8,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Annotated, Final, TypeVar
 
+import dns.tsig
 import typer
 
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
@@ -52,6 +53,7 @@ from ownership.legacy import (
 from ownership.naming import OwnerID, marker_name, parse_owner_id, parse_writer_id, quote
 from ownership.release import ReleaseResult, Selection, preview_release, release
 from ownership.state import ZoneState, read_state
+from server.protocol.presentation import format_name
 from zonemodel.name import Fqdn, validate_domain_name
 
 T = TypeVar("T")
@@ -134,7 +136,8 @@ def _build_backend(options: BackendOptions) -> Backend:
         key = read_tsig_key(options.tsig_keys, options.tsig_key)
     except QueryError as error:
         raise typer.BadParameter(str(error), param_hint="--tsig-keys, --tsig-key") from error
-    return Rfc2136Backend(Fqdn(options.zone), server.host, server.port, key, options.timeout)
+    signer = dns.tsig.Key(format_name(key.name), key.secret, f"hmac-{key.algorithm.hash_name}") if key else None
+    return Rfc2136Backend(Fqdn(options.zone), server.host, server.port, signer, options.timeout)
 
 
 OwnerOption = Annotated[str, typer.Option(help="Owner ID. An empty string selects the legacy owner.", metavar="ID")]

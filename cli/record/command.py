@@ -14,6 +14,7 @@ from typer.core import TyperCommand
 from cli.change import ask_always, run_change
 from cli.connection import AllNamespacesOption, run_with_client
 from cli.flags import OutputFormat, print_data, with_option_groups
+from cli.record.faults import warn_about_faults
 from cli.write_flags import CommonFlags, ForceOption, WriteFlags
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
@@ -25,8 +26,10 @@ from operations.change.plan import Plan
 from operations.change.proposal import Proposal
 from operations.change.records import ADDRESSES, Change, ZoneEditor
 from operations.change.steps import propose_edit
+from operations.diagnose.health import Health, read_health
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
+from operations.output.ordering import name_order
 from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.glue import glue_of, read_zone_class
 from operations.read.manifests import Manifest, zone_ref_key
@@ -350,16 +353,20 @@ def list_command(
             return in_subtree and in_namespace and has_type and (value is None or has_value(record, value))
 
         listed = await list_records(client, zones, own)
+        health = Health() if objects else await read_health(Reader(client, own), zones, listed)
         records = [each for each in listed if is_selected(each, each.manifest)]
         apex = [] if objects else await _list_apex_records(client, zones, listed)
         apex = [each for each in apex if is_selected(each, each.zone)]
         for each in filter(is_partial, zones):
             typer.echo(f"warning: you cannot see other teams' records in {each['spec']['domainName']}", err=True)
         if flags.output is not OutputFormat.TABLE and not objects:
-            print_data([_plain_record(each) for each in _in_dns_order(records, apex)], flags.output)
+            print_data([_plain_record(each, health) for each in _in_dns_order(records, apex)], flags.output)
             return 0
         if_empty = "no records found; see `dns-api record add --help`"
-        flags.print_list([each.manifest for each in records], list(_record_rows(records, apex, zones)), if_empty)
+        flags.print_list(
+            [each.manifest for each in records], list(_record_rows(records, apex, zones, health)), if_empty
+        )
+        warn_about_faults(health, records)
         return 0
 
     run_with_client(connection, show)
@@ -401,10 +408,10 @@ async def _list_apex_records(client: Client, zones: Sequence[Manifest], records:
 
 def _in_dns_order(records: Sequence[Record], apex: Sequence[ApexRecord]) -> list[Record | ApexRecord]:
     rows: list[Record | ApexRecord] = [*apex, *records]
-    return sorted(rows, key=lambda each: each.fqdn.split(".")[::-1])  # The sort keeps SOA and NS first.
+    return sorted(rows, key=lambda each: name_order(each.fqdn))  # The sort keeps SOA and NS first.
 
 
-def _plain_record(record: Record | ApexRecord) -> dict[str, object]:
+def _plain_record(record: Record | ApexRecord, health: Health) -> dict[str, object]:
     """Return a record set for scripts. The fields after `zone` appear only if they apply."""
     plain = {"name": record.fqdn, "type": record.type, "ttl": record.ttl, "values": record.values}
     if isinstance(record, ApexRecord):
@@ -422,38 +429,36 @@ def _plain_record(record: Record | ApexRecord) -> dict[str, object]:
         "comment": record.comment,
         "ptr": None if record.ptr_choice == PtrChoice.AUTO else record.ptr_choice,
     }
+    if fault := health.fault_of(record):
+        optional["problem"] = {"cause": str(fault.cause), "message": fault.message, "fix": fault.fix}
     present = {name: each for name, each in optional.items() if each}
-    return {**plain, "status": record.status, "zone": str(ObjectKey(*zone_ref_key(record.manifest))), **present}
+    return {**plain, "status": health.record_status(record), "zone": str(record.zone_key), **present}
 
 
 def _record_rows(
-    records: Sequence[Record], apex: Sequence[ApexRecord], zones: Sequence[Manifest]
+    records: Sequence[Record], apex: Sequence[ApexRecord], zones: Sequence[StoredZone], health: Health
 ) -> Iterator[tuple[str, ...]]:
     """Yield the table. It names each record's Zone if a domain has several."""
-    has_views = len({each["spec"]["domainName"] for each in zones}) < len(zones)
+    has_views = len({each.domain for each in zones}) < len(zones)
     yield "NAME", "TYPE", *(["ZONE"] if has_views else []), "TTL", "STATUS", "MANAGED BY", "VALUE"
     for record in _in_dns_order(records, apex):
         if isinstance(record, ApexRecord):
+            zone, status = ObjectKey.parse(record.zone), record.status
             manager, values = record.manager, record.values
         else:
-            manager, values = (
-                record.owner.name if record.owner else "-",
-                (*record.answer_lines, *record.routing_lines, *record.health_lines),
-            )
-            choice = "" if record.ptr_choice == PtrChoice.AUTO else f"PTR: {record.ptr_choice}"
-            if note := "; ".join(filter(None, (choice, record.comment))):
-                values = (f"{values[0]}  ; {escape_line(note)}", *values[1:])
-        _, zone = ObjectKey.parse(record.zone) if isinstance(record, ApexRecord) else zone_ref_key(record.manifest)
+            zone, status = record.zone_key, health.record_status(record)
+            manager, values = record.owner.name if record.owner else "-", _annotated_values(record)
+        view = [zone.name] if has_views else []
         for value in values:
-            yield (
-                record.fqdn,
-                record.type,
-                *([zone] if has_views else []),
-                str(record.ttl or "-"),
-                record.status,
-                manager,
-                value,
-            )
+            yield record.fqdn, record.type, *view, str(record.ttl or "-"), status, manager, value
+
+
+def _annotated_values(record: Record) -> tuple[str, ...]:
+    first, *others = *record.answer_lines, *record.routing_lines, *record.health_lines
+    choice = "" if record.ptr_choice == PtrChoice.AUTO else f"PTR: {record.ptr_choice}"
+    if note := "; ".join(filter(None, (choice, record.comment))):
+        first += f"  ; {escape_line(note)}"
+    return first, *others
 
 
 def replace_command(

@@ -15,7 +15,7 @@ from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
 from operations.change.plan import Plan, apply, review
 from operations.change.proposal import WriteContext
-from operations.diagnose.verify import Comparison
+from operations.diagnose.comparison import Comparison
 from operations.imports.apply import ImportOptions, ProposedImport, propose_import, verify_import
 from operations.imports.importer import ZoneImport, format_problems, format_summary
 from operations.output.notices import omit_repeats

@@ -11,6 +11,7 @@ import typer
 
 from cli.change import run_change
 from cli.connection import AllNamespacesOption, run_with_client
+from cli.record.faults import warn_about_faults
 from cli.write_flags import CommonFlags, ForceOption, WriteFlags
 from cli.zone.arguments import WholeClassOption, ZoneArgument, parse_object_name
 from cli.zone.secondary_command import SecondaryFlags, describe_transfer
@@ -25,13 +26,15 @@ from operations.change.plan import Plan
 from operations.change.proposal import Proposal, Step, join_proposals
 from operations.change.records import is_served
 from operations.change.steps import AwaitZone
+from operations.diagnose.health import Health, read_health
 from operations.output.errors import CommandError
+from operations.output.ordering import zone_order
 from operations.read.apex import is_hosted
 from operations.read.classless import is_classless_zone, reverse_zones
-from operations.read.manifests import Manifest, class_key, zone_ref_key
+from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_each
 from operations.read.published import is_generated
-from operations.read.reader import Reader, fetch_zone, is_partial
+from operations.read.reader import CachingReader, Reader, fetch_zone, is_partial
 from operations.read.setting import DNSSEC
 from operations.read.store import (
     describe_delegation,
@@ -40,7 +43,6 @@ from operations.read.store import (
     guard_message,
     list_records,
     short_name,
-    summarize_status,
 )
 from operations.read.values import parse_domain
 from operations.read.views import server_group_of
@@ -226,23 +228,18 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
     namespace = connection.namespace
 
     async def show(client: Client) -> int:
+        reader = CachingReader(client, namespace)
         zones = [
-            each
-            for each in await Reader(client, namespace).list_zones()
-            if all_namespaces or is_partial(each) or flags.includes(each)
+            each for each in await reader.list_zones() if all_namespaces or is_partial(each) or flags.includes(each)
         ]
-        counts = Counter(zone_ref_key(each.manifest) for each in await list_records(client, zones, namespace))
-        rows = []
-        for zone in zones:
-            spec, key = zone["spec"], ObjectKey.parse(zone)
-            setup = spec["provider"]["name"].partition(".")[0], "-" if is_partial(zone) else class_key(zone).name
-            if is_generated(zone):
-                setup = f"{setup[0]} ({_describe_kind(zone)})", setup[1]
-            count = secondary_status(zone).get("recordSets", counts[key])
-            state = str(count), dnssec_status(zone).get("phase", "-"), summarize_status(zone)
-            rows.append((spec["domainName"], key.namespace, *setup, *state, key.name, server_group_of(zone) or "-"))
+        zones.sort(key=lambda each: (zone_order(each.domain), each.key))
+        records = await list_records(client, zones, namespace)
+        health = await read_health(reader, zones, records)
+        counts = Counter(each.zone_key for each in records)
+        rows = [_zone_row(each, counts[each.key], health) for each in zones]
         table = _zone_table(rows, has_shared=any(map(is_partial, zones)))
         flags.print_list(zones, table, "no zones found; create one with `dns-api zone create DOMAIN`")
+        warn_about_faults(health, records)
         for zone in filter(guard_message, zones):
             command = f"dns-api zone confirm {ObjectKey.parse(zone)}"
             typer.echo(f"a change to {zone['spec']['domainName']} needs confirmation; run `{command}`", err=True)
@@ -251,9 +248,26 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
     run_with_client(connection, show)
 
 
+def _zone_row(zone: StoredZone, record_count: int, health: Health) -> tuple[str, ...]:
+    provider = zone.spec.provider.name.partition(".")[0]
+    if is_generated(zone):
+        provider += f" ({_describe_kind(zone)})"
+    return (
+        zone.domain,
+        zone.key.namespace,
+        provider,
+        "-" if is_partial(zone) else zone.class_key.name,
+        str(secondary_status(zone).get("recordSets", record_count)),
+        dnssec_status(zone).get("phase", "-"),
+        health.zone_status(zone),
+        zone.key.name,
+        server_group_of(zone) or "-",
+    )
+
+
 def _zone_table(rows: Sequence[tuple[str, ...]], *, has_shared: bool) -> list[tuple[str, ...]]:
-    """Sort the rows and add the header. The namespace and the last two columns are shown only if they tell zones apart."""
-    table = [(*HEADER, "ZONE", "SERVER GROUP"), *sorted(rows)]
+    """Add the header. The namespace and the last two columns are shown only if they tell zones apart."""
+    table = [(*HEADER, "ZONE", "SERVER GROUP"), *rows]
     has_views = len({row[0] for row in rows}) < len(rows) or any(row[-1] != "-" for row in rows)
     if not has_views:
         table = [row[: len(HEADER)] for row in table]

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
+from controllers.audit.advice import advise_ending_chain, advise_missing_target
 from kube.objects import ObjectKey
 from zonemodel.audit import (
     HOST_TYPES,
@@ -14,9 +15,11 @@ from zonemodel.audit import (
     Cause,
     CheckedRecord,
     ChildZone,
+    DeadEnd,
     Problem,
     Scope,
     check_record,
+    target_of,
 )
 from zonemodel.chain import ChainEnd, Outcome, ZoneContent
 from zonemodel.name import ancestors
@@ -80,7 +83,7 @@ class AuditedZone:
 
 @dataclass(frozen=True, slots=True)
 class AuditFinding:
-    """A problem of a RecordSet. `problem.fix` ends with `command`, unless something else manages the record."""
+    """A problem of a RecordSet. `command` is the one in `problem.fix` that changes the record at fault, if any."""
 
     zone: ObjectKey
     record: AuditedRecord
@@ -131,6 +134,7 @@ class _IndexedZone:
     zone: AuditedZone
     content: ZoneContent
     records: dict[ObjectKey, AuditedRecord] = field(default_factory=dict)
+    cnames: dict[str, AuditedRecord] = field(default_factory=dict)
 
 
 class Directory:
@@ -148,6 +152,9 @@ class Directory:
 
     def content(self, key: ObjectKey) -> ZoneContent:
         return self._zones[key].content
+
+    def find_cname(self, zone: ObjectKey, name: str) -> AuditedRecord | None:
+        return self._zones[zone].cnames.get(name)
 
     def zones_at(self, domain: str) -> list[AuditedZone]:
         return [each.zone for each in self._by_domain.get(domain, {}).values()]
@@ -181,6 +188,8 @@ class Directory:
             return []
         impacts = self.remove(record.owner)
         self._homes[record.owner], home.records[record.owner] = home, record
+        if record.type == "CNAME":
+            home.cnames[record.name] = record
         return impacts + _impacts(record.name, home.content.add(*record.entry))
 
     def remove(self, key: ObjectKey) -> list[Impact]:
@@ -188,6 +197,8 @@ class Directory:
         if home is None:
             return []
         record = home.records.pop(key)
+        if home.cnames.get(record.name) is record:
+            del home.cnames[record.name]
         return _impacts(record.name, home.content.remove(*record.entry))
 
     def check(
@@ -205,7 +216,8 @@ class Directory:
         record = home.records[key]
         scope = _TenantScope(self, home.zone, key.namespace, answers, result, across_tenants=across_tenants)
         for problem in check_record(record, scope, () if guesses else (Cause.LIKELY_TYPO,)):
-            result.findings.append(_build_finding(home.zone.key, record, problem))
+            fix, command = _advise(_Edit(home.zone.key, record, problem.remove, problem.add), problem, scope)
+            result.findings.append(AuditFinding(home.zone.key, record, replace(problem, fix=fix), command))
         return result
 
 
@@ -295,6 +307,21 @@ class _TenantScope(Scope):
         self._result.lookups.add(Lookup(name, record_type))
         return self._answers(self._namespace, Lookup(name, record_type))
 
+    def find_referrer(self, dead_end: DeadEnd) -> _Edit | None:
+        """Return the removal of the CNAME that points to a dead end, if the record's owner may know it."""
+        zone, _ = self._locate(dead_end.referrer)
+        record = self._directory.find_cname(zone.key, dead_end.referrer) if zone else None
+        return _Edit(zone.key, record, record.values) if zone and record else None
+
+    def advise_creation(self, dead_end: DeadEnd) -> str:
+        """Say how to create the missing name. Returns an empty string if no visible zone can have it."""
+        zone, _ = self._locate(dead_end.domain)
+        if zone is None or zone.domain != dead_end.domain or zone.is_deleted or "`" in dead_end.name:
+            return ""
+        namespace = self._namespace if zone.key == self._home.key else zone.key.namespace
+        missing = AuditedRecord(dead_end.name, "A", owner=ObjectKey(namespace, ""))
+        return f"create it with `{format_command('add', zone.key, missing, 'ADDRESS')}`"
+
     def find_child(self, name: str, servers: Collection[str], *, with_keys: bool) -> ChildZone | None:
         # Name servers identify a zone at another provider. They do not identify a view, because views often share them.
         zones = self._zones_in_view(name)
@@ -348,15 +375,8 @@ def audit_change(
     read all these zones, so it crosses namespaces.
     """
     old = {record.owner: record for zone in before for record in zone.records}
-    directory = Directory(
-        replace(each, is_complete=True, is_deleted=True) if each.key in deleted else each for each in after
-    )
     kept = {record.owner: record for zone in after for record in zone.records}
-    for zone in before:
-        if directory.zone(zone.key) is not None:
-            vacated = frozenset(each.name for each in zone.records if each.owner not in kept)
-            directory.content(zone.key).vacated = vacated
-
+    directory = _index_after_change(before, after, deleted, kept)
     written, broken = list[AuditFinding](), list[AuditFinding]()
     for key, record in kept.items():
         if old.get(key) != record:
@@ -369,6 +389,24 @@ def audit_change(
     return [each for each in written if not each.is_dismissed], [each for each in broken if not each.is_dismissed]
 
 
+def _index_after_change(
+    before: Sequence[AuditedZone],
+    after: Sequence[AuditedZone],
+    deleted: Collection[ObjectKey],
+    kept: Collection[ObjectKey],
+) -> Directory:
+    """What a change deletes is known to be gone, even from a zone that can have records without a RecordSet."""
+    directory = Directory(
+        replace(each, is_complete=True, is_deleted=True) if each.key in deleted else each for each in after
+    )
+    for zone in before:
+        if directory.zone(zone.key) is not None:
+            directory.content(zone.key).vacated = frozenset(
+                each.name for each in zone.records if each.owner not in kept
+            )
+    return directory
+
+
 def _was_found(finding: AuditFinding, previous: Directory) -> bool:
     earlier = previous.check(finding.record.owner, across_tenants=True).findings
     return any(
@@ -376,25 +414,61 @@ def _was_found(finding: AuditFinding, previous: Directory) -> bool:
     )
 
 
-def _build_finding(zone: ObjectKey, record: AuditedRecord, problem: Problem) -> AuditFinding:
+@dataclass(frozen=True, slots=True)
+class _Edit:
+    """The replacement of some of a record set's values."""
+
+    zone: ObjectKey
+    record: AuditedRecord
+    remove: tuple[str, ...]
+    add: tuple[str, ...] = ()
+
+    @property
+    def command(self) -> str:
+        command = " && ".join(_build_commands(self))
+        if len(command) > _MAX_COMMAND_CHARS or "`" in command:  # Backticks delimit the command in messages.
+            return format_command("set", self.zone, self.record, "<values>")
+        return command
+
+
+def _advise(edit: _Edit, problem: Problem, scope: _TenantScope) -> tuple[str, str]:
+    """Return the fix with its commands, and the command that changes the record at fault."""
     if not problem.remove:
-        return AuditFinding(zone, record, problem)
-    if record.managed_by:
-        fix = f"{problem.advice}; the record is managed by {record.managed_by}, so change it there"
-        return AuditFinding(zone, record, replace(problem, fix=fix))
-    command = " && ".join(_build_commands(zone, record, problem))
-    if len(command) > _MAX_COMMAND_CHARS or "`" in command:  # Backticks delimit the command in messages.
-        command = format_command("set", zone, record, "<values>")
-    return AuditFinding(zone, record, replace(problem, fix=f"{problem.fix}: `{command}`"), command)
+        return problem.fix, ""
+    dead_end = problem.dead_end
+    # A record that merely leads to a broken CNAME is right, so the advice is about that CNAME.
+    referrer = scope.find_referrer(dead_end) if dead_end else None
+    culprit = referrer or edit
+    if manager := culprit.record.managed_by:
+        subject = "the record" if culprit.record is edit.record else f"the CNAME record of {culprit.record.name}"
+        return f"{problem.advice}; {subject} is managed by {manager}, so change it there", ""
+    if problem.cause is Cause.LOOP and referrer is not None:
+        command = format_command("set", referrer.zone, replace(referrer.record, type="A"), "ADDRESS")
+        return advise_ending_chain(f"`{command}`"), command
+    if dead_end is None or problem.cause is Cause.LOOP:
+        return f"{problem.fix}: `{edit.command}`", edit.command
+    return _advise_dead_end(culprit, dead_end, scope)
 
 
-def _build_commands(zone: ObjectKey, record: AuditedRecord, problem: Problem) -> Iterator[str]:
+def _advise_dead_end(removal: _Edit, dead_end: DeadEnd, scope: _TenantScope) -> tuple[str, str]:
+    value, command, correction = removal.remove[0], removal.command, None
+    if dead_end.similar and target_of(value) == dead_end.name:  # Otherwise, a DNAME or an alias lies between.
+        command = replace(removal, add=(value.removesuffix(dead_end.name) + dead_end.similar,)).command
+        correction = dead_end.similar, f"run `{command}`"
+    kind = "alias" if removal.record.alias else removal.record.type
+    last_resort = f"remove the {kind} record with `{removal.command}`"
+    return advise_missing_target(correction, scope.advise_creation(dead_end), last_resort), command
+
+
+def _build_commands(edit: _Edit) -> Iterator[str]:
+    zone, record = edit.zone, edit.record
+    added = [_format_argument(record, each) for each in edit.add]
     if record.alias:
         is_flattened = record.type == "CNAME"
-        yield format_command("delete", zone, record if is_flattened else replace(record, type="ALIAS"))
+        named = record if is_flattened else replace(record, type="ALIAS")
+        yield format_command("set" if added else "delete", zone, named, *added)
         return
-    added = [_format_argument(record, each) for each in problem.add]
-    if set(problem.remove).issuperset(record.values):
+    if set(edit.remove).issuperset(record.values):
         yield format_command("set" if added else "delete", zone, record, *added)
         return
     if record.type == "CNAME":  # It has several values only with routing.
@@ -402,7 +476,7 @@ def _build_commands(zone: ObjectKey, record: AuditedRecord, problem: Problem) ->
         return
     if added:  # The order keeps the record set from being empty.
         yield format_command("add", zone, record, *added)
-    yield format_command("delete", zone, record, *(_format_argument(record, each) for each in problem.remove))
+    yield format_command("delete", zone, record, *(_format_argument(record, each) for each in edit.remove))
 
 
 def format_command(verb: str, zone: ObjectKey, record: AuditedRecord, *arguments: str) -> str:
@@ -421,4 +495,5 @@ def _format_argument(record: AuditedRecord, value: str) -> str:
     if record.type == "CAA":
         flags, tag, text = value.split(" ", 2)
         return "<value>" if {'"', "\\"}.intersection(text) else shlex.quote(f'{flags} {tag} "{text}"')
-    return shlex.quote(f"{value}." if record.type in HOST_TYPES else value)
+    ends_with_name = bool(record.alias) or record.type in ("CNAME", *HOST_TYPES)
+    return shlex.quote(f"{value}." if ends_with_name else value)

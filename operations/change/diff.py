@@ -10,6 +10,7 @@ from controllers.api.reverse import PtrChoice
 from controllers.api.routing import ROUTING
 from operations.change.records import Change
 from operations.output.escaping import escape_line
+from operations.output.ordering import name_order
 from operations.read.routing import flatten_options
 from operations.read.store import DISABLED_MARK, Record
 
@@ -90,7 +91,7 @@ def _group_lines(lines: Iterable[str]) -> defaultdict[tuple[str, str], list[str]
 def _in_dns_order(rows: Iterable[Row]) -> list[Row]:
     """Sort the changed rows by name. A deleted record set precedes the one that replaces it."""
     changed = (row for row in rows if row.is_changed)
-    return sorted(changed, key=lambda row: (row.name.split(".")[::-1], bool(row.new)))
+    return sorted(changed, key=lambda row: (name_order(row.name), bool(row.new)))
 
 
 def _served_values(record: Record | None, glue: Record | None) -> list[str]:

@@ -29,7 +29,9 @@ from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
 from operations.output.notices import warn
+from operations.output.ordering import name_order
 from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.objects import StoredZone
 from operations.read.reader import Reader, is_partial
 from operations.read.scan import scan
 from operations.read.store import find_owner, is_unpublished
@@ -54,8 +56,11 @@ async def audit_zones(reader: Reader) -> list[AuditFinding]:
 
 async def list_findings(reader: Reader) -> list[AuditFinding]:
     """Like `audit_zones`, but include the dismissed findings."""
-    from operations.read.switches import read_audit_config  # Slow to import, and the record commands do not need it.
+    return await run_audit(reader, await read_all_zones(reader))
 
+
+async def read_all_zones(reader: Reader) -> list[AuditedZone]:
+    """Read the user's Zones with their records, one page at a time."""
     sees_all = await _can_list_everything(reader)
     listed = [each async for each in scan(reader, ZONES)] if sees_all else await reader.list_zones()
     zones = read_audited_zones(listed) if sees_all else await read_audited_zones_as_tenant(reader, listed)
@@ -63,10 +68,23 @@ async def list_findings(reader: Reader) -> list[AuditFinding]:
     async for obj in scan(reader, RECORD_SETS):
         if (record := read_audited_record(obj, zones)) is not None:
             records[ObjectKey(*zone_ref_key(obj))].append(record)
-    audited = [replace(zone, records=records[key]) for key, zone in zones.items()]
+    return [replace(zone, records=records[key]) for key, zone in zones.items()]
+
+
+async def read_empty_zones(reader: Reader, zones: Sequence[StoredZone]) -> dict[ObjectKey, AuditedZone]:
+    """Convert Zones without their records. One is complete only if the user can read all of those."""
+    if await _can_list_everything(reader):
+        return read_audited_zones(zones)
+    return await read_audited_zones_as_tenant(reader, zones)
+
+
+async def run_audit(reader: Reader, zones: Sequence[AuditedZone]) -> list[AuditFinding]:
+    """Return all findings. Outside names are looked up only at the resolver that the operator has set for the audit."""
+    from operations.read.switches import read_audit_config  # Slow to import, and the record commands do not need it.
+
     config = await read_audit_config(reader.client)
-    findings = await _audit_with_resolver(audited, config) if config.resolver else audit(audited)
-    return sorted(findings, key=lambda each: (each.zone, each.record.name.split(".")[::-1], each.record.type))
+    findings = await _audit_with_resolver(zones, config) if config.resolver else audit(zones)
+    return sorted(findings, key=lambda each: (each.zone, name_order(each.record.name), each.record.type))
 
 
 async def _can_list_everything(reader: Reader) -> bool:

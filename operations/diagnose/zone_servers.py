@@ -7,14 +7,13 @@ installation, or that the ZoneClass lists. The *published* ones are in its NS re
 from __future__ import annotations
 
 import asyncio
-import shlex
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from ipaddress import ip_address, ip_network
-from typing import Any, Final
+from typing import Final
 
 import dns.asyncquery
 import dns.exception
@@ -23,9 +22,9 @@ import dns.rdatatype
 from dns.serial import Serial
 
 from controllers.api.condition import ConditionResult
-from controllers.api.group import ENDPOINT_SLICES, RECORD_SETS
+from controllers.api.group import ENDPOINT_SLICES
 from controllers.api.zone_class import ZoneClass
-from controllers.probe.address import DNS_PORT, Address, ServerName, parse_server
+from controllers.probe.address import Address, ServerName, parse_server
 from controllers.probe.answer import NOT_QUERIED, TIMED_OUT, Answer, AnswerKind, Question, parse_answer
 from controllers.probe.client import NetworkDnsClient
 from controllers.probe.delegation import (
@@ -47,17 +46,16 @@ from kube.client import Client
 from kube.errors import Forbidden
 from kube.objects import ObjectKey
 from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
-from operations.output.progress import ProgressCallback, ignore_progress
+from operations.output.progress import ProgressCallback
 from operations.read.apex import is_hosted
 from operations.read.connection import RFC2136
 from operations.read.glue import header_of, read_zone_class
 from operations.read.installation import installed_name
-from operations.read.manifests import Manifest, class_key, zone_ref_key
-from operations.read.name_servers import READY, NameServerInfo, format_add_command, list_name_servers
+from operations.read.name_servers import READY, NameServerInfo, list_name_servers
+from operations.read.objects import SharedZone, StoredZone
 from operations.read.published import is_generated
 from operations.read.reader import Reader
-from operations.read.scan import scan
-from operations.read.store import Record, is_unpublished, short_name
+from operations.read.store import Record, is_unpublished
 from operations.read.views import server_group_of
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_service
 from zonemodel.name import ancestors
@@ -101,7 +99,7 @@ class DiagnosticClient:
         trusted: The name servers that an operator has configured.
     """
 
-    def __init__(self, on_progress: ProgressCallback = ignore_progress, *, is_confined: bool = False) -> None:
+    def __init__(self, on_progress: ProgressCallback, *, is_confined: bool) -> None:
         self.is_confined = is_confined
         self.own: set[Address] = set()
         self.trusted: set[Address] = set()
@@ -171,13 +169,13 @@ class Unasked:
         return f"{self.name} was not queried, because {self.reason}"
 
 
-@dataclass(slots=True)
+@dataclass(frozen=True, slots=True)
 class ZoneServers:
     """The servers of a zone by address, direct ones first. `hosts` has the known addresses of each NS name."""
 
-    targets: dict[Address, Target] = field(default_factory=dict)
-    unasked: list[Unasked] = field(default_factory=list)
-    hosts: dict[str, frozenset[str]] = field(default_factory=dict)
+    targets: Mapping[Address, Target] = field(default_factory=dict)
+    unasked: tuple[Unasked, ...] = ()
+    hosts: Mapping[str, frozenset[str]] = field(default_factory=dict)
 
     @property
     def direct(self) -> list[Target]:
@@ -189,33 +187,49 @@ class ZoneServers:
             by_name.setdefault(each.name, []).append(each.address)
         return tuple(Server(name, tuple(addresses)) for name, addresses in by_name.items())
 
-    def add_published(self, name: str, found: HostAddresses, known: Sequence[Target], *, hosted: bool) -> None:
-        """Add a server from an NS record. `known` servers stand for the addresses that they listen on at any port."""
-        self.hosts[name] = found.addresses
-        namesakes = [each for each in known if each.name == name]
-        if not found.addresses and found.complete:
-            self.unasked.append(Unasked(name, "it has no address", is_fault=True))
-        elif not found.addresses and not namesakes:
-            self.unasked.append(Unasked(name, "no resolver returned its address", is_example=is_example_name(name)))
-        elif not found.addresses:
-            self._publish(namesakes)
-        for host in sorted(found.addresses)[:MAX_ADDRESSES]:
-            if same := _at_host(namesakes, host) or _at_host(known, host):
-                self._publish(same)
-            elif hosted and host in _THIS_MACHINE:
-                # This is what a first installation publishes, whichever address and port it listens on.
-                if not known:
-                    self.unasked.append(Unasked(name, f"{host} is local and you cannot list the servers' ports"))
-            elif not can_be_server(host):
-                self.unasked.append(
-                    Unasked(name, f"{host} is a reserved address", is_example=_is_example_address(host))
-                )
-            else:
-                self._publish([Target(name, Address(host))])
+    @property
+    def is_public(self) -> bool:
+        """Whether a server has an address on the Internet."""
+        return any(ip_address(host).is_global for hosts in self.hosts.values() for host in hosts)
 
-    def _publish(self, targets: Iterable[Target]) -> None:
-        for each in targets:
-            self.targets[each.address] = replace(self.targets.get(each.address, each), is_published=True)
+    def with_target(self, target: Target) -> ZoneServers:
+        """Add a server, unless one has its address."""
+        return (
+            self if target.address in self.targets else replace(self, targets={**self.targets, target.address: target})
+        )
+
+    def with_published(self, name: str, found: HostAddresses, known: Sequence[Target], *, hosted: bool) -> ZoneServers:
+        """Add a server from an NS record. `known` servers stand for the addresses that they listen on at any port."""
+        targets, unasked = dict(self.targets), list(self.unasked)
+        for each in _locate_published(name, found, known, hosted=hosted):
+            if isinstance(each, Unasked):
+                unasked.append(each)
+            else:
+                targets[each.address] = replace(targets.get(each.address, each), is_published=True)
+        return ZoneServers(targets, tuple(unasked), {**self.hosts, name: found.addresses})
+
+
+def _locate_published(
+    name: str, found: HostAddresses, known: Sequence[Target], *, hosted: bool
+) -> Iterator[Target | Unasked]:
+    namesakes = [each for each in known if each.name == name]
+    if not found.addresses and found.complete:
+        yield Unasked(name, "it has no address", is_fault=True)
+    elif not found.addresses and not namesakes:
+        yield Unasked(name, "no resolver returned its address", is_example=is_example_name(name))
+    elif not found.addresses:
+        yield from namesakes
+    for host in sorted(found.addresses)[:MAX_ADDRESSES]:
+        if same := _at_host(namesakes, host) or _at_host(known, host):
+            yield from same
+        elif hosted and host in _THIS_MACHINE:
+            # This is what a first installation publishes, whichever address and port it listens on.
+            if not known:
+                yield Unasked(name, f"{host} is local and you cannot list the servers' ports")
+        elif not can_be_server(host):
+            yield Unasked(name, f"{host} is a reserved address", is_example=_is_example_address(host))
+        else:
+            yield Target(name, Address(host))
 
 
 def _at_host(targets: Iterable[Target], host: str) -> list[Target]:
@@ -236,10 +250,21 @@ def is_example_name(name: str) -> bool:
     return f".{name}".endswith(_EXAMPLE_DOMAINS)
 
 
-def published_names(zone: Mapping[str, Any]) -> list[str]:
+def published_names(zone: StoredZone) -> list[str]:
     """Return the names in a Zone's NS records, or nothing if they are unknown."""
-    names = (zone.get("status") or {}).get("nameServers") or ()
-    return [str(each).rstrip(".").lower() for each in names[:MAX_SERVERS]]
+    return [each.rstrip(".").lower() for each in zone.status.name_servers[:MAX_SERVERS]]
+
+
+def _index_addresses(zones: Sequence[StoredZone], records: Iterable[Record]) -> dict[tuple[str, str], set[str]]:
+    """Return the addresses that RecordSets give the name servers, by server group and name."""
+    groups = {zone.key: server_group_of(zone) for zone in zones if published_names(zone)}
+    names = {name for zone in zones for name in published_names(zone)}
+    declared: dict[tuple[str, str], set[str]] = {}
+    for record in records:
+        is_server_address = record.fqdn in names and record.type in ("A", "AAAA")
+        if is_server_address and record.zone_key in groups and not is_unpublished(record.manifest):
+            declared.setdefault((groups[record.zone_key], record.fqdn), set()).update(record.values)
+    return declared
 
 
 class ServerFinder:
@@ -249,23 +274,28 @@ class ServerFinder:
         self,
         reader: Reader,
         system_namespace: str,
-        zones: Sequence[Mapping[str, Any]],
+        zones: Sequence[StoredZone],
+        records: Iterable[Record],
         dns_client: DiagnosticClient,
         resolvers: Sequence[Address] = (),
     ) -> None:
         self.dns_client = dns_client
         self.resolvers = tuple(resolvers) or system_resolvers()
         self._reader, self._system_namespace = reader, system_namespace
-        self._zones = {ObjectKey.parse(each): each for each in zones if published_names(each)}
-        self._domains = {each["spec"]["domainName"] for each in self._zones.values()}
+        self._domains: set[str] = {each.domain for each in zones if published_names(each)}
         self._lock = asyncio.Lock()
         self._registered: dict[str, tuple[Server, ...]] = {}
         self._joined: list[NameServerInfo] | None = None
         self._classes: dict[ObjectKey, ZoneClass | None] = {}
-        self._declared: dict[tuple[str, str], set[str]] | None = None
+        self._declared = _index_addresses(zones, records)
         self._resolved: dict[tuple[str, tuple[Address, ...]], HostAddresses] = {}
 
-    async def find(self, zone: Manifest, *, prefer_direct: bool = False) -> ZoneServers:
+    @property
+    def joined(self) -> tuple[NameServerInfo, ...]:
+        """The servers of `dns-api name-server list`, once `find` has been called for a hosted Zone."""
+        return tuple(self._joined or ())
+
+    async def find(self, zone: StoredZone, *, prefer_direct: bool = False) -> ZoneServers:
         """Return a Zone's servers. `prefer_direct` omits the published ones, unless they are the only way to its provider.
 
         Raises KubeError, but not Forbidden.
@@ -279,11 +309,11 @@ class ServerFinder:
             listed = (await resolver.resolve_configured(configured)).servers
         direct = [Target(server.name, each, is_direct=True) for server in listed for each in server.addresses]
         self.dns_client.trusted.update(each.address for each in direct)
-        servers = ZoneServers({each.address: each for each in direct})
-        servers.unasked += (Unasked(each.name, "it has no address", True) for each in listed if not each.addresses)
+        unasked = tuple(Unasked(each.name, "it has no address", is_fault=True) for each in listed if not each.addresses)
+        servers = ZoneServers({each.address: each for each in direct}, unasked)
         if prefer_direct and (direct or is_hosted(zone)):
             return servers
-        if zone["spec"].get("catalog"):  # A catalog's NS record is a placeholder (RFC 9432 section 4).
+        if zone.spec.catalog:  # A catalog's NS record is a placeholder (RFC 9432 section 4).
             return servers
 
         names = published_names(zone)
@@ -291,11 +321,10 @@ class ServerFinder:
         self.dns_client.trusted.update(each.address for each in known)
         found = await asyncio.gather(*(self._look_up(zone, zone_class, name, direct, resolvers) for name in names))
         for name, hosts in zip(names, found, strict=True):
-            servers.add_published(name, hosts, known, hosted=is_hosted(zone))
-        await self._add_neighbors(zone["spec"]["domainName"], servers)
-        return servers
+            servers = servers.with_published(name, hosts, known, hosted=is_hosted(zone))
+        return await self._add_neighbors(zone.domain, servers)
 
-    async def _add_neighbors(self, domain: str, servers: ZoneServers) -> None:
+    async def _add_neighbors(self, domain: str, servers: ZoneServers) -> ZoneServers:
         """Add the programs that serve the zone on port 53 of a machine whose direct server has another port."""
         for name, hosts in servers.hosts.items():
             for host in hosts - _THIS_MACHINE:
@@ -304,11 +333,12 @@ class ServerFinder:
                     continue
                 answer = await self.dns_client.ask(address, Question(domain, dns.rdatatype.SOA), domain)
                 if answer.outcome is AnswerKind.DATA:
-                    servers.targets[address] = Target(name, address, is_published=True)
+                    servers = servers.with_target(Target(name, address, is_published=True))
+        return servers
 
     async def _look_up(
         self,
-        zone: Manifest,
+        zone: StoredZone,
         zone_class: ZoneClass | None,
         name: str,
         direct: Sequence[Target],
@@ -316,7 +346,7 @@ class ServerFinder:
     ) -> HostAddresses:
         if name == "localhost":
             return HostAddresses(frozenset({"127.0.0.1"}))
-        header = header_of(zone_class, zone["spec"]["domainName"])
+        header = header_of(zone_class, zone.domain)
         listed = (
             [host for each in header.name_servers if each.name == name for host in each.addresses] if header else []
         )
@@ -325,7 +355,7 @@ class ServerFinder:
         is_trusted = is_hosted(zone) and not is_generated(zone) and not self._is_in_zones(name)
         if (served := await self.ask_for_addresses(name, direct, is_trusted=is_trusted)) is not None:
             return served
-        if declared := (await self._read_declared()).get((server_group_of(zone), name)):
+        if declared := self._declared.get((server_group_of(zone), name)):
             return HostAddresses(frozenset(declared))
         resolved = await self.resolve(name, resolvers, is_trusted=is_trusted)
         return resolved if resolved.addresses else resolved.with_glue(listed)
@@ -380,10 +410,10 @@ class ServerFinder:
                 return settings.name_servers, settings.resolvers or self.resolvers
         return (), self.resolvers
 
-    async def _read_class(self, zone: Manifest) -> ZoneClass | None:
-        if "zoneClassRef" not in zone["spec"]:
+    async def _read_class(self, zone: StoredZone) -> ZoneClass | None:
+        if isinstance(zone, SharedZone):
             return None
-        key = class_key(zone)
+        key = zone.class_key
         if key not in self._classes:
             self._classes[key] = await read_zone_class(self._reader.client, zone)
         return self._classes[key]
@@ -398,7 +428,7 @@ class ServerFinder:
                 self.dns_client.own.update(address for each in servers for address in each.addresses)
         return self._registered[group]
 
-    async def _list_absent(self, zone: Manifest) -> list[Target]:
+    async def _list_absent(self, zone: StoredZone) -> list[Target]:
         """Return the servers that have a credential but are not registered."""
         if not is_hosted(zone):
             return []
@@ -414,54 +444,6 @@ class ServerFinder:
             for address in server.addresses
             if can_be_server(address.host)
         ]
-
-    async def _read_declared(self) -> Mapping[tuple[str, str], set[str]]:
-        """Return the addresses that RecordSets give the name servers, by server group and name."""
-        async with self._lock:
-            if self._declared is None:
-                self._declared = {}
-                with suppress(Forbidden):
-                    await self._scan_addresses(self._declared)
-        return self._declared
-
-    async def _scan_addresses(self, declared: dict[tuple[str, str], set[str]]) -> None:
-        names = {name for zone in self._zones.values() for name in published_names(zone)}
-        async for obj in scan(self._reader, RECORD_SETS):
-            zone = self._zones.get(ObjectKey(*zone_ref_key(obj)))
-            if zone is None or obj["spec"].get("type") not in ("A", "AAAA") or is_unpublished(obj):
-                continue
-            record = Record(dict(obj), zone["spec"]["domainName"])
-            if record.fqdn in names:
-                declared.setdefault((server_group_of(zone), record.fqdn), set()).update(record.values)
-
-    def advise(self, zone: Manifest, state: ServerState, servers: ZoneServers) -> str:
-        """Say how to repair a server of a Zone that `find` has returned."""
-        name, address = state.target.name, state.target.address
-        if state.target.is_direct and is_hosted(zone):
-            return f"check that {name} runs and what it logs, and run `dns-api doctor`"
-        repair = "start it" if state.verdict is Verdict.SILENT else "have it load the current zone"
-        if not is_hosted(zone) or is_generated(zone):
-            return f"{repair}, or remove it from the zone's NS records at the primary server or provider"
-        joined = next((each for each in self._joined or () if each.name == name and each.credential), None)
-        if joined is not None and state.verdict is Verdict.SILENT:  # Without a credential, it would still answer.
-            return f"start it and check its firewall, or retire it with `dns-api name-server delete {name}`"
-        if joined is not None:
-            command = format_add_command(joined, rotate=True)
-            return f"check that it reaches the API; if it lost its credential, run `{command}`"
-        if state.verdict is not Verdict.SILENT:
-            command = format_add_command(NameServerInfo(name, server_group_of(zone), str(address), ""))
-            repair = f"if it is a secondary, check its zone transfers; if it runs dns-api, join it with `{command}`"
-        return f"{repair}; or {advise_replacement(zone, name, servers)}"
-
-
-def advise_replacement(zone: Manifest, name: str, servers: ZoneServers) -> str:
-    """Say how to take a wrong name server out of a hosted Zone."""
-    command = f"dns-api zone set {short_name(ObjectKey.parse(zone))}"
-    if len(servers.hosts) > 1:
-        return f"remove it with `{command} --remove --name-server {shlex.quote(name)}`"
-    usable = [each.address.host for each in servers.direct if each.address.port == DNS_PORT]
-    entry = shlex.quote(f"{name}={usable[0] if len(usable) == 1 else 'ADDRESS'}")
-    return f"correct its address with `{command} --name-server {entry}`"
 
 
 class Verdict(Enum):
@@ -519,11 +501,11 @@ class ServerState:
 
 
 async def survey(
-    client: DiagnosticClient, zone: Mapping[str, Any] | None, domain: str, targets: Collection[Target]
+    client: DiagnosticClient, zone: StoredZone | None, domain: str, targets: Collection[Target]
 ) -> list[ServerState]:
     """Ask each server for the SOA record and compare the serials. `zone` is None for a zone that others manage."""
     # A secondary zone's own servers can be behind its primary, so they are no reference.
-    trusts_direct = zone is not None and is_hosted(dict(zone)) and not is_generated(zone)
+    trusts_direct = zone is not None and is_hosted(zone) and not is_generated(zone)
 
     async def ask(target: Target) -> ServerState:
         return ServerState(target, await client.ask(target.address, Question(domain, dns.rdatatype.SOA), domain))

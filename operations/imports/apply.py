@@ -29,7 +29,8 @@ from operations.change.records import (
     is_served,
 )
 from operations.change.waiting import wait_error, wait_unless_blocked
-from operations.diagnose.verify import Comparison, VerifyRequest, relies_on_delegation, verify_zone
+from operations.diagnose.comparison import Comparison
+from operations.diagnose.verify import VerifyRequest, relies_on_delegation, verify_zone
 from operations.diagnose.zone_servers import list_ready_servers
 from operations.imports.convergence import Convergence, format_glue, format_header, plan_records
 from operations.imports.importer import ZoneImport, import_zone
@@ -471,4 +472,4 @@ async def verify_import(
     if not request.servers and not uses_own_server(zone) and relies_on_delegation(zone["spec"]["provider"]["name"]):
         # During a migration, the delegation still points to the previous provider.
         request = replace(request, servers=tuple(map(parse_server, zone["status"].get("nameServers", ()))))
-    return await verify_zone(client, replace(request, is_import=True), on_progress)
+    return await verify_zone(Reader(client, request.namespace), replace(request, is_import=True), on_progress)

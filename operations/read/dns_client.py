@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from pathlib import Path
+from typing import TYPE_CHECKING, Final
 
 import dns.edns
 import dns.exception
@@ -19,12 +20,15 @@ import dns.query
 import dns.rdataclass
 import dns.rdatatype
 import dns.reversename
-import dns.tsig
-import dns.xfr
-import dns.zone
 
 from kube.tls import client_context
-from server.protocol.presentation import format_name
+from server.protocol.presentation import format_name, format_type
+
+if TYPE_CHECKING:
+    from zonemodel.protocol.tsig import TsigKey
+
+MAX_TRANSFER_BYTES: Final = 512 * 2**20
+"""About two million records."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -189,19 +193,28 @@ def send_query(server: Server, question: Question, options: QueryOptions) -> Que
     raise QueryError(f"no reply from {server} over {options.transport.upper()}: {reason}") from failure
 
 
-def transfer_zone(zone: str, server: Server, key: dns.tsig.Key | None, timeout_s: float) -> str:
-    """Transfer a zone with AXFR (RFC 5936) and return it in zone file format. Raises QueryError."""
-    found = dns.zone.Zone(dns.name.from_text(zone), relativize=False)
-    query, _ = dns.xfr.make_query(found)
-    if key is not None:
-        query.use_tsig(key, algorithm=key.algorithm)
+def transfer_zone(zone: str, server: Server, key: TsigKey | None, timeout_s: float) -> str:
+    """Transfer a zone with AXFR (RFC 5936) and return it in zone file format.
+
+    `timeout_s` applies to each message. Raises QueryError, also if the records exceed MAX_TRANSFER_BYTES.
+    """
+    # `query` needs none of these, and must start quickly.
+    from kube import system
+    from zonemodel.name import to_wire
+    from zonemodel.protocol.client import Budget, Client, PrimaryError
+    from zonemodel.records.rdata import format_rdata
+
+    client = Client(server.host, server.port, key, system, idle_timeout_s=timeout_s)
     try:
-        dns.query.inbound_xfr(server.host, found, query, server.port, timeout_s, None)
-    except (dns.xfr.TransferError, dns.tsig.PeerError) as error:
-        raise QueryError(f"{server} rejected the transfer of {zone}: {error or type(error).__name__}") from error
-    except (OSError, EOFError, dns.exception.DNSException) as error:
-        raise QueryError(f"transfer of {zone} from {server} failed: {error or type(error).__name__}") from error
-    return found.to_text(relativize=False, want_origin=True)
+        found = system.run(client.fetch_zone(to_wire(zone), Budget(MAX_TRANSFER_BYTES)))
+    except PrimaryError as error:
+        if error.is_denied:
+            raise QueryError(f"{server} rejected the transfer of {zone}: {error}") from error
+        raise QueryError(f"transfer of {zone} from {server} failed: {error}") from error
+    lines = [f"$ORIGIN {format_name(to_wire(zone))}\n"]
+    for owner, code, ttl_s, rdata in found.records:
+        lines.append(f"{format_name(owner)} {ttl_s} IN {format_type(code)} {format_rdata(code, rdata)}\n")
+    return "".join(lines)
 
 
 def _build_query(question: Question, options: QueryOptions) -> dns.message.Message:
@@ -253,7 +266,7 @@ def _split_host_port(text: str, default: int) -> tuple[str, int]:
     return host, int(port) if port else default
 
 
-def read_tsig_key(files: Path | None, name: str | None) -> dns.tsig.Key | None:
+def read_tsig_key(files: Path | None, name: str | None) -> TsigKey | None:
     """Read a TSIG key. `name` is optional if the file has only one key. Raises QueryError."""
     from server.protocol.keyring import KeyFileError, read_keys  # Loads structlog, which `query` does not need.
 
@@ -266,5 +279,4 @@ def read_tsig_key(files: Path | None, name: str | None) -> dns.tsig.Key | None:
     candidates = [name.lower().rstrip(".")] if name is not None else list(keys)
     if len(candidates) != 1 or candidates[0] not in keys:
         raise QueryError(f"select one of the keys in {files} with --tsig-key: {', '.join(sorted(keys))}")
-    key = keys[candidates[0]]
-    return dns.tsig.Key(candidates[0], key.secret, f"hmac-{key.algorithm.hash_name}")
+    return keys[candidates[0]]

@@ -37,6 +37,9 @@ async def fetch_zones(client: Client, namespace: str = "") -> list[StoredZone]:
 class Reader:
     """A reader for a user whose own namespace is `namespace`."""
 
+    is_remote = False
+    """Whether the user may be on another machine, and so is not entitled to everything that this one can reach."""
+
     def __init__(self, client: Client, namespace: str) -> None:
         self.client, self.namespace = client, namespace
         self.other_namespaces: tuple[str, ...] = ()

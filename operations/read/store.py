@@ -29,6 +29,7 @@ from kube.objects import ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.output.notices import warn
+from operations.output.ordering import name_order
 from operations.read.classless import classless_name
 from operations.read.conditions import find_condition, is_current
 from operations.read.manifests import Manifest, zone_ref_key
@@ -315,7 +316,7 @@ async def list_records(
             for each in await Reader(client, namespace).list_visible(ENDPOINT_RECORD_SETS):
                 sources[ObjectKey.parse(each)] = describe_source(each)
     records = [Record(each, domains[ObjectKey(*zone_ref_key(each))], find_owner(each, sources)) for each in members]
-    return sorted(records, key=lambda each: (each.fqdn.split(".")[::-1], each.type))
+    return sorted(records, key=lambda each: (name_order(each.fqdn), each.type))
 
 
 def _is_called(zone: StoredZone, text: str) -> bool:

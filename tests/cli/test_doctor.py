@@ -14,8 +14,8 @@ from kube import system
 from kube.config import connect
 from kube.leader_election import LEASES
 from kube.timestamp import format_micro_time
-from operations.diagnose.doctor.finding import failed, format_findings, ok, skipped, warning
 from operations.diagnose.doctor.installation import check_lease
+from operations.diagnose.doctor.report import failed, format_findings, ok, skipped, warning
 from tests.cli.command import Cli
 from tests.cli.manifest import to_yaml, zone, zone_class
 from tests.product.product import Up
@@ -41,7 +41,7 @@ def test_healthy_installation_passes(cluster_cli: Cli, served_zone: str) -> None
     assert results(report, "servers")["ns1.example.net"][0] == "skipped"
     assert results(report, "delegation")[served_zone] == (
         "skipped",
-        "no resolver is configured for looking up the delegation",
+        f"the delegation of {served_zone} was not checked, because no parent zone was found",
     )
 
 

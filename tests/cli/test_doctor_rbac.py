@@ -9,8 +9,8 @@ from aiohttp import web
 
 from controllers.rbac import manager_permissions, server_permissions
 from kube.client import Client
-from operations.diagnose.doctor.finding import CheckResult, Finding
 from operations.diagnose.doctor.rbac import check_rbac, parse_manager_flags
+from operations.diagnose.finding import Finding, Status
 from tests.helm.chart import container, find_object, only_providers
 from tests.helm.rbac import Permission, granted_permissions
 from tests.helm.test_rbac import CASES
@@ -86,9 +86,9 @@ def test_required_server_permissions_match_the_chart(case: str, namespace: str) 
 async def test_service_accounts_with_chart_roles_pass(api: FakeApi, client: Client, authorizer: Authorizer) -> None:
     install(api, "manager", "server")
     findings = await run_checks(client)
-    assert [(each.subject, each.result) for each in findings] == [
-        (f"{NAMESPACE}/dns-api-manager", CheckResult.OK),
-        (f"{NAMESPACE}/dns-api-server", CheckResult.OK),
+    assert [(each.subject, each.status) for each in findings] == [
+        (f"{NAMESPACE}/dns-api-manager", Status.OK),
+        (f"{NAMESPACE}/dns-api-server", Status.OK),
     ]
 
 
@@ -103,7 +103,7 @@ async def test_missing_permissions_are_reported_per_service_account(
     authorizer.permissions["dns-api-server"].remove(
         Permission("hosted.dns.appthrust.io", "hostedzones/status", "patch", "zones")
     )
-    missing = [(each.subject, each.message) for each in await run_checks(client) if each.result is CheckResult.FAILED]
+    missing = [(each.subject, each.message) for each in await run_checks(client) if each.status is Status.PROBLEM]
     assert missing == [
         (f"{NAMESPACE}/dns-api-manager", "cannot get secrets"),
         (
@@ -120,8 +120,8 @@ async def test_check_is_skipped_when_access_reviews_are_forbidden(
     install(api, "manager")
     authorizer.allows_subject_reviews = False
     (finding,) = await run_checks(client)
-    assert (finding.result, finding.remedy) == (
-        CheckResult.SKIPPED,
+    assert (finding.status, finding.fix) == (
+        Status.UNKNOWN,
         "rerun as a user who can create subjectaccessreviews",
     )
 
@@ -135,13 +135,13 @@ async def test_current_user_is_checked_when_there_are_no_deployments(
         elif each["kind"] == "EndpointProviderCapability":
             api.put("/apis/endpoint.dns.appthrust.io/v1alpha1/endpointprovidercapabilities", each)
     (finding,) = await run_checks(client)
-    assert (finding.subject, finding.result) == ("current user", CheckResult.OK)
+    assert (finding.subject, finding.status) == ("current user", Status.OK)
     authorizer.permissions["dns-api-manager"].remove(
         Permission("discovery.k8s.io", "endpointslices", "list", NAMESPACE)
     )
     (finding,) = await run_checks(client)
-    assert (finding.result, finding.message) == (
-        CheckResult.WARNING,
+    assert (finding.status, finding.message) == (
+        Status.WARNING,
         f"cannot list endpointslices.discovery.k8s.io in {NAMESPACE}",
     )
 

@@ -11,8 +11,8 @@ import pytest
 from cryptography import x509
 
 from kube.client import Client
-from operations.diagnose.doctor.finding import CheckResult, Finding
 from operations.diagnose.doctor.installation import check_webhook, check_webhook_configuration
+from operations.diagnose.finding import Finding, Status
 from tests.helm.chart import find_object, only_providers
 from tests.kube.fake_api import FakeApi, error_response
 from tests.kube.fake_api_fixtures import api, client
@@ -72,8 +72,8 @@ def tls_secret(name: str, certificate: bytes) -> Object:
     return {"metadata": {"namespace": NAMESPACE, "name": name}, "data": {"tls.crt": b64(certificate)}}
 
 
-async def run_checks(client: Client) -> dict[str, tuple[CheckResult, str]]:
-    return {each.subject: (each.result, each.message) async for each in check_webhook(client, NAMESPACE)}
+async def run_checks(client: Client) -> dict[str, tuple[Status, str]]:
+    return {each.subject: (each.status, each.message) async for each in check_webhook(client, NAMESPACE)}
 
 
 def check_bundle(bundle: str | None, now: datetime = NOW) -> list[Finding]:
@@ -95,7 +95,7 @@ async def test_healthy_webhook_passes_all_checks(
     api.put(API_SERVICES, api_service("True", "all checks passed"))
     api.put(API_SERVICES, {"metadata": {"name": "v1.apps"}, "spec": {"group": "apps"}})
     found = await run_checks(client)
-    assert {result for result, _ in found.values()} == {CheckResult.OK}
+    assert {result for result, _ in found.values()} == {Status.OK}
     assert {subject: message for subject, (_, message) in found.items()} == {
         "dns-api": f"{len(configuration()['webhooks'])} webhooks with a valid CA bundle",
         f"{NAMESPACE}/dns-api-webhook-service": "2 managers ready",
@@ -109,9 +109,9 @@ async def test_unready_managers_and_unavailable_api_service_fail(api: FakeApi, c
     api.put(SLICES, endpoints(False))
     api.put(API_SERVICES, api_service("False", "failing or missing response from https://10.0.0.1:443"))
     found = await run_checks(client)
-    assert found[f"{NAMESPACE}/dns-api-webhook-service"] == (CheckResult.FAILED, "no manager is ready")
+    assert found[f"{NAMESPACE}/dns-api-webhook-service"] == (Status.PROBLEM, "no manager is ready")
     assert found["apiservices/v1alpha1.endpoint.hosted.dns.appthrust.io"] == (
-        CheckResult.FAILED,
+        Status.PROBLEM,
         "failing or missing response from https://10.0.0.1:443",
     )
 
@@ -137,12 +137,12 @@ async def test_forbidden_resource_skips_only_its_own_check(
     api.put(SECRETS, tls_secret("dns-api-webhook-tls", b"nothing"))
     api.put(API_SERVICES, api_service("False", "no endpoints"))
     every = await run_checks(client)
-    assert {result for result, _ in every.values()} == {CheckResult.FAILED}
+    assert {result for result, _ in every.values()} == {Status.PROBLEM}
     api.intercept(
         lambda request: error_response(403, "Forbidden", "no") if request.path.startswith(_request_path(path)) else None
     )
     seen = await run_checks(client)
-    assert seen.pop(subject) == (CheckResult.SKIPPED, "no")
+    assert seen.pop(subject) == (Status.UNKNOWN, "no")
     assert len(seen) == 3
     assert seen.items() <= every.items()
 
@@ -158,10 +158,10 @@ async def test_certificate_check_uses_the_mounted_secret(api: FakeApi, client: C
     api.put(DEPLOYMENTS, {"metadata": {"namespace": NAMESPACE, "name": "dns-api-manager"}, "spec": spec})
     api.put(CONFIGURATIONS, configuration())
     message = "Secret not found; the manager cannot start without it"
-    assert (await run_checks(client))[f"{NAMESPACE}/own"] == (CheckResult.FAILED, message)
+    assert (await run_checks(client))[f"{NAMESPACE}/own"] == (Status.PROBLEM, message)
     api.put(SECRETS, tls_secret("own", b"nothing"))
     result, message = (await run_checks(client))[f"{NAMESPACE}/own"]
-    assert (result, "contains no valid certificate" in message) == (CheckResult.FAILED, True)
+    assert (result, "contains no valid certificate" in message) == (Status.PROBLEM, True)
 
 
 @pytest.mark.parametrize(
@@ -174,22 +174,22 @@ async def test_certificate_check_uses_the_mounted_secret(api: FakeApi, client: C
 )
 def test_empty_or_invalid_ca_bundle_fails(bundle: str, message: str) -> None:
     (finding,) = check_bundle(bundle)
-    assert finding.result is CheckResult.FAILED
+    assert finding.status is Status.PROBLEM
     assert message in finding.message
-    assert "cainjector" in finding.remedy
+    assert "cainjector" in finding.fix
 
 
 def test_ca_check_warns_before_expiry_and_fails_after() -> None:
     end = x509.load_pem_x509_certificate(AUTHORITY.pem).not_valid_after_utc
-    assert [each.result for each in check_bundle(None, end - timedelta(days=3))] == [CheckResult.WARNING]
+    assert [each.status for each in check_bundle(None, end - timedelta(days=3))] == [Status.WARNING]
     (after,) = check_bundle(None, end)
-    assert (after.result, after.message) == (CheckResult.FAILED, f"the CA certificate expired on {end:%Y-%m-%d}")
-    assert [each.result for each in check_bundle(None, end - timedelta(days=8))] == [CheckResult.OK]
+    assert (after.status, after.message) == (Status.PROBLEM, f"the CA certificate expired on {end:%Y-%m-%d}")
+    assert [each.status for each in check_bundle(None, end - timedelta(days=8))] == [Status.OK]
 
 
 def test_ca_bundle_may_contain_several_certificates() -> None:
     both = b64(AUTHORITY.pem + CertificateAuthority().pem)
-    assert [each.result for each in check_bundle(both, NOW)] == [each.result for each in check_bundle(None, NOW)]
+    assert [each.status for each in check_bundle(both, NOW)] == [each.status for each in check_bundle(None, NOW)]
 
 
 def test_missing_webhooks_are_reported() -> None:

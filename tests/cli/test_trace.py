@@ -199,3 +199,19 @@ def test_cname_into_a_child_zone_does_not_work_behind_a_forwarder(
     monkeypatch.setattr(DiagnosticClient, "query", forward)
     assert "--follow-cnames" in conclusion(cli, f"rpi.{domain}", f"--resolver={forwarder}", code=1)
     assert "get A 10.0.0.9" in conclusion(cli, f"pi.lab.{domain}", f"--resolver={forwarder}")
+
+
+@pytest.mark.slow
+def test_doctor_and_trace_advise_the_automatic_delegation(cli: Cli, domain: str) -> None:
+    def doctor_advice() -> list[str]:
+        findings = json.loads(cli.run("doctor", "-o", "json").stdout)["findings"]
+        return [each["remedy"] for each in findings if (each["subject"], each["result"]) == (f"c.{domain}", "failed")]
+
+    cli.ok("zone", "create", domain, "--dnssec")
+    cli.ok("zone", "create", f"c.{domain}", "--no-delegate")
+    cli.ok("record", "add", f"www.c.{domain}", "A", "192.0.2.4")
+    (advice,) = doctor_advice()
+    assert advice.endswith("--delegate`")
+    assert advice in conclusion(cli, f"www.c.{domain}", code=1)
+    run_command(cli, advice)
+    assert doctor_advice() == []

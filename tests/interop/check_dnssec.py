@@ -433,7 +433,7 @@ class TestInNamespace:
             await harness.apply(each)
         held = await until_phase(harness, "Error")
         assert (held["ds"], CHILD in held["nextAction"]) == ([], True)
-        assert "does not delegate it" in (await run_cli(product, "doctor", "-o", "json")).stdout
+        assert f"does not delegate {CHILD}" in (await run_cli(product, "doctor", "-o", "json")).stdout
         await harness.publish(claim("child", "NS", f"ns0.{DOMAIN}", f"ns1.{DOMAIN}", ttl=TTL_S))
         before = await network.settle(lambda status: status["phase"] == "Secure")
         spec = {

@@ -82,6 +82,6 @@ async def test_zone_validates_during_and_after_clock_errors(tmp_path: Path) -> N
                         assert resolve(resolver, f"{name}.{DOMAIN}", "A") == "secure", offset
             doctor = (await run_cli(product, "doctor", "--all")).stdout
             assert "serves 1 zone" in doctor
-            assert "fails validation" not in doctor
+            assert "fails DNSSEC validation" not in doctor
     finally:
         product.stop()

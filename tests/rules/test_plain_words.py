@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from operations.diagnose.doctor.finding import load_runbook
+from operations.diagnose.runbook import load_runbook
 from tests.rules.source import PACKAGES, ROOT, sources
 
 FORBIDDEN = re.compile(

@@ -15,11 +15,16 @@ from controllers.probe.answer import Question
 from controllers.probe.client import NetworkDnsClient
 from kube.errors import Forbidden
 from kube.objects import ResourceRef
-from operations.diagnose.trace.result import Status, Trace
+from operations.diagnose.doctor.checks import build_checks, run_check
+from operations.diagnose.finding import Status
+from operations.diagnose.trace.result import Trace
 from operations.diagnose.trace.run import TraceRequest, trace_name
+from operations.diagnose.verify import VerifyRequest, verify_zone
 from operations.diagnose.zone_servers import published_names
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.reader import Reader
+from server.registration import NAMESPACE
 from tests.controllers.probe.fake_network import RESOLVER, FakeNetwork
 from tests.simulation.cluster import ADDRESSES, NAME_SERVERS, Cluster, Features, run_cluster
 from tests.simulation.site import (
@@ -56,11 +61,13 @@ def network(monkeypatch: pytest.MonkeyPatch) -> FakeNetwork:
         return reply
 
     monkeypatch.setattr(NetworkDnsClient, "query", query)
-    monkeypatch.setattr("operations.diagnose.trace.zones.find_tcp_error", AsyncMock(return_value=""))
+    monkeypatch.setattr("operations.diagnose.observer.find_tcp_error", AsyncMock(return_value=""))
     return outside
 
 
 class TenantReader(Reader):
+    is_remote = True
+
     async def list_objects(self, ref: ResourceRef, namespace: str = "") -> list[Manifest]:
         if ref == ZONES and not namespace:
             raise Forbidden("denied", code=403)
@@ -68,14 +75,14 @@ class TenantReader(Reader):
 
 
 def trace(cluster: Cluster, name: str, reader: type[Reader] = Reader) -> Trace:
-    request = TraceRequest(name, resolvers=[RESOLVER], is_remote=True)
+    request = TraceRequest(name, resolvers=[RESOLVER])
     return cluster.user.run(trace_name(reader(cluster.client, PLATFORM), request))
 
 
 def publish(site: Site, network: FakeNetwork) -> None:
     """Serve what the backend has on public servers, and delegate the domain to them."""
     backend = site.cluster.backends[site.public.provider]
-    names = published_names(site.cluster.get(site.public.zone()) or {})
+    names = published_names(StoredZone.parse(site.cluster.get(site.public.zone()) or {}))
     delegation = "".join(f"{site.domain}. 60 NS {each}.\n" for each in names)
     records = [f"{name}. 60 A {text}\n" for name, kind, _, text in dict(backend.zones())[site.domain] if kind == "A"]
     network.serve(PROVIDER, site.domain, delegation + "".join(records))
@@ -134,3 +141,23 @@ def test_console_keeps_a_tenant_out_of_private_networks(network: FakeNetwork) ->
         assert f"get A {ANCHOR_ADDRESS}" in trace(cluster, names[-1], TenantReader).conclusion
         for name in names:
             assert SECRET in str(trace(cluster, name).to_json())
+
+
+@pytest.mark.parametrize("command", ["doctor", "verify", "trace"])
+def test_every_diagnosis_confines_a_tenant(command: str, network: FakeNetwork) -> None:
+    async def diagnose(reader: Reader) -> None:
+        if command == "doctor":
+            for name, check in (await build_checks(reader, NAMESPACE)).items():
+                await run_check(name, check)
+        elif command == "verify":
+            await verify_zone(reader, VerifyRequest("own.test", PLATFORM, (), (), 1, NAMESPACE))
+        else:
+            await trace_name(reader, TraceRequest("own.test"))
+
+    with run_cluster(Features((), frozenset())) as cluster:
+        create_namespaces(cluster)
+        cluster.cli.ok("zone", "create", "own.test", "--name-server=ns1.own.test=192.0.2.53", "-n", PLATFORM)
+        cluster.cli.ok("record", "add", "ns1.own.test", "A", INTERNAL_SERVER, "-n", PLATFORM)
+        for reader in (TenantReader, Reader):
+            cluster.user.run(diagnose(reader(cluster.client, PLATFORM)))
+            assert (Address(INTERNAL_SERVER) in network.queries) == (reader is Reader)

@@ -5,11 +5,9 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Final
 
-from kube.client import Client
 from kube.errors import KubeError
 from operations.diagnose.doctor.audit import check_records
 from operations.diagnose.doctor.features import check_features
-from operations.diagnose.doctor.finding import Finding, from_api_error, skipped
 from operations.diagnose.doctor.hostnames import check_hostnames
 from operations.diagnose.doctor.installation import (
     check_admission,
@@ -18,11 +16,13 @@ from operations.diagnose.doctor.installation import (
     check_providers,
     check_webhook,
 )
-from operations.diagnose.doctor.published import check_published_servers
+from operations.diagnose.doctor.published import check_zones
 from operations.diagnose.doctor.rbac import check_rbac
 from operations.diagnose.doctor.rebuild import check_rebuild
+from operations.diagnose.doctor.report import from_api_error, skipped
 from operations.diagnose.doctor.storage import check_storage
-from operations.diagnose.doctor.zones import check_delegations, check_dnssec, check_objects, check_servers
+from operations.diagnose.doctor.zones import check_dnssec, check_objects, check_servers
+from operations.diagnose.finding import Finding
 from operations.read.identity import has_role
 from operations.read.reader import Reader
 
@@ -30,10 +30,10 @@ Check = Callable[[], AsyncIterator[Finding]]
 _INSTALLATION_CHECKS: Final = ("definitions", "providers", "admission", "webhook", "rights", "manager", "servers")
 
 
-async def build_checks(client: Client, namespace: str, system: str) -> dict[str, Check]:
+async def build_checks(reader: Reader, system: str) -> dict[str, Check]:
     """Return the checks that apply to the user, by name."""
-    checks = _build_all_checks(client, namespace, system)
-    if not await has_role(client):
+    checks = _build_all_checks(reader, system)
+    if not await has_role(reader.client):
         return checks
     own = {name: check for name, check in checks.items() if name not in _INSTALLATION_CHECKS}
     return {"installation": _skip_installation} | own
@@ -44,8 +44,8 @@ async def _skip_installation() -> AsyncIterator[Finding]:
     yield skipped("installation", "dns-api up", message, "ask the server's owner to run `dns-api doctor`")
 
 
-def _build_all_checks(client: Client, namespace: str, system: str) -> dict[str, Check]:
-    reader = Reader(client, namespace)
+def _build_all_checks(reader: Reader, system: str) -> dict[str, Check]:
+    client, namespace = reader.client, reader.namespace
     return {
         "storage": lambda: check_storage(client),
         "definitions": lambda: check_crds(client),
@@ -60,8 +60,7 @@ def _build_all_checks(client: Client, namespace: str, system: str) -> dict[str, 
         "hostnames": lambda: check_hostnames(reader),
         "audit": lambda: check_records(reader),
         "servers": lambda: check_servers(client, system),
-        "published servers": lambda: check_published_servers(reader, system),
-        "delegation": lambda: check_delegations(reader),
+        "zones": lambda: check_zones(reader, system),
         "dnssec": lambda: check_dnssec(reader),
     }
 

@@ -11,7 +11,8 @@ from controllers.api.update_key import UPDATE_KEYS, uses_http
 from controllers.apps.registry import SOURCES
 from controllers.registry import REGISTRATIONS
 from kube.errors import KubeError
-from operations.diagnose.doctor.finding import Finding, skipped, warning
+from operations.diagnose.doctor.report import skipped, warning
+from operations.diagnose.finding import Finding
 from operations.read.reader import Reader
 from operations.read.switches import read_switches
 

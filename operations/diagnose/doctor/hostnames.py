@@ -8,8 +8,9 @@ from typing import Final
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from kube.text import pluralize
-from operations.diagnose.doctor.finding import Finding, failed, ok, warning
+from operations.diagnose.doctor.report import failed, ok, warning
 from operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS
+from operations.diagnose.finding import Finding
 from operations.read.hostnames import requested_hostnames
 from operations.read.reader import Reader
 from operations.read.scan import scan

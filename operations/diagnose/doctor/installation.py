@@ -22,8 +22,9 @@ from kube.leader_election import LEASES
 from kube.objects import ResourceRef, has_condition
 from kube.text import pluralize
 from kube.timestamp import utc_now
-from operations.diagnose.doctor.finding import INSTALL_HINT, Finding, failed, from_api_error, ok, skipped, warning
 from operations.diagnose.doctor.rbac import DEPLOYMENTS
+from operations.diagnose.doctor.report import INSTALL_HINT, failed, from_api_error, ok, skipped, warning
+from operations.diagnose.finding import Finding
 from operations.read.installation import installed_name
 
 WEBHOOK_CONFIGURATIONS: Final = ResourceRef(

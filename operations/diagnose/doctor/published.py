@@ -1,100 +1,93 @@
-"""The check of the servers in each zone's NS records, which are those that resolvers use."""
+"""The check that observes every Zone, and summarizes what the rules find."""
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Final
 
-from controllers.api.group import ZONES
 from kube.ratelimit import map_concurrently
 from kube.text import format_list, pluralize
-from operations.diagnose.doctor.finding import Finding, failed, ok, skipped, warning
-from operations.diagnose.zone_servers import (
-    DiagnosticClient,
-    ServerFinder,
-    ServerState,
-    Unasked,
-    Verdict,
-    ZoneServers,
-    find_tcp_error,
-    published_names,
-    survey,
+from operations.diagnose.doctor.zones import scan_records, scan_zones
+from operations.diagnose.finding import Finding, Origin, Status
+from operations.diagnose.observation import (
+    ZoneObservation,
 )
-from operations.read.apex import is_hosted
-from operations.read.conditions import pending_reasons
-from operations.read.manifests import Manifest
+from operations.diagnose.observer import Observer
+from operations.diagnose.rules import evaluate
+from operations.diagnose.rules.servers import CHECK as SERVERS
+from operations.diagnose.zone_servers import (
+    published_names,
+)
+from operations.read.objects import StoredZone
 from operations.read.reader import Reader
-from operations.read.scan import scan
+from operations.read.store import (
+    Record,
+)
+from zonemodel.name import ancestors
 
-CHECK: Final = "servers"
 CONCURRENT_ZONES: Final = 32
 MAX_LISTED_ZONES: Final = 5
 
 
-@dataclass(frozen=True, slots=True)
-class _Result:
-    """What one server answered for one zone."""
+async def check_zones(reader: Reader, system_namespace: str) -> AsyncIterator[Finding]:
+    """Check the delegation, name servers and signatures of each Zone that is served."""
+    zones = [each async for each in scan_zones(reader) if published_names(each)]
+    observer = await Observer.open(reader, system_namespace, zones, await _read_infrastructure(reader, zones))
 
-    zone: Manifest
-    servers: ZoneServers
-    state: ServerState
+    async def observe(zone: StoredZone) -> ZoneObservation:
+        if zone.spec.catalog:  # No resolver looks for it.
+            return await observer.observe_servers(zone, await observer.finder.find(zone))
+        return [each async for each in observer.observe_path(zone.domain, zone)][-1]
 
-    @property
-    def domain(self) -> str:
-        return str(self.zone["spec"]["domainName"])
-
-
-async def check_published_servers(reader: Reader, system_namespace: str) -> AsyncIterator[Finding]:
-    """Check that each server in the NS records of a zone has its current version."""
-    zones = [dict(each) async for each in scan(reader, ZONES) if published_names(each)]
-    finder = ServerFinder(reader, system_namespace, zones, DiagnosticClient())
-    results: dict[tuple[str, Verdict], list[_Result]] = {}
-    unasked: dict[Unasked, list[str]] = {}
-
-    async def check(zone: Manifest) -> None:
-        domain, servers = zone["spec"]["domainName"], await finder.find(zone)
-        for each in servers.unasked:
-            unasked.setdefault(each, []).append(domain)
-        # While a zone is not live, its registered servers can differ, and the check of objects says so.
-        is_live = not pending_reasons({**zone, "kind": ZONES.kind})
-        for state in await survey(finder.dns_client, zone, domain, servers.targets.values()):
-            is_registered = state.target.is_direct and is_hosted(zone)
-            if not is_registered or (is_live and state.verdict is Verdict.STALE):
-                subject = f"{state.target.name} {state.target.address}"
-                results.setdefault((subject, state.verdict), []).append(_Result(zone, servers, state))
-
-    await map_concurrently(check, zones, CONCURRENT_ZONES)
-    for (subject, _), found in sorted(results.items(), key=lambda item: item[0][0]):
-        yield await _evaluate(finder, subject, sorted(found, key=lambda each: each.domain))
-    for finding in _evaluate_unasked(unasked):
+    for finding in summarize_zones(await map_concurrently(observe, zones, CONCURRENT_ZONES)):
         yield finding
 
 
-async def _evaluate(finder: ServerFinder, subject: str, results: Sequence[_Result]) -> Finding:
-    """Summarize the results of one server, which have the same verdict."""
-    first = results[0]
-    verdict, message = first.state.verdict, first.state.describe(first.domain)
-    if verdict is Verdict.UNROUTABLE:
-        return skipped(CHECK, subject, message, "")
-    if verdict is Verdict.CURRENT:
-        if error := await find_tcp_error(first.state.target.address, first.domain):
-            remedy = "allow both TCP and UDP in its firewall"
-            return warning(CHECK, subject, f"answers over UDP but not over TCP: {error}", remedy)
-        return ok(CHECK, subject, f"serves {pluralize(len(results), 'zone')}")
-    if others := [each.domain for each in results[1:]]:
-        message += f"; the same applies to {format_list(others, MAX_LISTED_ZONES)}"
-    # Silence may be due to this machine's network, which often cannot reach its own public address.
-    report = warning if verdict is Verdict.SILENT else failed
-    return report(CHECK, subject, message, finder.advise(first.zone, first.state, first.servers))
+async def _read_infrastructure(reader: Reader, zones: Sequence[StoredZone]) -> list[Record]:
+    """Return the delegations, glue and name server addresses of Zones."""
+    cuts = {name for zone in zones for name in (zone.domain, *ancestors(zone.domain))}
+    servers = {name for zone in zones for name in published_names(zone)}
+
+    def is_needed(record: Record) -> bool:
+        return record.fqdn in servers or (record.fqdn in cuts and record.type in ("NS", "DS"))
+
+    return await scan_records(reader, zones, is_needed)
 
 
-def _evaluate_unasked(unasked: dict[Unasked, list[str]]) -> Iterator[Finding]:
-    for server, domains in sorted(unasked.items(), key=lambda item: str(item[0])):
-        if server.is_fault:
-            message = f"is a name server of {format_list(sorted(domains), MAX_LISTED_ZONES)}, but has no address"
-            yield warning(CHECK, server.name, message, "add its A or AAAA record, or remove it from the NS records")
-        else:
-            remedy = "to query it at a known address, run `dns-api verify ZONE --server ADDRESS`"
-            message = f"not queried, because {server.reason}"
-            yield skipped(CHECK, server.name, message, "" if server.is_example else remedy)
+def summarize_zones(observations: Iterable[ZoneObservation]) -> Iterator[Finding]:
+    """Yield the findings of all rules. What a server does alike for several zones is one finding."""
+    by_server: dict[tuple[str, str], list[tuple[str, Finding]]] = {}
+    for seen in sorted(observations, key=lambda each: each.domain):
+        for finding in evaluate(seen):
+            if _is_explained_by_status(seen, finding):
+                continue
+            if finding.check == SERVERS:
+                by_server.setdefault((finding.subject, finding.cause), []).append((seen.domain, finding))
+            else:
+                yield _weigh(finding)
+    for key in sorted(by_server):
+        yield _weigh(_merge(by_server[key]))
+
+
+def _is_explained_by_status(seen: ZoneObservation, finding: Finding) -> bool:
+    """While a Zone is not live, its registered servers can differ, and the check of objects says why."""
+    return seen.is_pending and (finding.check == "objects" or finding.origin is Origin.INSTALLATION)
+
+
+def _merge(by_domain: Sequence[tuple[str, Finding]]) -> Finding:
+    _, first = by_domain[0]
+    if first.status is Status.OK:
+        return replace(first, message=f"serves {pluralize(len(by_domain), 'zone')}")
+    if others := [domain for domain, each in by_domain if each.message != first.message]:
+        return replace(first, message=f"{first.message}; the same applies to {format_list(others, MAX_LISTED_ZONES)}")
+    return first
+
+
+def _weigh(finding: Finding) -> Finding:
+    """Return a finding with what it means for the installation, instead of for the clients of one name."""
+    if finding.origin is Origin.INSTALLATION:
+        return replace(finding, status=Status.PROBLEM)
+    if finding.origin is Origin.OUTSIDE:
+        return replace(finding, status=Status.WARNING)
+    return replace(finding, status=Status.UNKNOWN) if finding.status is Status.NOTE else finding

@@ -16,7 +16,8 @@ from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ResourceRef
 from kube.ratelimit import map_concurrently
-from operations.diagnose.doctor.finding import Finding, failed, ok, skipped, warning
+from operations.diagnose.doctor.report import failed, ok, skipped, warning
+from operations.diagnose.finding import Finding
 from operations.read.arguments import read_bool_flag
 from operations.read.installation import installed_name
 

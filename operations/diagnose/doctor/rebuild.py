@@ -6,7 +6,8 @@ from collections.abc import AsyncIterator, Iterator
 
 from controllers.api.group import ZONE_CLASSES, ZONES
 from kube.objects import ObjectKey
-from operations.diagnose.doctor.finding import Finding, ok, warning
+from operations.diagnose.doctor.report import ok, warning
+from operations.diagnose.finding import Finding
 from operations.read.manifests import Manifest, class_key
 from operations.read.providers import find_registration
 from operations.read.reader import Reader

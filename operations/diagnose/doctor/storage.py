@@ -7,7 +7,8 @@ from contextlib import suppress
 
 from kube.client import Client
 from kube.errors import KubeError, Unavailable
-from operations.diagnose.doctor.finding import Finding, failed, ok
+from operations.diagnose.doctor.report import failed, ok
+from operations.diagnose.finding import Finding
 
 _REMEDY = "for `dns-api up`, repair the data directory as the message says; in a cluster, check etcd"
 

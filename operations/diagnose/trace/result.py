@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
-from enum import StrEnum
 from typing import Any, Final
 
 from kube.text import pluralize
+from operations.diagnose.finding import Finding, Status
 from operations.diagnose.trace.sources import SourceDecision
 from operations.output.escaping import escape_line
 from operations.output.table import wrap
@@ -15,43 +15,6 @@ from operations.read.hostnames import RequestedHostname
 
 _LABEL_WIDTH: Final = 9
 MAX_PRINTED_USES: Final = 200
-
-
-class Status(StrEnum):
-    OK = "ok"
-    NOTE = "note"
-    UNKNOWN = "unknown"
-    WARNING = "warning"
-    PROBLEM = "problem"
-
-
-@dataclass(frozen=True, slots=True)
-class Step:
-    """One observation. `owner` is who can change it, and `fix` says how, with commands in backticks."""
-
-    status: Status
-    message: str
-    owner: str = ""
-    fix: str = ""
-
-    @property
-    def sentence(self) -> str:
-        owner = f" (owner: {self.owner})" if self.owner else ""
-        return f"{self.message}{owner}; {self.fix}" if self.fix else f"{self.message}{owner}"
-
-
-class Log:
-    """The steps of one path in the order in which a resolver meets them. A repeated step is listed once."""
-
-    def __init__(self) -> None:
-        self._steps: dict[Step, None] = {}
-
-    @property
-    def steps(self) -> list[Step]:
-        return list(self._steps)
-
-    def add(self, status: Status, message: str, owner: str = "", fix: str = "") -> None:
-        self._steps[Step(status, message, owner, fix)] = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +29,7 @@ class Path:
     """
 
     zone: str
-    steps: Sequence[Step]
+    steps: Sequence[Finding]
     answer: str
     forwarding: str = ""
     lacks_name: bool = False
@@ -153,7 +116,12 @@ class Trace:
         yield self.conclusion
 
     def to_json(self) -> dict[str, Any]:
-        return {"status": self.status, "conclusion": self.conclusion, **asdict(self)}
+        document = asdict(self)
+        for path in document["paths"]:
+            path["steps"] = [
+                {name: step[name] for name in ("status", "message", "owner", "fix")} for step in path["steps"]
+            ]
+        return {"status": self.status, "conclusion": self.conclusion, **document}
 
 
 _QUIET: Final = (Status.OK, Status.NOTE, Status.UNKNOWN)

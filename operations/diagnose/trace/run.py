@@ -14,23 +14,26 @@ import dns.exception
 import dns.name
 
 from controllers.api.endpoint import HostnameState
-from controllers.api.group import ZONES
+from controllers.audit.findings import AuditFinding
 from controllers.probe.address import Address
 from kube.errors import Forbidden
 from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
 from kube.text import format_list
 from operations.diagnose.audit import audit_zones
-from operations.diagnose.trace.names import Lookup, NameWalker
-from operations.diagnose.trace.result import Path, Status, Step, Trace, Use
+from operations.diagnose.directory import Directory, owner_of
+from operations.diagnose.finding import Finding, Status
+from operations.diagnose.observation import Lookup
+from operations.diagnose.observer import Observer
+from operations.diagnose.trace.names import NameWalker
+from operations.diagnose.trace.result import Path, Trace, Use
 from operations.diagnose.trace.sources import find_decisions, find_requests
-from operations.diagnose.trace.view import Directory, advise, owner_of
-from operations.diagnose.zone_servers import DiagnosticClient, ServerFinder
+from operations.diagnose.trace.walk import Walk, summarize_walk
 from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.classless import classless_name
 from operations.read.hostnames import RequestedHostname, list_endpoints
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.search import has_value
 from operations.read.store import Record, get_zone, is_refused, list_records
@@ -56,8 +59,6 @@ class TraceRequest:
     Attributes:
         kind: The record type. By default, those that the name has, and those that clients usually ask for.
         zone: The one view to trace in.
-        is_remote: Whether the user may be on another machine. This one can know names and reach servers that are not
-            meant for them, so only a user who can list all Zones gets its resolver's answers and its private networks.
     """
 
     text: str
@@ -65,7 +66,6 @@ class TraceRequest:
     zone: str | None = None
     resolvers: Sequence[Address] = ()
     system_namespace: str = NAMESPACE
-    is_remote: bool = False
 
 
 async def trace_name(reader: Reader, request: TraceRequest, on_progress: ProgressCallback = ignore_progress) -> Trace:
@@ -73,62 +73,60 @@ async def trace_name(reader: Reader, request: TraceRequest, on_progress: Progres
     text, usual_kind = _extract_host(request.text.strip())
     address, name = _parse_address(text), _parse_name(text)
     kind = _parse_kind(request.kind or usual_kind)
-    zones, sees_all = await _list_zones(reader)
-    if request.zone:
-        chosen = await get_zone(reader.client, request.zone, reader.namespace, partial=True)
-        zones = [chosen, *(each for each in zones if ObjectKey.parse(each) != ObjectKey.parse(chosen))]
-    candidates = zones[:1] if request.zone else zones
-    if address:
-        name = _find_reverse_name(address, name, candidates)
-    starts = _closest(candidates, name)
-    if request.zone and not starts and not address:
-        raise InputError("name", f"{name} is outside the zone {zones[0]['spec']['domainName']}", "give the full name")
-
+    zones = await _list_zones(reader, request.zone)
+    name, views = _choose_views(request, zones, name, address)
     records, notes = await _list_records(reader, zones)
-    directory = Directory(zones, records)
-    if not starts and "." not in name:
+    if views == [None] and "." not in name:
         _reject_short_name(name, records)
-    dns_client = DiagnosticClient(on_progress, is_confined=request.is_remote and not sees_all)
-    finder = ServerFinder(reader, request.system_namespace, zones, dns_client, request.resolvers)
-    views: Sequence[Manifest | None] = [*starts] or ([] if address else [None])
-    walkers = [NameWalker(finder, directory, each) for each in views]
-    await asyncio.gather(*(_walk(each, name, kind) for each in walkers))
-    await _add_policy_findings(reader, walkers)
+
+    observer = await Observer.open(
+        reader, request.system_namespace, zones, records, resolvers=request.resolvers, on_progress=on_progress
+    )
+    walks = await asyncio.gather(*(_walk(observer, view, name, kind) for view in views))
+    walks = await _add_policy_findings(reader, walks)
+    if len(walks) == 1:
+        walks = [_note_other_views(walks[0], observer.directory, name, kind)]
 
     endpoints = await list_endpoints(reader)
     requests = find_requests(endpoints, name)
     # A name is often meant for one view only, and an address needs no reverse record.
-    may_be_absent = address is not None or any(each.answer for each in walkers)
-    _note_other_views(walkers, directory, starts, name, kind)
-    paths = [
-        _build_path(view, walker, notes, requests, may_be_absent=may_be_absent)
-        for view, walker in zip(views, walkers, strict=True)
-    ]
+    may_be_absent = address is not None or any(each.answer for each in walks)
+    paths = [_build_path(each, notes, requests, may_be_absent=may_be_absent) for each in walks]
     uses = await _find_uses(reader, zones, records, address) if address else None
     return Trace(address or name, paths, find_decisions(endpoints, name), uses, requests)
 
 
-def _find_reverse_name(address: str, usual_name: str, zones: Sequence[Manifest]) -> str:
+def _choose_views(
+    request: TraceRequest, zones: Sequence[StoredZone], name: str, address: str | None
+) -> tuple[str, Sequence[StoredZone | None]]:
+    """Return the name at which to start, and the Zones to trace it in. None stands for the DNS outside all Zones."""
+    candidates = zones[:1] if request.zone else zones
+    if address:
+        name = _find_reverse_name(address, name, candidates)
+    views = _closest(candidates, name)
+    if views or address:
+        return name, views
+    if request.zone:
+        raise InputError("name", f"{name} is outside the zone {zones[0].domain}", "give the full name")
+    return name, [None]
+
+
+def _find_reverse_name(address: str, usual_name: str, zones: Sequence[StoredZone]) -> str:
     """Return the name at which to start. That is a name in an RFC 2317 zone if its parent is not one of `zones`."""
     if _closest(zones, usual_name):
         return usual_name
     for zone in zones:
-        if name := classless_name(address, zone["spec"]["domainName"]):
+        if name := classless_name(address, zone.domain):
             return name
     return usual_name
 
 
 def _build_path(
-    view: Manifest | None,
-    walker: NameWalker,
-    notes: Sequence[Step],
-    requests: Sequence[RequestedHostname],
-    *,
-    may_be_absent: bool,
+    walk: Walk, notes: Sequence[Finding], requests: Sequence[RequestedHostname], *, may_be_absent: bool
 ) -> Path:
-    steps = [*notes, *walker.log.steps, *_conclude(walker, requests, may_be_absent=may_be_absent)]
-    title = str(ObjectKey.parse(view)) if view else ""
-    return Path(title, steps, walker.answer, walker.forwarding, lacks_name=walker.absence is not None)
+    steps = [*notes, *walk.findings, *_conclude(walk, requests, may_be_absent=may_be_absent)]
+    title = str(walk.view.key) if walk.view else ""
+    return Path(title, steps, walk.answer, walk.forwarding, lacks_name=walk.absence is not None)
 
 
 def _extract_host(text: str) -> tuple[str, str]:
@@ -146,18 +144,18 @@ def _reject_short_name(label: str, records: Sequence[Record]) -> None:
         raise InputError("name", f"{label} is not a full name", f"try {format_list(known, MAX_VIEWS)}")
 
 
-def _note_other_views(
-    walkers: Sequence[NameWalker], directory: Directory, starts: Sequence[Manifest], name: str, kind: str | None
-) -> None:
+def _note_other_views(walk: Walk, directory: Directory, name: str, kind: str | None) -> Walk:
     """Name the view that has a missing name, because it may be kept out of the traced one on purpose."""
-    if len(starts) != 1 or (absence := walkers[0].absence) is None:
-        return
-    for view in directory.views_of(starts[0]["spec"]["domainName"]):
+    if walk.view is None or (absence := walk.absence) is None:
+        return walk
+    for view in directory.views_of(walk.view.domain):
         has_name = any(kind in (None, each.type) for each in view.published(name))
-        if has_name and view.key != ObjectKey.parse(starts[0]):
+        if has_name and view.key != walk.view.key:
             message = f"{absence.message} in this view, only in Zone {view.key}"
-            walkers[0].absence = replace(absence, message=message, fix=f"if these clients need it, {absence.fix}")
-            return
+            return replace(
+                walk, absence=replace(absence, message=message, fix=f"if these clients need it, {absence.fix}")
+            )
+    return walk
 
 
 def _parse_address(text: str) -> str | None:
@@ -181,66 +179,71 @@ def _parse_kind(text: str) -> str | None:
     return str(parse_type(text)) if text not in ("", "SOA") else text or None
 
 
-async def _list_zones(reader: Reader) -> tuple[list[Manifest], bool]:
-    """Return the readable Zones, and whether those are all that exist."""
-    zones, sees_all = list[Manifest](), False
-    try:
-        zones, sees_all = await reader.list_objects(ZONES), True
-    except Forbidden:
-        with suppress(Forbidden):
-            zones = [*await reader.list_zones()]
-    # Another tenant must not be able to divert a trace by declaring a Zone that is refused.
-    accepted = [each["spec"]["domainName"] for each in zones if not is_refused(each)]
-
-    def is_relevant(zone: Manifest) -> bool:
-        if not is_refused(zone):
-            return True
-        domain = zone["spec"]["domainName"]
-        if any(is_at_or_below(each, domain) for each in accepted):
-            return False
-        return zone["metadata"]["namespace"] == reader.namespace or not any(
-            is_at_or_below(domain, each) for each in accepted
-        )
-
-    return list(filter(is_relevant, zones)), sees_all
+async def _list_zones(reader: Reader, selected: str | None) -> list[StoredZone]:
+    """Return the readable Zones, starting with the `selected` one."""
+    zones: list[StoredZone] = []
+    with suppress(Forbidden):
+        zones = await reader.list_zones()
+    accepted = [each.domain for each in zones if not is_refused(each)]
+    zones = [each for each in zones if not _could_divert(each, accepted, reader.namespace)]
+    if not selected:
+        return zones
+    chosen = await get_zone(reader.client, selected, reader.namespace, partial=True)
+    return [chosen, *(each for each in zones if each.key != chosen.key)]
 
 
-def _closest(zones: Sequence[Manifest], name: str) -> list[Manifest]:
+def _could_divert(zone: StoredZone, accepted: Sequence[str], namespace: str) -> bool:
+    """Another tenant must not be able to divert a trace from the `accepted` domains with a Zone that is refused."""
+    if not is_refused(zone):
+        return False
+    if any(is_at_or_below(each, zone.domain) for each in accepted):
+        return True
+    return zone.key.namespace != namespace and any(is_at_or_below(zone.domain, each) for each in accepted)
+
+
+def _closest(zones: Sequence[StoredZone], name: str) -> list[StoredZone]:
     """Return the views of the longest domain that contains a name."""
-    containing = [each for each in zones if is_at_or_below(name, each["spec"]["domainName"])]
-    longest = max((each["spec"]["domainName"] for each in containing), key=len, default="")
-    return [each for each in containing if each["spec"]["domainName"] == longest][:MAX_VIEWS]
+    containing = [each for each in zones if is_at_or_below(name, each.domain)]
+    longest = max((each.domain for each in containing), key=len, default="")
+    return [each for each in containing if each.domain == longest][:MAX_VIEWS]
 
 
-async def _list_records(reader: Reader, zones: Sequence[Manifest]) -> tuple[list[Record], list[Step]]:
+async def _list_records(reader: Reader, zones: Sequence[StoredZone]) -> tuple[list[Record], list[Finding]]:
     try:
-        listed = await reader.list_record_sets([ObjectKey.parse(each) for each in zones])
+        listed = await reader.list_record_sets([each.key for each in zones])
     except Forbidden:
         message = f"you cannot list RecordSets in namespace {reader.namespace}, so owners are not shown"
-        return [], [Step(Status.NOTE, message)]
+        return [], [Finding(Status.NOTE, message)]
     return await list_records(reader.client, zones, reader.namespace, listed), []
 
 
-async def _walk(walker: NameWalker, name: str, kind: str | None) -> None:
-    try:
-        async with asyncio.timeout(TIME_LIMIT_S):
-            await walker.trace(name, kind)
-    except TimeoutError:
-        status = Status.WARNING if walker.answer else Status.UNKNOWN
-        walker.log.add(status, f"the trace stopped after {TIME_LIMIT_S:.0f} seconds of waiting for servers")
+async def _walk(observer: Observer, view: StoredZone | None, name: str, kind: str | None) -> Walk:
+    walker = NameWalker(observer, view, name)
+    with suppress(TimeoutError):
+        async with asyncio.timeout(TIME_LIMIT_S) as limit:
+            await walker.walk(kind)
+    walk = summarize_walk(view, walker.observations, kind)
+    if not limit.expired():
+        return walk
+    status = Status.WARNING if walk.answer else Status.UNKNOWN
+    return walk.with_findings(
+        Finding(status, f"the trace stopped after {TIME_LIMIT_S:.0f} seconds of waiting for servers")
+    )
 
 
-async def _add_policy_findings(reader: Reader, walkers: Sequence[NameWalker]) -> None:
+async def _add_policy_findings(reader: Reader, walks: Sequence[Walk]) -> list[Walk]:
     """Add what the audit finds in the SPF, DMARC, DKIM and CAA records of the name."""
-    checked = [(walker, *each) for walker in walkers if walker.end for each in _list_policies(walker.end)]
-    if not checked:
-        return
-    with suppress(Forbidden):
-        findings = await audit_zones(reader)
-        for walker, record, status in checked:
-            for problem in (each.problem for each in findings if each.record.owner == record.key):
-                fix = advise(record, problem.fix)
-                walker.log.add(status, f"in {record}, {problem.message}", owner_of(record), fix)
+    audited: list[AuditFinding] = []
+    if any(each.end and any(_list_policies(each.end)) for each in walks):
+        with suppress(Forbidden):
+            audited = await audit_zones(reader)
+    return [each.with_findings(*_check_policies(each.end, audited)) if each.end else each for each in walks]
+
+
+def _check_policies(end: Lookup, audited: Sequence[AuditFinding]) -> Iterator[Finding]:
+    for record, status in _list_policies(end):
+        for problem in (each.problem for each in audited if each.record.owner == record.key):
+            yield Finding(status, f"in {record}, {problem.message}", owner_of(record), problem.fix)
 
 
 def _list_policies(end: Lookup) -> Iterator[tuple[Record, Status]]:
@@ -252,17 +255,17 @@ def _list_policies(end: Lookup) -> Iterator[tuple[Record, Status]]:
         yield dmarc, Status.WARNING
 
 
-def _conclude(walker: NameWalker, requests: Sequence[RequestedHostname], *, may_be_absent: bool) -> list[Step]:
+def _conclude(walk: Walk, requests: Sequence[RequestedHostname], *, may_be_absent: bool) -> list[Finding]:
     """Return the last steps: why a name has no records, or why a source's records may be out of date."""
     pending = [each for each in requests if not each.is_live]
-    if (absence := walker.absence) is None:
+    if (absence := walk.absence) is None:
         # Anyone can request a name that is refused, but only its holder can have it frozen.
         frozen = (each for each in pending if each.state == HostnameState.FROZEN)
         return [
-            Step(Status.WARNING, f"{each.hostname} is {each.summary}", each.source, _advise(each)) for each in frozen
+            Finding(Status.WARNING, f"{each.hostname} is {each.summary}", each.source, _advise(each)) for each in frozen
         ]
     if may_be_absent:
-        return [Step(Status.NOTE, absence.message)]
+        return [Finding(Status.NOTE, absence.message)]
     if not pending:
         return [absence]
     request = pending[0]
@@ -274,19 +277,19 @@ def _advise(request: RequestedHostname) -> str:
     return request.fix[:1].lower() + request.fix[1:].removesuffix(".")
 
 
-async def _find_uses(reader: Reader, zones: Sequence[Manifest], records: Sequence[Record], address: str) -> list[Use]:
+async def _find_uses(reader: Reader, zones: Sequence[StoredZone], records: Sequence[Record], address: str) -> list[Use]:
     members: dict[tuple[str, str], list[Record]] = {}
     uses = []
     for record in records:
-        key = ObjectKey(*zone_ref_key(record.manifest))
+        key = record.zone_key
         members.setdefault(key, []).append(record)
         if has_value(record, address):
             uses.append(
                 Use(record.fqdn, f"{record.type}{' (disabled)' if record.disabled else ''}", str(key), owner_of(record))
             )
 
-    async def read(zone: Manifest) -> list[ApexRecord]:
-        return await read_apex_records(reader.client, zone, members.get(ObjectKey.parse(zone), ()))
+    async def read(zone: StoredZone) -> list[ApexRecord]:
+        return await read_apex_records(reader.client, zone, members.get(zone.key, ()))
 
     for apex in (each for found in await map_concurrently(read, zones, _CONCURRENT_READS) for each in found):
         if has_value(apex, address):

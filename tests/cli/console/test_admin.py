@@ -17,6 +17,9 @@ import dns.update
 import pytest
 
 from cli.console.cluster import Cluster, Problem, find_problems
+from operations.diagnose.finding import Finding, Status
+from operations.diagnose.health import Health
+from operations.read.objects import StoredZone
 from operations.read.setting import edit_spec, settings_of
 from operations.read.store import Record
 from operations.read.values import InputError
@@ -211,7 +214,10 @@ async def test_derived_records_show_their_origin(url: str, up: Up, cli: Cli, ser
 def test_clock_jump_is_a_problem() -> None:
     conditions = [{"type": each, "status": "True", "reason": each} for each in ("Accepted", "Programmed")]
     status = {"conditions": conditions, "provider": {"data": {"dnssec": {"clockWarning": "It went back."}}}}
-    assert [each.message for each in find_problems(zone("z.test") | {"status": status}, [])] == ["It went back."]
+    assert [
+        each.finding.message
+        for each in find_problems(StoredZone.parse(zone("z.test") | {"status": status}), [], Health())
+    ] == ["It went back."]
 
 
 def test_deletion_policies_belong_to_cloud_zones() -> None:
@@ -273,5 +279,5 @@ async def test_hostname_is_not_reported_again_with_the_problem_of_its_record(mon
     cluster = Cluster(Mock(), "shop", "dns-api-system")
     monkeypatch.setattr(cluster, "list_objects", AsyncMock(return_value=[endpoint]))
     records = [Record(record_set(name), Fqdn("z.test")) for name in "ac"]
-    shown = [Problem(str(each), "ProviderConflict", "", "", "") for each in records]
-    assert [each.subject for each in await cluster.hostname_problems(shown)] == ["b.z.test", "c.z.test"]
+    shown = [Problem(each.fqdn, Finding(Status.PROBLEM, "", cause="ProviderConflict"), "") for each in records]
+    assert [each.name for each in await cluster.hostname_problems(shown)] == ["b.z.test", "c.z.test"]

@@ -294,3 +294,15 @@ async def test_unchecked_and_included_records_at_desktop_and_phone_width(user: U
     await user.click("Preview")
     await expect(page.locator("del")).to_contain_text("2001:db8::1")
     await expect(page.locator("ins")).to_contain_text("2001:db8::2")
+
+
+async def test_broken_record_is_marked_until_it_is_repaired(user: User, cli: Cli) -> None:
+    await user.page.keyboard.press("Tab")
+    await expect(user.page.locator(".skip:focus")).to_be_in_viewport()
+    await user.page.keyboard.press("Enter")
+    await expect(user.page.locator("main")).to_be_focused()
+    await run(cli, "record", "add", f"wiki.{user.domain}", "CNAME", "nas")
+    await user.sees("Broken", "#records")
+    await user.audit("Degraded")
+    await run(cli, "record", "add", f"nas.{user.domain}", "A", "192.0.2.5")
+    await user.sees("Live", "#zone")

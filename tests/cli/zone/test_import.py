@@ -13,7 +13,8 @@ from controllers.api.group import DESCRIPTION
 from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
 from operations.change.diff import format_rows
-from operations.diagnose.verify import Comparison, VerifyRequest
+from operations.diagnose.comparison import Comparison
+from operations.diagnose.verify import VerifyRequest
 from operations.imports.apply import ImportOptions, ImportRecords, PatchHeader, ProposedImport, propose_import
 from operations.imports.convergence import _breaks_routing, _merge_fields
 from operations.imports.formats.master_file import read_master_text

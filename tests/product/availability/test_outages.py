@@ -68,8 +68,8 @@ async def test_signatures_outlast_a_manager_outage_of_fifteen_days(cluster: Clus
     dns.dnssec.validate(records, signatures, {keys.name: keys}, now=soon.timestamp())
     with pytest.raises(dns.exception.ValidationFailure):
         dns.dnssec.validate(records, signatures, {keys.name: keys}, now=late.timestamp())
-    assert evaluate_dnssec(ZONE, status, soon).result != "failed"
-    assert evaluate_dnssec(ZONE, status, late).result == "failed"
+    assert evaluate_dnssec(ZONE, status, soon).status != "problem"
+    assert evaluate_dnssec(ZONE, status, late).status == "problem"
 
 
 async def test_api_server_is_down(cluster: Cluster, harness: Harness) -> None:

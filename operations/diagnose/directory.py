@@ -2,35 +2,27 @@
 
 from __future__ import annotations
 
-import re
 import shlex
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Collection, Iterable, Sequence
 
-from controllers.api.condition import Reason
-from kube.objects import ObjectKey
-from operations.diagnose.doctor.finding import load_runbook
-from operations.diagnose.zone_servers import published_names
 from operations.read.apex import is_hosted
-from operations.read.conditions import get_conditions
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.location import provider_of
+from operations.read.objects import StoredZone
+from operations.read.published import is_generated
 from operations.read.reader import is_partial
-from operations.read.store import Record, find_owner, guard_message, is_unpublished, short_name, summarize_status
+from operations.read.store import Record, is_unpublished, short_name
 from operations.read.views import server_group_of
 from zonemodel.name import Fqdn, NameTree, OwnerName, ancestors, owner_fqdn, relative_to
-from zonemodel.spelling import is_one_edit_away
-
-_DIGITS: Final = re.compile("[0-9]")
-_MIN_SUGGESTED_CHARS: Final = 3
+from zonemodel.spelling import find_similar_name
 
 
 class ZoneRecords:
     """The readable RecordSets of one Zone, by absolute name."""
 
-    def __init__(self, zone: Manifest, records: Iterable[Record]) -> None:
+    def __init__(self, zone: StoredZone, records: Iterable[Record]) -> None:
         self.zone = zone
-        self.key = ObjectKey.parse(zone)
-        self.domain = Fqdn(zone["spec"]["domainName"])
+        self.key = zone.key
+        self.domain = zone.domain
         self._by_name: dict[str, list[Record]] = {}
         for record in records:
             self._by_name.setdefault(record.fqdn, []).append(record)
@@ -40,6 +32,16 @@ class ZoneRecords:
     def is_complete(self) -> bool:
         """Whether these are all records. At other providers, a zone can have records without a RecordSet."""
         return is_hosted(self.zone) and not is_partial(self.zone)
+
+    @property
+    def has_all_delegations(self) -> bool:
+        """Whether no NS record can come from a primary server or from a namespace that the user cannot read."""
+        return self.is_complete and not is_generated(self.zone) and not self.zone.spec.allowed_record_sets
+
+    @property
+    def is_editable(self) -> bool:
+        """Whether the `record` commands change what the zone serves."""
+        return not is_generated(self.zone) and provider_of(self.zone) != "external"
 
     def declared(self, name: str) -> list[Record]:
         """Return the RecordSets with exactly this name, including rejected and disabled ones."""
@@ -57,20 +59,17 @@ class ZoneRecords:
             if dname := self.find(above, "DNAME"):
                 return [dname]
         if self._tree is None:
-            names = [*filter(self.published, self._by_name), *published_names(self.zone)]
+            servers = (each.rstrip(".").lower() for each in self.zone.status.name_servers)
+            names = [*filter(self.published, self._by_name), *servers]
             self._tree = NameTree.from_owners(filter(None, (relative_to(Fqdn(each), self.domain) for each in names)))
         owner = self._tree.matching_owner(relative_to(Fqdn(name), self.domain) or "")
         return self.published(owner_fqdn(OwnerName(owner), self.domain)) if owner else []
 
     def find_similar(self, name: str, types: Collection[str]) -> str | None:
         """Return a name with one of `types` or a CNAME, of which `name` is probably a misspelling."""
-        for other in sorted(each for each in self._by_name if is_one_edit_away(name, each)):
-            # Numbered hosts and very short names differ by one character on purpose.
-            is_numbered = _DIGITS.sub("", name) == _DIGITS.sub("", other)
-            is_short = len(other.partition(".")[0]) < _MIN_SUGGESTED_CHARS
-            if not is_numbered and not is_short and any(self.find(other, each) for each in (*types, "CNAME")):
-                return other
-        return None
+        return find_similar_name(
+            name, self.domain, lambda other: any(self.find(other, each) for each in (*types, "CNAME"))
+        )
 
     def command(self, verb: str, *arguments: str) -> str:
         """Return a `dns-api record` command for this Zone, in backticks."""
@@ -80,19 +79,19 @@ class ZoneRecords:
 class Directory:
     """All Zones that the user can read."""
 
-    def __init__(self, zones: Sequence[Manifest], records: Iterable[Record]) -> None:
+    def __init__(self, zones: Sequence[StoredZone], records: Iterable[Record]) -> None:
         members: dict[tuple[str, str], list[Record]] = {}
         for record in records:
-            members.setdefault(zone_ref_key(record.manifest), []).append(record)
+            members.setdefault(record.zone_key, []).append(record)
         self._by_domain: dict[str, list[ZoneRecords]] = {}
         for zone in zones:
-            indexed = ZoneRecords(zone, members.get(ObjectKey.parse(zone), ()))
+            indexed = ZoneRecords(zone, members.get(zone.key, ()))
             self._by_domain.setdefault(indexed.domain, []).append(indexed)
 
     def views_of(self, domain: str) -> list[ZoneRecords]:
         return self._by_domain.get(domain, [])
 
-    def choose(self, domain: str, start: Manifest | None) -> ZoneRecords | None:
+    def choose(self, domain: str, start: StoredZone | None) -> ZoneRecords | None:
         """Return the Zone for a domain that the clients of `start` get: that of its server group, or a public one."""
         if start is None:
             return next((each for each in self.views_of(domain) if not server_group_of(each.zone)), None)
@@ -101,11 +100,11 @@ class Directory:
         def likeness(candidate: ZoneRecords) -> tuple[bool, ...]:
             zone = candidate.zone
             return (
-                candidate.key == ObjectKey.parse(start),
+                candidate.key == start.key,
                 server_group_of(zone) == group,
-                bool(published_names(zone)),
-                zone["spec"]["provider"]["name"] == start["spec"]["provider"]["name"],
-                candidate.key.namespace == start["metadata"]["namespace"],
+                bool(zone.status.name_servers),
+                zone.spec.provider.name == start.spec.provider.name,
+                candidate.key.namespace == start.key.namespace,
             )
 
         candidates = [each for each in self.views_of(domain) if server_group_of(each.zone) in (group, "")]
@@ -122,20 +121,3 @@ def owner_of(record: Record) -> str:
 def advise(record: Record | None, fix: str) -> str:
     """Return `fix`, unless something manages the record and would undo it."""
     return fix if record is None or record.owner is None else record.owner.hint
-
-
-def explain_status(obj: Mapping[str, Any], zone: Manifest) -> tuple[str, str]:
-    """Return why a Zone or RecordSet is not live, and the fix."""
-    if guard_message(zone):
-        command = f"dns-api zone confirm {short_name(ObjectKey.parse(zone))}"
-        return "a change to the zone needs confirmation", f"review it with `{command}`"
-    reason = summarize_status(obj)
-    meaning, action = load_runbook().get(reason, ("", "Run `dns-api doctor`."))
-    message = next((each.get("message") for each in get_conditions(obj) if each.get("reason") == reason), "")
-    explanation = ": ".join(filter(None, (reason, (message or meaning).removesuffix("."))))
-    is_conflict = reason in (Reason.RECORD_SET_CONFLICT, Reason.PROVIDER_CONFLICT)  # The message says with what.
-    if is_conflict and obj is not zone and find_owner(obj) is None:
-        key = ObjectKey.parse(obj)
-        command = f"dns-api delete recordset {key.name} -n {key.namespace}"
-        return explanation, f"resolve that, or give up this RecordSet with `{command}`"
-    return explanation, action[:1].lower() + action[1:].removesuffix(".")

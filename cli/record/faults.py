@@ -1,0 +1,25 @@
+"""The lines below a list that explain its Broken, Hidden and Degraded rows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+import typer
+
+from operations.diagnose.health import Health
+from operations.diagnose.hidden import HIDDEN
+from operations.output.escaping import escape_line
+from operations.read.store import Record
+
+MAX_EXPLAINED: Final = 5
+
+
+def warn_about_faults(health: Health, records: Iterable[Record]) -> None:
+    """Print why the first few of `records` that do not work fail, and the fix."""
+    faults = list(filter(None, map(health.fault_of, records)))
+    for each in faults[:MAX_EXPLAINED]:
+        subject = "" if each.cause == HIDDEN else f"{each.subject}: "
+        typer.echo(escape_line(f"warning: {subject}{each.message}; {each.fix}"), err=True)
+    if more := len(faults[MAX_EXPLAINED:]):
+        typer.echo(f"warning: and {more:,} more; `dns-api record list -o yaml` explains each", err=True)

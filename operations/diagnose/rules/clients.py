@@ -1,0 +1,107 @@
+"""Rules for what a resolver or forwarder gives its clients."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+
+from controllers.probe.address import Address
+from controllers.probe.answer import Answer, AnswerKind
+from controllers.providers.external.comparison import format_values
+from operations.diagnose.directory import ZoneRecords, advise
+from operations.diagnose.finding import Finding, Status
+from operations.diagnose.observation import (
+    ClientAnswers,
+    Lookup,
+)
+from operations.diagnose.rules.answers import has_fixed_values, summarize
+from operations.read.apex import is_hosted
+from operations.read.store import (
+    is_for_source,
+)
+from operations.read.views import server_group_of
+from zonemodel.chain import ADDRESS_TYPES
+from zonemodel.name import is_at_or_below
+
+
+def resolver_agrees_with_servers(seen: ClientAnswers) -> Iterator[Finding]:
+    if seen.resolved is None:
+        return
+    resolver, answer = seen.resolved
+    message = f"the resolver {resolver} answers {format_values(answer.values) or summarize({seen.kind: answer})}"
+    if _is_expected(seen, answer):
+        yield Finding(Status.OK, f"the resolver {resolver} answers {seen.kind} {format_values(answer.values)}")
+    elif _stops_early(answer, seen.chain.lookups[0]):
+        yield from _report_unfinished_chain(resolver, answer, seen.chain.lookups, seen.kind)
+    elif seen.authority.is_delegated and not seen.has_views:
+        fix = "wait for its cache to expire or flush it, and check its forwarding and DNSSEC settings"
+        yield Finding(Status.WARNING, message, fix=fix)
+    else:
+        yield Finding(Status.NOTE, f"{message}, so it has an old answer or does not use this zone")
+
+
+def forwarder_gets_whole_chain(seen: ClientAnswers) -> Iterator[Finding]:
+    lookups = seen.chain.lookups
+    unfinished = next((each for each in seen.forwarded if _stops_early(each, lookups[0])), None)
+    if unfinished is not None and needs_forwarding(seen):
+        message = f"a forwarder such as dnsmasq or CoreDNS gets only a CNAME to {unfinished.chain[-1]}, and does not follow it"
+        yield Finding(Status.WARNING, message, fix=_advise_forwarder(lookups))
+
+
+def needs_forwarding(seen: ClientAnswers) -> bool:
+    """Return whether neither a delegation nor the resolver's present settings lead clients to the zone."""
+    if seen.authority.is_delegated:
+        return False
+    if seen.resolved is None:
+        return True
+    _, answer = seen.resolved
+    return not _is_expected(seen, answer) and not _stops_early(answer, seen.chain.lookups[0])
+
+
+def _is_expected(seen: ClientAnswers, answer: Answer) -> bool:
+    is_fixed = all(each.records and all(map(has_fixed_values, each.records)) for each in seen.chain.lookups)
+    return answer.values == seen.chain.end.data[seen.kind] if is_fixed else bool(answer.values)
+
+
+def _report_unfinished_chain(
+    resolver: Address, answer: Answer, chain: Sequence[Lookup], kind: str
+) -> Iterator[Finding]:
+    """Report a resolver whose clients get the CNAME, but not the records at its end."""
+    last = answer.chain[-1]
+    message = f"the resolver {resolver} answers {chain[0].name} with a CNAME to {last} but no {kind} record"
+    if answer.rcode == "NXDOMAIN":
+        fix = f"have it forward the zone of {last} too, or flush its cache"
+        yield Finding(Status.PROBLEM, f"{message}, because it does not find that name", fix=fix)
+        return
+    message += ", as a forwarder such as dnsmasq or CoreDNS does, which does not follow CNAMEs"
+    yield Finding(Status.PROBLEM, message, fix=_advise_forwarder(chain))
+
+
+def _stops_early(answer: Answer, start: Lookup) -> bool:
+    """Return whether an answer has the CNAME that the servers have at `start`, but no records at the end of the chain."""
+    return answer.outcome is AnswerKind.ALIAS and not answer.values and answer.chain[0] == start.target
+
+
+def _is_followed(source: ZoneRecords | None, target: ZoneRecords | None, group: str) -> bool:
+    """Return whether a server of `group` that follows CNAMEs continues from one zone in the other."""
+    if source is None or target is None or not is_hosted(target.zone) or server_group_of(target.zone) != group:
+        return False
+    is_subdomain = is_at_or_below(target.domain, source.domain)
+    return is_subdomain or target.key.namespace == source.key.namespace
+
+
+def _advise_forwarder(chain: Sequence[Lookup]) -> str:
+    """Say how to get the end of a chain into the answer that a forwarder receives."""
+    first, zones = chain[0], [each.zone for each in chain]
+    if first.zone is None or not is_hosted(first.zone.zone):
+        return "use a recursive resolver for this zone, or replace the CNAME with addresses"
+    group = server_group_of(first.zone.zone)
+    if all(_is_followed(source, target, group) for source, target in pairwise(zones)):
+        return "start the zone's name servers with --follow-cnames (in the chart, followCnames: true)"
+    record = first.find("CNAME")
+    if record is None or not set(chain[-1].data) & set(ADDRESS_TYPES):
+        return "use a recursive resolver for this zone"
+    if is_for_source(record.manifest):
+        return "publish an alias instead, with the annotation external-dns.kubernetes.io/alias=true on its source"
+    command = first.zone.command("set", record.fqdn, "ALIAS", f"{first.target}.")
+    return advise(record, f"replace the CNAME with an alias: {command}")
