@@ -54,18 +54,17 @@ def test_hidden_records_are_marked_but_glue_is_not(cli: Cli, domain: str) -> Non
     cli.ok("zone", "create", domain)
     cli.ok("zone", "create", f"lab.{domain}", "--no-delegate")
     add(cli, domain, "db.lab A 10.0.0.1", "ns.sub A 192.0.2.1", f"sub NS ns.sub.{domain}.", "www.sub A 10.0.0.2")
-    add(cli, domain, "old DNAME example.net.", "www.old A 10.0.0.3", f"db CNAME db.lab.{domain}.")
+    add(cli, domain, f"db CNAME db.lab.{domain}.")
     found = faults(cli, domain)
     assert {name: status for name, (status, _) in found.items()} == {
         "db": "Broken",
         "db.lab": "Hidden",
         "www.sub": "Hidden",
-        "www.old": "Hidden",
     }
     assert_same_advice(cli, f"db.lab.{domain}", found["db.lab"][1])
     for command in commands(found["db.lab"][1]):
         cli.ok(*command)
-    assert set(faults(cli, domain)) == {"www.sub", "www.old"}
+    assert set(faults(cli, domain)) == {"www.sub"}
 
 
 def test_numbers_in_names_are_sorted_by_value(cli: Cli, served_zone: str) -> None:

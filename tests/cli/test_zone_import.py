@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 from pathlib import Path
@@ -316,23 +317,26 @@ async def test_signed_transfer_matches_the_zone_file(tmp_path: Path, kind: str) 
     (wrong := tmp_path / "wrong").write_text(f"{ALGORITHM}:{KEY_NAME}:AAAA")
     async with run_primary(kind, tmp_path, text) as primary:
         axfr = ("--axfr", f"{HOST}:{primary.port}", "--origin", ZONE, "--with-zone-class")
-        result = run(*axfr, "--tsig-keys", keys, "--tsig-key", KEY_NAME)
+        result = await asyncio.to_thread(run, *axfr, "--tsig-keys", keys, "--tsig-key", KEY_NAME)
         assert result.code == 0, result
         expected = documents(run(primary.daemon.zone_file, "--with-zone-class"))
         assert sorted(documents(result), key=str) == sorted(expected, key=str)
         for flags in ((), ("--tsig-keys", wrong), ("--tsig-keys", keys, "--tsig-key", "unknown")):
-            result = run(*axfr, *flags)
+            result = await asyncio.to_thread(run, *axfr, *flags)
             assert (result.code, result.stdout) == (1, "")
             assert "rejected the transfer" in result.stderr
 
 
 @pytest.mark.real_process
-async def test_unreadable_record_in_a_transfer_is_skipped(tmp_path: Path) -> None:
+async def test_transfer_decompresses_old_types_and_is_bounded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (keys := tmp_path / "keys").write_text(f"{ALGORITHM}:{KEY_NAME}:{SECRET}")
     async with run_primary("knot", tmp_path, f"{ZONE_TEXT}x MINFO a b\n") as primary:  # dnspython cannot decompress it.
-        result = run("--axfr", f"{HOST}:{primary.port}", "--origin", ZONE, "--tsig-keys", keys)
-    assert (result.code, len(documents(result))) == (3, 4)
-    assert "skipped: x MINFO" in result.stderr
+        axfr = ("--axfr", f"{HOST}:{primary.port}", "--origin", ZONE, "--tsig-keys", keys)
+        result = await asyncio.to_thread(run, *axfr)
+        monkeypatch.setattr("operations.read.dns_client.MAX_TRANSFER_BYTES", 500)
+        too_large = await asyncio.to_thread(run, *axfr)
+    assert (result.code, len(documents(result))) == (0, 5)
+    assert (too_large.code, "would exceed" in too_large.stderr) == (1, True)
 
 
 def test_octodns_file_matches_the_equivalent_zone_file(tmp_path: Path) -> None:
