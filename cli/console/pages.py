@@ -10,7 +10,7 @@ from typing import Any, Final, TypeVar
 
 from aiohttp import web
 
-from cli.console.cluster import find_problems, zone_path
+from cli.console.cluster import Problem, find_problems, zone_path
 from cli.console.server import Page, Redirect, Request
 from controllers.api.group import RECORD_SETS, ZONES
 from kube import system
@@ -22,7 +22,7 @@ from operations.diagnose.trace.run import TraceRequest, trace_name
 from operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
 from operations.imports.gather import gather, missing_settings
 from operations.output.errors import CommandError
-from operations.output.ordering import zone_order
+from operations.output.ordering import name_order, zone_order
 from operations.read.apex import ApexRecord
 from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone, parse_each
@@ -51,6 +51,11 @@ def paginate(request: Request, items: Sequence[Any]) -> dict[str, Any]:
     }
 
 
+def _by_urgency(problems: Sequence[Problem]) -> list[Problem]:
+    """A page shows only the first few, so old dangling records must not displace a change that is stuck."""
+    return sorted(problems, key=lambda each: each.finding.check == "audit")
+
+
 async def zones(request: Request) -> Page | Redirect:
     cluster, errors = request.cluster, {}
     if text := request.field("zone"):
@@ -71,7 +76,9 @@ async def zones(request: Request) -> Page | Redirect:
     rows.sort(key=lambda row: (not row[2], zone_order(row[0].domain)))
     page, problems = paginate(request, rows), [each for row in rows for each in row[2]]
     problems += await cluster.hostname_problems(problems)
-    return Page("zones", 422 if errors else 200, page=page, problems=problems, errors=errors, is_limited=is_limited)
+    return Page(
+        "zones", 422 if errors else 200, page=page, problems=_by_urgency(problems), errors=errors, is_limited=is_limited
+    )
 
 
 async def records(request: Request) -> Page:
@@ -81,7 +88,7 @@ async def records(request: Request) -> Page:
     query, kind = request.field("q"), request.field("type")
     matches = search_records(found, query, kind)
     # All records of a secondary or catalog zone are of the kind that other zones have only a few of.
-    copied, fixed = (apex, []) if is_generated(zone) else ([], apex)
+    copied, fixed = (sorted(apex, key=lambda each: name_order(each.fqdn)), []) if is_generated(zone) else ([], apex)
     page = paginate(request, [*search_records(copied, query, kind), *matches])
     shown: dict[str, Any] = {
         "count": len(found) + len(copied),
@@ -92,7 +99,7 @@ async def records(request: Request) -> Page:
     health = await request.cluster.health([zone])
     problems = find_problems(zone, found, health)
     problems += await request.cluster.hostname_problems(problems, zone.domain)
-    return Page("records", zone=zone, page=page, problems=problems, health=health, **shown)
+    return Page("records", zone=zone, page=page, problems=_by_urgency(problems), health=health, **shown)
 
 
 def search_records(records: Sequence[_Row], query: str, kind: str) -> list[_Row]:

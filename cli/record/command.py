@@ -26,6 +26,7 @@ from operations.change.plan import Plan
 from operations.change.proposal import Proposal
 from operations.change.records import ADDRESSES, Change, ZoneEditor
 from operations.change.steps import propose_edit
+from operations.diagnose.audit import DISMISSIBLE, parse_causes, set_dismissed
 from operations.diagnose.health import Health, read_health
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
@@ -252,8 +253,6 @@ async def _find_zone(client: Client, record: RecordArguments, namespace: str) ->
 
 
 def _dismiss(record: RecordArguments, texts: Sequence[str], flags: WriteFlags) -> None:
-    from operations.diagnose.audit import DISMISSIBLE, parse_causes, set_dismissed  # `record list` does not need it.
-
     connection = flags.connect()
 
     async def run(client: Client) -> int:

@@ -5,13 +5,12 @@ from __future__ import annotations
 import shlex
 from collections.abc import Collection, Iterable, Sequence
 
+from controllers.api.server_group import group_in
 from operations.read.apex import is_hosted
-from operations.read.location import provider_of
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
 from operations.read.reader import is_partial
 from operations.read.store import Record, is_unpublished, short_name
-from operations.read.views import server_group_of
 from zonemodel.name import Fqdn, NameTree, OwnerName, ancestors, owner_fqdn, relative_to
 from zonemodel.spelling import find_similar_name
 
@@ -23,6 +22,7 @@ class ZoneRecords:
         self.zone = zone
         self.key = zone.key
         self.domain = zone.domain
+        self.server_group = group_in(zone.provider_data)
         self._by_name: dict[str, list[Record]] = {}
         for record in records:
             self._by_name.setdefault(record.fqdn, []).append(record)
@@ -41,7 +41,7 @@ class ZoneRecords:
     @property
     def is_editable(self) -> bool:
         """Whether the `record` commands change what the zone serves."""
-        return not is_generated(self.zone) and provider_of(self.zone) != "external"
+        return not is_generated(self.zone) and self.zone.spec.provider.name.partition(".")[0] != "external"
 
     def declared(self, name: str) -> list[Record]:
         """Return the RecordSets with exactly this name, including rejected and disabled ones."""
@@ -94,20 +94,20 @@ class Directory:
     def choose(self, domain: str, start: StoredZone | None) -> ZoneRecords | None:
         """Return the Zone for a domain that the clients of `start` get: that of its server group, or a public one."""
         if start is None:
-            return next((each for each in self.views_of(domain) if not server_group_of(each.zone)), None)
-        group = server_group_of(start)
+            return next((each for each in self.views_of(domain) if not each.server_group), None)
+        group = group_in(start.provider_data)
 
         def likeness(candidate: ZoneRecords) -> tuple[bool, ...]:
             zone = candidate.zone
             return (
                 candidate.key == start.key,
-                server_group_of(zone) == group,
+                candidate.server_group == group,
                 bool(zone.status.name_servers),
                 zone.spec.provider.name == start.spec.provider.name,
                 candidate.key.namespace == start.key.namespace,
             )
 
-        candidates = [each for each in self.views_of(domain) if server_group_of(each.zone) in (group, "")]
+        candidates = [each for each in self.views_of(domain) if each.server_group in (group, "")]
         return max(candidates, key=likeness, default=None)
 
 

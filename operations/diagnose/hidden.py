@@ -22,15 +22,14 @@ HIDDEN: Final = "Hidden"
 
 @dataclass(frozen=True, slots=True)
 class Barrier:
-    """The delegation, child zone or DNAME at `name`, which hides `record`."""
+    """The delegation or child zone at `name`, which hides `record`. A DNAME that would hide one is not accepted."""
 
     record: AuditedRecord
     name: str
-    is_dname: bool
 
 
 def find_barriers(zones: Sequence[AuditedZone]) -> dict[ObjectKey, Barrier]:
-    """Return what hides each hidden RecordSet (RFC 1034 section 4.2.1, RFC 6672 section 2.4)."""
+    """Return what hides each hidden RecordSet (RFC 1034 section 4.2.1)."""
     # A server answers from the closest zone that it has, even without a delegation.
     children: dict[tuple[str, str], list[str]] = {}
     for zone in zones:
@@ -44,22 +43,19 @@ def find_barriers(zones: Sequence[AuditedZone]) -> dict[ObjectKey, Barrier]:
 
 
 def _find_in_zone(zone: AuditedZone, children: Sequence[str]) -> Iterator[Barrier]:
-    hiding = [each for each in zone.records if each.type in ("NS", "DNAME")]
-    if not hiding and not children:
+    delegations = [each for each in zone.records if each.type == "NS"]
+    if not delegations and not children:
         return
     content, servers = ZoneContent(zone.domain), set(zone.name_servers)
     for child in children:
         content.add(child, "NS")
-    for record in hiding:
+    for record in delegations:
         content.add(*record.entry)
-        if record.type == "NS":
-            servers.update(record.targets)
+        servers.update(record.targets)
     for record in zone.records:
-        if (name := content.find_barrier(record.name)) is None:
-            continue
-        is_dname = not content.is_cut(name)
-        if is_dname or not _belongs_to_referral(record, name, servers):
-            yield Barrier(record, name, is_dname)
+        cut = content.find_barrier(record.name)
+        if cut is not None and not _belongs_to_referral(record, cut, servers):
+            yield Barrier(record, cut)
 
 
 def _belongs_to_referral(record: AuditedRecord, cut: str, servers: set[str]) -> bool:
@@ -69,9 +65,6 @@ def _belongs_to_referral(record: AuditedRecord, cut: str, servers: set[str]) -> 
 
 def explain_barrier(record: Record, barrier: Barrier, zone: StoredZone, directory: Directory) -> Finding:
     """Report a hidden record. The directory must have its `zone`."""
-    if barrier.is_dname:
-        message = f"{record} is never answered, because the DNAME record of {barrier.name} redirects that name"
-        return _report(record, message, "create it below the target of the DNAME record instead")
     home, child = directory.choose(zone.domain, zone), directory.choose(barrier.name, zone)
     assert home is not None
     return report_hidden(record, home, barrier.name, child if child and child.is_editable else None)
