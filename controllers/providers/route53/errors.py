@@ -261,6 +261,21 @@ def _classify_response(response: Any, operation: str) -> Route53Error:
         return ServiceUnavailableError(message, retry_after_s=wait_s, busy=True)
     if code in _THROTTLE_CODES or status == 429:
         return AccountUnavailableError("AWS throttled the request; retrying.", retry_after_s=wait_s)
+    if (rejection := _classify_rejected_content(code, text)) is not None:
+        return rejection
+    if code in _CREDENTIAL_CODES or status == 401:
+        return InvalidCredentialsError("AWS did not accept the credentials. Check those of the Route53Identity.")
+    if code in _ACCESS_DENIED_CODES or status == 403:
+        return AccessDeniedError(_explain_denial(operation))
+    if not 400 <= status < 500:  # Only a client error shows that nothing was changed.
+        return ServiceUnavailableError(SERVICE_FAILED, retry_after_s=wait_s, outcome_unknown=True)
+    if _ERROR_CODE.fullmatch(code):
+        return RejectedError(f"AWS rejected {operation} with the error {code}. Look it up in the API reference.")
+    return RejectedError(_REJECTED)
+
+
+def _classify_rejected_content(code: str, text: str) -> Route53Error | None:
+    """Return the error for a code that concerns what was requested, rather than the caller or the service."""
     if code == INVALID_BATCH_CODE:
         kind = _classify_batch_error(text)
         return BatchRejectedError(kind, _explain_invalid(text) if kind is BatchErrorKind.INVALID_VALUE else None)
@@ -278,15 +293,7 @@ def _classify_response(response: Any, operation: str) -> Route53Error:
         )
     if code in _CONFLICT_MESSAGES:
         return ResourceConflictError(_CONFLICT_MESSAGES[code])
-    if code in _CREDENTIAL_CODES or status == 401:
-        return InvalidCredentialsError("AWS did not accept the credentials. Check those of the Route53Identity.")
-    if code in _ACCESS_DENIED_CODES or status == 403:
-        return AccessDeniedError(_explain_denial(operation))
-    if status >= 500 or not 400 <= status < 500:
-        return ServiceUnavailableError(SERVICE_FAILED, retry_after_s=wait_s, outcome_unknown=True)
-    if _ERROR_CODE.fullmatch(code):
-        return RejectedError(f"AWS rejected {operation} with the error {code}. Look it up in the API reference.")
-    return RejectedError(_REJECTED)
+    return None
 
 
 def _explain_invalid(text: str) -> str | None:

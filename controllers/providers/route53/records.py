@@ -59,10 +59,7 @@ class Route53Records(Codec):
 
     def diff(self, item: Item, records: Sequence[Route53Record]) -> Change | None:
         desired = desired_sets(item)
-        # An UPSERT can change the values, weight and health check of a record set, but not its kind of policy. Replacing
-        # a member whose role or location changes also lets two members swap them.
-        wanted = {_upsert_key(each) for each in desired}
-        kept = {record.id: record for record in records if _upsert_key(record) in wanted}
+        kept = _find_updatable(records, desired)
         deleted = [record for record in records if record.id not in kept]
         created = [each for each in desired if each.id not in kept]
 
@@ -126,6 +123,14 @@ class Route53Records(Codec):
     def keeps_targets(self, item: Item, records: Sequence[Route53Record]) -> bool:
         desired = {each.id: each for each in desired_sets(item)}
         return all(record.id in desired and _keeps_targets(desired[record.id], record) for record in records)
+
+
+def _find_updatable(records: Sequence[Route53Record], desired: Sequence[Route53Record]) -> dict[str, Route53Record]:
+    """Return the existing record sets that can become desired ones without being deleted first."""
+    # An UPSERT can change the values, weight and health check of a record set, but not its kind of policy. Replacing
+    # a member whose role or location changes also lets two members swap them.
+    wanted = {_upsert_key(each) for each in desired}
+    return {record.id: record for record in records if _upsert_key(record) in wanted}
 
 
 def _upsert_key(record: Route53Record) -> object:
