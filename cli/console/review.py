@@ -31,7 +31,7 @@ class Dialog:
         verb: The label of the button that confirms.
         has_form: The user came from a form, and can go back to it.
         always_asks: False if that form says all there is to say, unless the review has a warning.
-        wait_s: How long to wait for the effect. 0 is for a page that shows the progress itself.
+        wait_s: How long to wait for the effect, if not WAIT_S. 0 is for a page that shows the progress itself.
     """
 
     done: Redirect
@@ -40,7 +40,7 @@ class Dialog:
     verb: str = "Apply"
     has_form: bool = False
     always_asks: bool = True
-    wait_s: float = WAIT_S
+    wait_s: float | None = None
 
 
 async def review_change(request: Request, proposal: Proposal, dialog: Dialog) -> Page | Redirect:
@@ -57,7 +57,7 @@ async def review_change(request: Request, proposal: Proposal, dialog: Dialog) ->
 
     with listen(notices.append):
         outcome = await apply(WriteContext(request.cluster.client, LIFE_CYCLE_WAIT_S), plan, confirmed)
-        state = await _await_state(outcome, dialog.wait_s)
+        state = await _await_state(outcome, WAIT_S if dialog.wait_s is None else dialog.wait_s)
     sentences = [dialog.done.message, state, *(f"Warning: {each}" for each in _warnings_in(notices))]
     return Redirect(dialog.done.path, " ".join(filter(None, sentences)))
 
@@ -72,5 +72,5 @@ async def _await_state(outcome: Outcome, timeout_s: float) -> str:
     try:
         await outcome.wait(timeout_s)
     except (NotInEffectError, KubeError):  # The write succeeded even if the user cannot watch it.
-        return "Check the status below for progress."
+        return "That has not taken effect yet; check the status below."
     return "A delegation or DNAME hides the change." if outcome.plan.has(Severity.HIDDEN) else "The change is live."

@@ -35,7 +35,7 @@ from operations.diagnose.zone_servers import list_ready_servers
 from operations.imports.convergence import Convergence, format_glue, format_header, plan_records
 from operations.imports.importer import ZoneImport, import_zone
 from operations.output.errors import CommandError
-from operations.output.notices import warn
+from operations.output.notices import inform, warn
 from operations.output.progress import ProgressCallback
 from operations.read.apex import is_hosted
 from operations.read.connection import RFC2136
@@ -60,6 +60,7 @@ from operations.zones.lifecycle import (
 from zonemodel.rrset import ZoneData
 
 _SERIAL_RANGE: Final = 2**32
+_SLOW_VALIDATION: Final = 1000
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,6 +123,8 @@ class ImportRecords(Step):
         knows_rules = find_registration(self.zone.spec.provider.name) is not None
         if knows_rules and not is_thorough:
             changes = _sample_creations(changes)
+        if len(changes) > _SLOW_VALIDATION:
+            inform(f"checking {len(changes):,} record sets on the API server")
         validated = await check_changes(client, changes, FIELD_MANAGER)
         zone_exists = bool(self.zone.meta.uid)
         return validated if zone_exists else ()

@@ -108,7 +108,7 @@ def test_tenant(users: Users) -> None:
     assert "managed by namespace shop" in owner.fails("zone", "delete", "cli.test", "--with-records", "--force")
     tenant.ok("record", "set", "shop.cli.test", "CNAME", "www")
     assert "ask its owner" in tenant.fails("zone", "evict", "cli.test", "other")
-    assert "1 record set to delete" in owner.ok("zone", "evict", "cli.test", "shop", "--yes")
+    assert "1 to delete" in owner.ok("zone", "evict", "cli.test", "shop", "--yes")
     tenant.ok("record", "delete", "shop.cli.test", "CNAME")
 
 
@@ -125,7 +125,7 @@ async def open_console(user: Cli) -> AsyncIterator[Session]:
 
 
 async def test_console(users: Users, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("cli.console.changes.WAIT_S", TIMEOUT_S)
+    monkeypatch.setattr("cli.console.review.WAIT_S", TIMEOUT_S)
     await asyncio.to_thread(share_zone, users["owner"], "ui")
     path = "/zones/web/ui"
     async with open_console(users["tenant"]) as session:

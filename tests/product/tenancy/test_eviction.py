@@ -33,7 +33,7 @@ async def test_evicted_record_stays_out_until_the_owner_allows_it(
 
     assert "Nothing was changed" in await asyncio.to_thread(cli.fails, *evict)
     harness.assert_answered([SHOP])
-    assert "1 record set to delete" in await asyncio.to_thread(cli.ok, *evict, "--yes")
+    assert "1 to delete" in await asyncio.to_thread(cli.ok, *evict, "--yes")
     assert harness.rcode("shop", "A") == "NXDOMAIN"
 
     await tenant.delete(RECORD_SETS, SHOP.name)

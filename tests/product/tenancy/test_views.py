@@ -84,7 +84,7 @@ async def test_included_record_keeps_its_tenant(product: Up, harness: Harness, t
     await harness.until_programmed(RECORD_SETS, copy)
     cli = Cli({"KUBECONFIG": str(product.kubeconfig)}, harness.namespace)
     evict = ("zone", "evict", VIEW, tenant.namespace, "--name=login", "--yes")
-    assert "1 record set to delete" in await asyncio.to_thread(cli.ok, *evict)
+    assert "1 to delete" in await asyncio.to_thread(cli.ok, *evict)
     assert harness.rcode("login", "A") == "NXDOMAIN"
 
 
