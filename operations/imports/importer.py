@@ -53,6 +53,7 @@ from operations.change.builder import (
 from operations.change.occlusion import OcclusionIndex
 from operations.read.providers import find_registration
 from operations.read.routing import routing_of
+from operations.read.store import Record
 from ownership.naming import is_ownership_name
 from zonemodel import rdtype
 from zonemodel.field import FieldError
@@ -190,7 +191,7 @@ class _Importer:
         importable = self._drop_conflicts([each for each in converted if each], self._zone_manifests[-1])
         imported = importable[:limit]
         for each in imported:
-            subject = "{name} {type}".format_map(each["spec"])
+            subject = Record(each, self._domain)  # Admission uses the same words, so its repetition can be left out.
             self._warnings += (f"{subject}: {warning}" for warning in record_set_warnings(each, self._domain))
         keys = {(each["spec"]["name"], each["spec"]["type"]) for each in imported}
         return ZoneImport(

@@ -145,6 +145,8 @@ def test_import_rollback_and_child_deletion_warn_too(cli: Cli, served_zone: str,
     (source := tmp_path / "source.zone").write_text("\n".join([*kept, ""]))
     command = ("zone", "import", str(source), "--apply", "--dry-run")
     assert "breaks" not in cli.run(*command).stderr
+    source.write_text("\n".join([*kept, '_dmarc 60 TXT "v=DMARC1; p=rejct"', ""]))
+    assert cli.run(*command).stderr.count("p must be") == 1
     assert f"breaks www.{served_zone} CNAME" in cli.run(*command, "--prune").stderr
 
     for label, flag, is_broken in (("auto", "--delegate", False), ("manual", "--no-delegate", True)):
