@@ -12,6 +12,7 @@ from controllers.api.derived import derivation_of
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.group import GROUP
 from controllers.api.server_group import group_of_zone
+from controllers.api.transfer_limit import find_transfer_problem
 from controllers.api.zone import Zone
 from controllers.audit.findings import AuditedRecord, AuditedZone
 from kube.objects import ObjectKey
@@ -150,9 +151,18 @@ def record_set_warnings(manifest: Mapping[str, Any], domain: str | None) -> list
         record = read_manifest(manifest, domain or "")
         if not domain:  # Its name is relative, so it must not be compared with targets.
             record = replace(record, name=f"{record.name}.")
-        return [f"{each.message}; {each.advice}" for each in check_alone(record, domain or "")]
+        warnings = [f"{each.message}; {each.advice}" for each in check_alone(record, domain or "")]
+        return [*warnings, *_transfer_warnings(manifest["spec"])]
     except Exception as error:  # noqa: BLE001 - a defect in the audit must not block an edit
         return [describe_failure(error)]
+
+
+def _transfer_warnings(spec: Mapping[str, Any]) -> Iterator[str]:
+    provider = (spec.get("provider") or {}).get("name", "")
+    with suppress(ValueError):  # A Provider can turn off the validation of a body.
+        bodies = RecordBodies.model_validate(spec)
+        if problem := find_transfer_problem(provider, RecordType(spec["type"]), bodies, spec.get("options")):
+            yield f"the record set {problem}; raise max-records-per-type on such secondaries"
 
 
 def describe_failure(error: Exception) -> str:

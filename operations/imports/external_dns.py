@@ -17,7 +17,7 @@ from typing import Final
 
 from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.group import DESCRIPTION
-from controllers.core.pattern import MAX_PATTERN_CHARS
+from controllers.api.pattern import MAX_PATTERN_CHARS
 from controllers.core.webhook.claims import validate_grants
 from controllers.providers.shared.source_zone import ADDRESS_TYPES, SourceZone
 from operations.change.builder import ImportTarget, Manifest, ZoneImportError

@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Any, Final
 
 from controllers.api.derived import INCLUDED, WILDCARD
-from controllers.api.group import ZONES
+from controllers.api.group import NAMESPACES, ZONES
 from controllers.api.meta import LabelSelector
 from controllers.api.record_set import parse_record_set
 from controllers.api.server_group import group_in
@@ -18,7 +18,8 @@ from controllers.api.zone_sources import SourceKind
 from controllers.api.zone_unit import parse_zone_unit
 from controllers.apps.shared.filters import format_selector, parse_selector
 from kube.client import Client
-from kube.objects import ObjectKey
+from kube.errors import Forbidden
+from kube.objects import ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.reader import Reader
@@ -167,7 +168,16 @@ async def _check_included_records(client: Client, manifest: Manifest) -> list[st
         return ZoneState(each, claims, [parse_zone_unit(unit) for unit in await list_units(client, each.key)])
 
     target, included = await read(zone), await read(source)
-    plan = with_stand_ins(plan_include(target, included, Tenancy.from_units(included.units)), target)
+    copies = plan_include(target, included, Tenancy.from_units(included.units))
+    plan = with_stand_ins(copies, target, (await _read_limited_namespaces(client, zone)).get)
     if plan.writes or not {"Pending", "ProviderChangePending", "Deleting"}.isdisjoint(statuses.values()):
         return None
     return plan.problems + [f"RecordSet {key}: {status}" for key, status in statuses.items() if status != LIVE]
+
+
+async def _read_limited_namespaces(client: Client, zone: Zone) -> dict[ObjectKey, ObjectMeta]:
+    """Return the namespaces if their labels decide which of a Zone's limits apply, and the user can list them."""
+    if any(grant.max_record_sets is not None for grant in zone.spec.allowed_record_sets):
+        with suppress(Forbidden):
+            return {each.key: each for each in map(ObjectMeta.parse, (await client.list(NAMESPACES)).items)}
+    return {}

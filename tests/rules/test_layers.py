@@ -15,7 +15,7 @@ ALLOWED_IMPORTERS = {
     "kubernetes": ("kube.credentials",),
     # Provider rules and CRD validation rules share one CEL adapter.
     "cel_expr_python": ("controllers.core.celruntime",),
-    "re2": ("controllers.core.pattern", "standalone.schema"),
+    "re2": ("controllers.api.pattern", "standalone.schema"),
     "boto3": ("controllers.providers.route53",),
     "botocore": ("controllers.providers.route53",),
     "cloudflare": ("controllers.providers.cloudflare",),

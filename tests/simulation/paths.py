@@ -38,6 +38,7 @@ from tests.simulation.site import (
     ANCHOR_ADDRESS,
     HOSTED,
     PLATFORM,
+    POINTER_GRANT,
     SHOP,
     TTL,
     Change,
@@ -192,7 +193,9 @@ class ReversePath(RecordSetPath):
     def set_up(self, site: Site) -> None:
         for domain in ("in-addr.arpa", "ip6.arpa"):
             view = replace(site.public, name=domain, domain=domain)
-            site.cluster.apply(view.zone(zoneClassRef={"name": site.public.name}, reverse={}))
+            site.cluster.apply(
+                view.zone(zoneClassRef={"name": site.public.name}, reverse={}, allowedRecordSets=[POINTER_GRANT])
+            )
         self.view(site).wait_for(ANCHOR, ANCHOR_ADDRESS)
 
     def view(self, site: Site) -> View:

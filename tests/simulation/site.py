@@ -16,6 +16,8 @@ from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 PLATFORM, SHOP, RIVAL, OUTSIDER = "platform", "shop", "rival", "outsider"
 """The platform owns the Zones. They grant GRANTED_NAMES to the shop and its rival, and nothing to the outsider."""
+POINTER_GRANT: Final = {"namespaces": {"from": "All"}, "records": [{"name": {"pattern": ".*"}, "types": ["PTR"]}]}
+"""With this grant in a reverse Zone, the addresses of all tenants get PTR records."""
 GRANTED_NAMES: Final = "[a-z0-9-]+"
 HOSTED: Final = "hosted"
 TTL: Final = 60

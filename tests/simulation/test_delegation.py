@@ -208,6 +208,27 @@ def _published_ds(parent: View) -> set[str]:
     return {f"{' '.join(each.split()[:3])} {''.join(each.split()[3:]).upper()}" for each in texts}
 
 
+def test_refused_record_of_another_tenant_does_not_become_glue() -> None:
+    with run_site() as site:
+        cluster, child, server = site.cluster, child_of(site), f"ns2.{LABEL}"
+        parent, zone_class = site.public_zone(), child.zone_class()
+        parent["spec"]["allowedRecordSets"][1]["records"] = [{"name": {"pattern": ".*"}, "types": ["A", "AAAA"]}]
+        cluster.apply(parent, zone_class, child.zone(delegation={}))
+        wait_for_reason(child, "Delegated")
+        changes = (Change(RIVAL, server, "203.0.113.66"), Change(RIVAL, server, "2001:db8::66", "AAAA"))
+        forged = [site.public.record_set(each) for each in changes]
+        cluster.apply(*forged)
+        cluster.world.sleep(5.0)
+        added = {"name": f"ns2.{child.domain}", "addresses": [NAME_SERVER_ADDRESS]}
+        zone_class["spec"]["parameters"]["nameServers"].append(added)
+        cluster.apply(zone_class)
+        cluster.world.poll_until(lambda: (server, "A") in generated(cluster, site.public), lambda: "glue", LONG_S)
+        cluster.world.sleep(10.0)
+        wait_for_reason(child, "Delegated")
+        for each in forged:
+            assert (condition(cluster.get(each) or {}, "Accepted") or {})["reason"] == "RecordSetConflict"
+
+
 def test_views_and_consent() -> None:
     with run_site(internal=True) as site:
         cluster, public, internal = site.cluster, site.public, site.internal

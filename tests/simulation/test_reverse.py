@@ -20,6 +20,7 @@ from tests.simulation.paths import PATHS, UpdatePath
 from tests.simulation.site import (
     HOSTED,
     PLATFORM,
+    POINTER_GRANT,
     RIVAL,
     SHOP,
     Change,
@@ -54,8 +55,19 @@ def test_tenant_keeps_its_address_and_internal_names_stay_inside() -> None:
         cluster, public, internal = site.cluster, site.public, site.internal
         assert internal is not None
         reverse = View(cluster, "reverse", DOMAIN)
+        grants = [
+            {
+                "namespaces": {"selector": {"matchLabels": {"kubernetes.io/metadata.name": tenant}}},
+                "records": [{"name": {"pattern": pattern}, "types": ["PTR"]}],
+                "maxRecordSets": 1,
+            }
+            for tenant, pattern in ((SHOP, ".*"), (RIVAL, "8"))
+        ]
         older = Change(RIVAL, "aaa", "198.18.0.8")
-        cluster.apply(reverse.zone_class(), reverse.zone(reverse={"zones": [public.name, internal.name]}))
+        cluster.apply(
+            reverse.zone_class(),
+            reverse.zone(reverse={"zones": [public.name, internal.name]}, allowedRecordSets=grants),
+        )
         cluster.apply(public.record_set(older), internal.record_set(Change(PLATFORM, "vault", "198.18.0.9")))
         reverse.wait_for("8", "aaa.example.test.", rdtype="PTR")
         (ingress,) = PATHS["ingress"].objects(site, Change(SHOP, "shop", ADDRESS))
@@ -77,8 +89,16 @@ def test_tenant_keeps_its_address_and_internal_names_stay_inside() -> None:
         reverse.wait_for("7", "lb.example.test.", rdtype="PTR")
         PATHS["ingress"].publish(site, Change(SHOP, "shop", "198.18.0.10"))
         reverse.wait_for("10", "shop.example.test.", rdtype="PTR")
+        many = public.record_set(Change(SHOP, "many", ADDRESS))
+        many["spec"]["a"]["addresses"] = [f"198.18.0.{each}" for each in range(100, 200)]
+        cluster.apply(many)
+        wait_until_programmed(cluster, many)
         cluster.patch(ingress, {"metadata": {"annotations": {PTR_ANNOTATION: "never"}}})
         reverse.wait_for("10", rdtype="PTR")
+        reverse.wait_for("100", "many.example.test.", rdtype="PTR")
+        cluster.world.sleep(10.0)
+        pointers = (each for each in cluster.list(RECORD_SETS) if each["spec"]["type"] == "PTR")
+        assert [each["metadata"]["labels"][TENANT_LABEL] for each in pointers].count(SHOP) == 1
 
 
 @pytest.mark.parametrize("provider", [HOSTED, "webhook"])
@@ -97,7 +117,9 @@ def test_dynamic_update_displaces_an_automatic_record_under_the_change_guard(
         spec = {"zoneRef": {"name": "reverse"}, "secretRef": {"name": "dhcp"}, "names": ["*"], "types": ["PTR"]}
         key = manifest("UpdateKey", PLATFORM, "dhcp", spec)
         data = {"secret": b64encode(b64encode(UpdatePath.SECRET)).decode()}
-        cluster.apply(guarded, reverse.zone(reverse={"zones": [site.public.name]}), key)
+        cluster.apply(
+            guarded, reverse.zone(reverse={"zones": [site.public.name]}, allowedRecordSets=[POINTER_GRANT]), key
+        )
         cluster.apply({"apiVersion": "v1", "kind": "Secret", "metadata": key["metadata"], "data": data})
         forward = site.public.record_set(Change(SHOP, "laptop", ADDRESS))
         cluster.apply(forward)

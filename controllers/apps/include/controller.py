@@ -88,8 +88,10 @@ class IncludeReconciler:
         problem = find_include_problem(zone, source)
         target = self._read(zone)
         if source is None or problem is not None:  # A misspelled name must not delete the records.
-            return with_stand_ins(DerivedPlan(problems=[str(problem)]), target)
-        return with_stand_ins(plan_include(target, self._read(source), self._tenancy), target)
+            copies = DerivedPlan(problems=[str(problem)])
+        else:
+            copies = plan_include(target, self._read(source), self._tenancy)
+        return with_stand_ins(copies, target, self._context.namespaces.get)
 
     def _read(self, zone: Zone) -> ZoneState:
         record_sets = {each.key: each for each in self._context.record_sets_of(zone.key)}
@@ -143,6 +145,7 @@ def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
     return (
         zone.meta.uid,
         zone.spec.include,
+        zone.spec.allowed_record_sets,
         zone.spec.read_only_reason,
         zone.deleting,
         followed,

@@ -12,12 +12,13 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from controllers.api.derived import INCLUDED, WILDCARD, derivation_of
+from controllers.api.derived import INCLUDED, WILDCARD, derivation_of, tenant_of
 from controllers.api.include import overrides
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import find_missing_part
 from controllers.apps.endpoint.plan import hashed_name
 from controllers.apps.include.plan import Original, ZoneState, accepted_reason, accepted_spec, translate
+from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
 from controllers.generated.derived import DerivedPlan, DerivedRecord, DerivedWrite, RecordKey, plan_derived
 from zonemodel.name import APEX, Fqdn, NameTree, OwnerName, ancestors, relative_to, validate_name_length
 from zonemodel.records import RecordType
@@ -27,7 +28,9 @@ MAX_DEPTH: Final = 4
 _CUT_TYPES: Final = frozenset({RecordType.NS, RecordType.DNAME})
 
 
-def with_stand_ins(copies: DerivedPlan, target: ZoneState, *, in_order: bool = True) -> DerivedPlan:
+def with_stand_ins(
+    copies: DerivedPlan, target: ZoneState, find_namespace: NamespaceLookup, *, in_order: bool = True
+) -> DerivedPlan:
     """Return the plan for a Zone's copies with the changes to its stand-ins.
 
     With `in_order`, it leaves out the records that must wait for a stand-in. Otherwise it is a preview of all steps.
@@ -38,15 +41,27 @@ def with_stand_ins(copies: DerivedPlan, target: ZoneState, *, in_order: bool = T
     own = _OwnRecords.read(target)
     types_at = _included_types(copies, target) if own.wildcards else {}
     existing = [each for each in target.record_sets.values() if derivation_of(each) is WILDCARD]
-    stand_ins = _StandIns(target)
-    for name, wildcard in sorted(_find_masked(own, types_at, existing, target.zone.spec.domain_name).items()):
-        for original in own.wildcards.get(wildcard, ()):
-            stand_ins.add(name, original, types_at.get(name, ()))
+    holders = {(each.spec.name, each.spec.type): tenant_of(each) for each in existing if not each.deleting}
+    stand_ins = _StandIns(target, DerivedBudget(target.zone, find_namespace))
+    masked = _find_masked(own, types_at, existing, target.zone.spec.domain_name)
+    # A stand-in waits for those above it, so they get the budget first.
+    names = sorted(masked, key=lambda name: (name.count("."), name))
+    new = []
+    for name in names:
+        for original in own.wildcards.get(masked[name], ()):
+            if holders.get((name, original.item.type)) == original.item.tenant:
+                stand_ins.add(name, original, types_at.get(name, ()))
+            else:
+                new.append((name, original))
+    for name, original in new:
+        stand_ins.add(name, original, types_at.get(name, ()), is_new=True)
     plan = plan_derived(WILDCARD, stand_ins.desired, existing, stand_ins.undecided)
 
     awaited = _find_awaited(stand_ins.desired, existing) if in_order else set()
     writes = [each for each in (*plan.writes, *copies.writes) if not _must_wait(each, awaited)]
-    return DerivedPlan(writes, copies.deletions + plan.deletions, copies.problems + stand_ins.problems)
+    return DerivedPlan(
+        writes, copies.deletions + plan.deletions, [*copies.problems, *dict.fromkeys(stand_ins.problems)]
+    )
 
 
 def _find_awaited(desired: Iterable[DerivedRecord], existing: Iterable[RecordSet]) -> set[str]:
@@ -143,11 +158,12 @@ def _is_wildcard(name: str) -> bool:
 @dataclass(slots=True)
 class _StandIns:
     target: ZoneState
+    budget: DerivedBudget
     desired: list[DerivedRecord] = field(default_factory=list)
     undecided: set[RecordKey] = field(default_factory=set)
     problems: list[str] = field(default_factory=list)
 
-    def add(self, name: str, wildcard: Original, included: Collection[RecordType]) -> None:
+    def add(self, name: str, wildcard: Original, included: Collection[RecordType], *, is_new: bool = False) -> None:
         """Repeat one record set of a wildcard at `name`, unless the `included` types there answer in its place."""
         zone, item = self.target.zone, wildcard.item
         if any(overrides(each, item.type) for each in included):
@@ -158,6 +174,14 @@ class _StandIns:
                     f"types. Give {name} its own addresses in this Zone."
                 )
             return
+        limits = self.budget.limits(item.tenant, item.name, item.type)
+        if is_new and self.budget.is_used_up(item.tenant, limits):
+            self.problems.append(
+                f"The wildcard {item.name} no longer answers for some included names. "
+                f"Raise maxRecordSets for namespace {item.tenant}."
+            )
+            return
+        self.budget.charge((name, item.type), item.tenant, limits)
         accepted = accepted_spec(wildcard, self.target.record_sets.get(item.key), zone)
         if accepted is None or (spec := translate(accepted, zone)) is None:
             self.undecided.add((name, item.type))

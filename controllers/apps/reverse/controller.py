@@ -19,7 +19,7 @@ from controllers.apps.shared.derived import REJECTED_RETRY_S, is_spec_change, re
 from controllers.generated.derived import DerivedPlan, apply_derived, plan_removal
 from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new
 from kube.informer import Change
-from kube.objects import ObjectKey
+from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.reverse import is_reverse_domain
 
 NAMESPACE_INDEX: Final = "reverse/namespace"
@@ -41,6 +41,7 @@ def attach(context: AppContext) -> AttachedApp:
             watches.watch(context.zone_classes, reconciler.zones_for_zone_class, controller)
             watches.watch(context.record_sets, reconciler.zones_for_record_set, controller)
             watches.watch(context.zone_units, reconciler.zones_for_zone_unit, controller)
+            watches.watch(context.namespaces, reconciler.zones_for_namespace, controller)
             yield (controller,)
 
     return AttachedApp(lead)
@@ -61,6 +62,7 @@ class ReverseReconciler:
         self._states: dict[ObjectKey, _ZoneState] = {}
         self._lookups = Lookups(
             zone=context.zones.get,
+            namespace=context.namespaces.get,
             zone_class=context.zone_classes.get,
             record_set=context.record_sets.get,
             record_sets_of=context.record_sets_of,
@@ -118,6 +120,11 @@ class ReverseReconciler:
     def zones_for_zone_class(self, change: Change[ZoneClass]) -> Iterator[ObjectKey]:
         """Follow the addresses of name servers. The class can be in any namespace."""
         if is_spec_change(change):
+            yield from list(self._states)
+
+    def zones_for_namespace(self, change: Change[ObjectMeta]) -> Iterator[ObjectKey]:
+        """Follow the labels that grants select."""
+        if change.new is not None and (change.old is None or change.old.labels != change.new.labels):
             yield from list(self._states)
 
     def zones_for_zone_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:

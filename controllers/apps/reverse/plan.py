@@ -1,7 +1,8 @@
 """Pure planning of the PTR records of a reverse Zone.
 
 An address belongs to one tenant, and its PTR record points to one of that tenant's names. The existing PTR record is the
-only state: it keeps the address with its tenant and the choice stable.
+only state: it keeps the address with its tenant and its forward Zone, and the choice stable. Other namespaces get only
+the records that the grants of the reverse Zone would let them write themselves.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from controllers.api.zone_unit import ZoneUnit, find_missing_part
 from controllers.apps.endpoint.plan import hashed_name
 from controllers.apps.reverse.index import AddressIndex
 from controllers.apps.reverse.selection import Selection, select_forward_zones
+from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
 from controllers.generated.derived import DerivedPlan, DerivedRecord, plan_derived
 from kube.objects import ObjectKey
 from kube.text import format_list
@@ -32,6 +34,8 @@ from zonemodel.records.structured import PTRRecord, RecordsBody
 
 NAME_PREFIX: Final = "automatic-ptr"
 MAX_LISTED_NAMES: Final = 3
+MAX_POINTER_TTL_S: Final = 86_400
+"""An address passes to others, whose PTR record must not wait for as long as its previous holder likes."""
 _CHOICES: Final = {each.value: each for each in PtrChoice}
 
 
@@ -45,6 +49,7 @@ class Lookups:
     """
 
     zone: Callable[[ObjectKey], Zone | None]
+    namespace: NamespaceLookup
     zone_class: Callable[[ObjectKey], ZoneClass | None]
     record_set: Callable[[ObjectKey], RecordSet | None]
     record_sets_of: Callable[[ObjectKey], Sequence[RecordSet]]
@@ -68,6 +73,7 @@ class Candidate:
 
 def choose(candidates: Sequence[Candidate], owner: str, current: RecordSet | None) -> Candidate | None:
     """Return the name for an address, if any. `owner` is the Zone's namespace, and `current` the existing PTR record."""
+    candidates = _in_current_zone(candidates, current)
     holder = _find_holder(candidates, owner, current)
     current_target = _target_of(current)
 
@@ -78,6 +84,20 @@ def choose(candidates: Sequence[Candidate], owner: str, current: RecordSet | Non
 
     eligible = (each for each in candidates if each.tenant == holder and each.choice is not PtrChoice.NEVER)
     return min(eligible, key=rank, default=None)
+
+
+def _in_current_zone(candidates: Sequence[Candidate], current: RecordSet | None) -> Sequence[Candidate]:
+    """Return the names in the forward Zone that has the PTR record, or all names if it has given the record up.
+
+    Permission to edit one Zone, as a token can have, must not be enough to redirect the PTR record of another.
+    """
+    if current is None:
+        return candidates
+    tenant, source, target = tenant_of(current), source_of(current), _target_of(current)
+    wanted = (each for each in candidates if each.tenant == tenant and each.choice is not PtrChoice.NEVER)
+    # During a move, the same name is in two Zones.
+    zones = {each.source for each in wanted if each.source == source or each.target == target}
+    return [each for each in candidates if each.source in zones] or candidates
 
 
 def _find_holder(candidates: Sequence[Candidate], owner: str, current: RecordSet | None) -> str | None:
@@ -106,6 +126,9 @@ class ReversePlanner:
     index: AddressIndex | None = None
     _inputs: tuple[object, ...] = ()
     _problems: list[str] = field(default_factory=list)
+    _budget: DerivedBudget = field(init=False)
+    _over_budget: dict[str, set[str]] = field(default_factory=dict)
+    """The reverse names that wait for room under `maxRecordSets`, by tenant."""
 
     def plan(self, zone: Zone) -> DerivedPlan:
         """Plan the changes. If some of them fail, pass their names to `retry`."""
@@ -114,10 +137,10 @@ class ReversePlanner:
         if selection is None or self._is_unknown(zone.key):
             return DerivedPlan()
         index = self._update_index(zone, selection)
-        names, index.changed = sorted(index.changed), set()
+        names, index.changed = index.changed, set()
         self._problems = list(selection.problems)
         desired, existing = [], []
-        for name in names:
+        for name in self._in_budget_order(names):
             pointers = [each for each in lookups.pointers_at(zone.key, name) if not each.deleting]
             current = min(pointers, key=_seniority, default=None)
             if current is not None and self._is_unknown(ObjectKey(zone.meta.namespace, source_of(current) or "")):
@@ -135,12 +158,26 @@ class ReversePlanner:
         if self.index is not None:
             self.index.changed.update(names)
 
+    def _in_budget_order(self, names: set[str]) -> Iterator[str]:
+        """Yield the names that have a record, and then the others, including those that planning has made room for."""
+        charged = {name: payer for name in sorted(names) if (payer := self._budget.payer(name))}
+        others = set(names)
+        for name, payer in charged.items():
+            yield name
+            if self._budget.payer(name) != payer:
+                others |= self._over_budget.pop(payer, set())
+        yield from sorted(others.difference(charged))
+
     def _update_index(self, zone: Zone, selection: Selection) -> AddressIndex:
         inputs = (zone.meta.uid, zone.meta.generation, selection.zones)
-        if self.index is None or inputs != self._inputs:
+        if self.index is None or inputs != self._inputs or self._budget.is_outdated():
             self._inputs, self.index = inputs, AddressIndex(zone.key, zone.spec.domain_name, selection.zones)
-            members = self.lookups.record_sets_of(zone.key)
-            self.retry(each.spec.name for each in members if derivation_of(each) is REVERSE)
+            self._budget = DerivedBudget(zone, self.lookups.namespace)
+            self._over_budget = {}
+            for each in self.lookups.record_sets_of(zone.key):
+                if derivation_of(each) is REVERSE and not each.deleting:
+                    self.retry([each.spec.name])
+                    self._charge(each.spec.name, tenant_of(each))
         keys = (zone.key, *(each.key for each in selection.zones))
         self.index.update(unit for key in keys for unit in self.lookups.units_of(key))
         return self.index
@@ -154,18 +191,19 @@ class ReversePlanner:
         return zone is not None and not zone.deleting
 
     def _derive(self, zone: Zone, index: AddressIndex, name: str, current: RecordSet | None) -> DerivedRecord | None:
-        if index.is_below_cut(zone.key, name) or self._is_taken(zone, index, name):
-            return None
-        candidates = [each for each in self._candidates(index, name) if not _is_evicted(zone, each.tenant, name)]
+        candidates = self._allowed_candidates(zone, index, name)
         chosen = choose(candidates, zone.meta.namespace, current)
         if chosen is None:
+            self._budget.release(name)
             return None
+        self._charge(name, chosen.tenant)
+        self._problems += _describe_ignored_preferences(chosen, candidates)
         spec = RecordSetSpec(
             zone_ref=NamespacedRef(name=zone.meta.name),
             provider=zone.spec.provider,
             name=name,
             type=RecordType.PTR,
-            ttl=chosen.ttl_s,
+            ttl=min(chosen.ttl_s, MAX_POINTER_TTL_S),
             ptr=RecordsBody[PTRRecord](records=(PTRRecord(target=chosen.target),)),
         )
         object_name = hashed_name(NAME_PREFIX, (zone.meta.name, name, chosen.tenant))
@@ -173,6 +211,34 @@ class ReversePlanner:
         return DerivedRecord(
             REVERSE, zone.key, object_name, spec, chosen.tenant, chosen.source, annotations=annotations
         )
+
+    def _charge(self, name: str, tenant: str) -> None:
+        self._budget.charge(name, tenant, self._budget.limits(tenant, name, RecordType.PTR))
+
+    def _allowed_candidates(self, zone: Zone, index: AddressIndex, name: str) -> list[Candidate]:
+        for waiting in self._over_budget.values():
+            waiting.discard(name)
+        if index.is_below_cut(zone.key, name) or self._is_taken(zone, index, name):
+            return []
+        candidates = list(self._candidates(index, name))
+        tenants = sorted({each.tenant for each in candidates})
+        allowed = {tenant for tenant in tenants if self._may_name(zone, tenant, name)}
+        return [each for each in candidates if each.tenant in allowed]
+
+    def _may_name(self, zone: Zone, tenant: str, name: str) -> bool:
+        """Return whether the reverse Zone lets a tenant have the PTR record at a name."""
+        if tenant == zone.meta.namespace:
+            return True
+        if _is_evicted(zone, tenant, name):
+            return False
+        limits = self._budget.limits(tenant, name, RecordType.PTR)
+        if self._budget.payer(name) == tenant:  # Neither a lower limit nor unknown labels delete a record.
+            return bool(limits) or self.lookups.namespace(ObjectKey("", tenant)) is None
+        if self._budget.is_used_up(tenant, limits):
+            self._over_budget.setdefault(tenant, set()).add(name)
+            self._problems.append(f"Some addresses of namespace {tenant} get no PTR record. Raise its maxRecordSets.")
+            return False
+        return bool(limits)
 
     def _is_taken(self, zone: Zone, index: AddressIndex, name: str) -> bool:
         """Return whether someone has published a PTR record at a name, or a CNAME as in RFC 2317."""
@@ -220,6 +286,15 @@ def _seniority(pointer: RecordSet) -> tuple[bool, str, ObjectKey]:
 def _is_evicted(zone: Zone, tenant: str, name: str) -> bool:
     entries = zone.spec.evictions or ()
     return any(entry.namespace == tenant and entry.covers(name, RecordType.PTR) for entry in entries)
+
+
+def _describe_ignored_preferences(chosen: Candidate, candidates: Sequence[Candidate]) -> Iterator[str]:
+    for each in candidates:
+        if each.choice is PtrChoice.PREFER and each.source != chosen.source and each.target != chosen.target:
+            yield (
+                f"{each.target} is preferred, but its PTR record stays with {chosen.target} of another Zone. "
+                f"Set {PTR_ANNOTATION} to never there, or write the PTR record."
+            )
 
 
 def _describe_choice(chosen: Candidate, candidates: Sequence[Candidate]) -> str | None:

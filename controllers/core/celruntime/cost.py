@@ -16,6 +16,7 @@ from google.protobuf import (  # type: ignore[import-untyped] # no stubs are ins
     message_factory,
 )
 
+from controllers.api.pattern import Pattern, PatternError
 from controllers.core.celruntime.shape import (
     SCALAR_BOUND,
     VALUE_OVERHEAD_BYTES,
@@ -24,7 +25,6 @@ from controllers.core.celruntime.shape import (
     text_bound,
     union_bound,
 )
-from controllers.core.pattern import Pattern, PatternError
 
 
 @dataclass(frozen=True, slots=True)

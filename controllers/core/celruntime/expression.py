@@ -24,6 +24,7 @@ from google.protobuf import (  # type: ignore[import-untyped] # no stubs are ins
     wrappers_pb2,
 )
 
+from controllers.api.pattern import Pattern
 from controllers.core.celruntime.cost import (
     MAX_COST,
     CostError,
@@ -43,7 +44,6 @@ from controllers.core.celruntime.shape import (
     bound_from_shape,
     convert_input,
 )
-from controllers.core.pattern import Pattern
 from zonemodel.name import validate_domain_name
 
 PATTERN_CACHE_SIZE: Final = 256

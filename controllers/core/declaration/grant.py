@@ -8,16 +8,15 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
-from functools import lru_cache
 from typing import Final
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.grants import GrantLimits, covers, grant_limits, matches_name
 from controllers.api.meta import selector_matches
 from controllers.api.record_set import RecordSet
-from controllers.api.zone import AllowedRecordSets, RecordGrant, Zone
+from controllers.api.zone import AllowedRecordSets, Zone
 from controllers.api.zone_class import AllowedNamespaces, NamespacesFrom, ZoneClass
 from controllers.api.zone_unit import UnitRecordSet
-from controllers.core.pattern import Pattern, PatternError
 from zonemodel.hostname import CHALLENGE_LABEL
 from zonemodel.name import ancestors, is_at_or_below
 from zonemodel.records import RecordType
@@ -100,12 +99,12 @@ def evaluate_grants(
     grants = _grants_for(zone, labels)
     if not grants:
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAMESPACE_DENIED)
-    matching = [record for grant in grants for record in grant.granted if _matches_name(record, name)]
+    matching = [record for grant in grants for record in grant.granted if matches_name(record, name)]
     if not matching:
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAME_DENIED)
     if not any(record_type in record.types for record in matching):
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, TYPE_DENIED)
-    if adopts and not any(_covers(record, name, record_type) for grant in grants for record in grant.records or ()):
+    if adopts and not any(covers(record, name, record_type) for grant in grants for record in grant.records or ()):
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAME_DENIED)
     return ACCEPTED
 
@@ -132,7 +131,7 @@ def has_grant(zone: Zone, labels: Mapping[str, str]) -> bool:
 def is_granted_to_anyone(zone: Zone, name: str, record_type: str) -> bool:
     """Return whether any of the Zone's grants covers a name and type."""
     records = (record for grant in zone.spec.allowed_record_sets for record in grant.granted)
-    return any(record_type in record.types and _matches_name(record, name) for record in records)
+    return any(record_type in record.types and matches_name(record, name) for record in records)
 
 
 def is_certificate_issuer(zone: Zone, labels: Mapping[str, str], challenge: UnitRecordSet, hostname: str) -> bool:
@@ -142,10 +141,10 @@ def is_certificate_issuer(zone: Zone, labels: Mapping[str, str], challenge: Unit
     describes a central ACME client, but not a team that shares a grant with other teams.
     """
     records = [record for grant in _grants_for(zone, labels) for record in grant.granted]
-    if any(_matches_name(record, hostname) for record in records):
+    if any(matches_name(record, hostname) for record in records):
         return False
     explicit = (record for record in records if CHALLENGE_LABEL in record.name.pattern)
-    return any(_covers(record, challenge.name, challenge.type) for record in explicit)
+    return any(covers(record, challenge.name, challenge.type) for record in explicit)
 
 
 class GrantUsage:
@@ -198,45 +197,20 @@ class GrantUsage:
                     self.add(item)
         return self._counts[namespace]
 
-    def _limits(self, item: UnitRecordSet) -> dict[int, int | None]:
+    def _limits(self, item: UnitRecordSet) -> GrantLimits:
         """Return the limit of each grant that covers an item, by the index of the grant."""
         if item.tenant == self._zone.meta.namespace:
             return {}
-        limits = self._limits_for(item.tenant, item.name, item.type)
+        labels = self._labels_of(item.tenant) or {}
+        limits = grant_limits(self._zone, labels, item.name, item.type)
         if not limits and (cut := find_held_cut(self._children, item.tenant, item.name, item.type)) is not None:
-            return self._limits_for(item.tenant, cut, RecordType.NS)
+            return grant_limits(self._zone, labels, cut, RecordType.NS)
         return limits
-
-    def _limits_for(self, namespace: str, name: str, record_type: str) -> dict[int, int | None]:
-        labels = self._labels_of(namespace) or {}
-        return {
-            index: grant.max_record_sets
-            for index, grant in enumerate(self._zone.spec.allowed_record_sets)
-            if grant.namespaces.matches(labels) and any(_covers(each, name, record_type) for each in grant.granted)
-        }
 
 
 def _grants_for(zone: Zone, labels: Mapping[str, str]) -> list[AllowedRecordSets]:
     return [grant for grant in zone.spec.allowed_record_sets if grant.namespaces.matches(labels)]
 
 
-def _covers(record: RecordGrant, name: str, record_type: str) -> bool:
-    return record_type in record.types and _matches_name(record, name)
-
-
 def _labels_unknown(namespace: str) -> ConditionResult:
     return condition_unknown(Reason.RECONCILING, f"Waiting until the labels of namespace {namespace} are known.")
-
-
-def _matches_name(record: RecordGrant, name: str) -> bool:
-    pattern = _compile(record.name.pattern)
-    return pattern is not None and pattern.fullmatch(name)
-
-
-@lru_cache(maxsize=1024)
-def _compile(text: str) -> Pattern | None:
-    """Compile a pattern. Return None, which grants nothing, if it is invalid."""
-    try:
-        return Pattern(text)
-    except PatternError:
-        return None

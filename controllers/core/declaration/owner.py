@@ -105,7 +105,7 @@ class OcclusionIndex:
             cut = self._cuts.get(name)
             if cut is not None and _replaces(item, cut):
                 cut = None
-            if cut is not None and _is_glue(item, _name_servers([cut]), self._zone.spec.domain_name):
+            if cut is not None and self._is_trusted_glue(item, cut):
                 continue  # Referrals include glue, so the cut does not hide it.
             if item.type is RecordType.DS and name == item.name:
                 yield from self._foreign_ds(item, cut)
@@ -113,6 +113,11 @@ class OcclusionIndex:
             if cut is not None and cut.tenant != item.tenant:
                 yield f"{cut.title} delegates {name}, which would hide this record. Create it in the child zone."
             yield from self._foreign_child(item, name)
+
+    def _is_trusted_glue(self, item: UnitRecordSet, cut: UnitRecordSet) -> bool:
+        """Glue decides who answers for the child, so it must come from someone who controls the child already."""
+        parties = (cut.tenant, self._children.get(cut.name), self._zone.meta.namespace)
+        return item.tenant in parties and _is_glue(item, _name_servers([cut]), self._zone.spec.domain_name)
 
     def _foreign_ds(self, item: UnitRecordSet, cut: UnitRecordSet | None) -> Iterator[str]:
         # DS records are on the parent side of the cut, so nothing hides them. But they determine whether the child

@@ -18,6 +18,7 @@ from controllers.api.condition import (
 )
 from controllers.api.derived import CHILD_DS, DELEGATION, derivation_of
 from controllers.api.record_set import RecordSet
+from controllers.api.transfer_limit import find_transfer_problem
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import PART_NAME
 from controllers.core.declaration.eviction import EVICTED, is_claim_evicted
@@ -123,6 +124,19 @@ def _check_payload(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> Conditio
     return evaluate_record_set_payload(claim, contracts_of(inputs)[0])
 
 
+def _check_transferable(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
+    """Only the Zone's owner knows the settings of its secondaries, and may risk their transfers."""
+    if inputs.tenant_of(claim) == zone.meta.namespace:
+        return ACCEPTED
+    spec = claim.spec
+    problem = find_transfer_problem(zone.spec.provider.name, spec.type, spec, spec.options)
+    if problem is None:
+        return ACCEPTED
+    return condition_false(
+        Reason.NOT_ALLOWED_BY_ZONE, f"The record set {problem}. Remove some, or ask the Zone's owner to publish it."
+    )
+
+
 RULES: Final[tuple[Rule, ...]] = (
     _check_eviction,
     _check_provider_matches,
@@ -130,4 +144,5 @@ RULES: Final[tuple[Rule, ...]] = (
     _check_name,
     _check_grant,
     _check_payload,
+    _check_transferable,
 )

@@ -26,7 +26,7 @@ from jsonschema import (  # type: ignore[import-untyped] # no stubs are installe
     validators,
 )
 
-from controllers.core.pattern import Pattern, PatternError
+from controllers.api.pattern import Pattern, PatternError
 from kube.text import format_list
 from zonemodel.field import Field, FieldError, FieldErrorType, describe_value
 

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from controllers.api.meta import ProviderRef, SelectorOperator
+from controllers.api.pattern import Pattern, PatternError
 from controllers.api.record_withdrawal import (
     ADDRESS_LABEL,
     DIGEST_PATTERN,
@@ -23,7 +24,6 @@ from controllers.api.zone_class import MAX_CLASS_TTL_S, NamespacesFrom
 from controllers.api.zone_unit import PART_NAME
 from controllers.core.celruntime.expression import Bindings
 from controllers.core.declaration.name_servers import find_name_server, name_server_names
-from controllers.core.pattern import Pattern, PatternError
 from controllers.core.providercontract.compiler import ClaimKind, claim_variables
 from controllers.core.providercontract.contract import Contract, UnresolvedVersion
 from controllers.core.providercontract.field import (

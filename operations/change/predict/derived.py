@@ -112,6 +112,7 @@ class _State:
         state = self._state
         lookups = Lookups(
             zone=state.zones.get,
+            namespace=state.namespaces.get,
             zone_class=state.zone_classes.get,
             record_set=state.record_sets.get,
             record_sets_of=lambda key: self._claims.get(key, ()),
@@ -133,7 +134,7 @@ class _State:
             return DerivedPlan()
         target, included = self._read(zone), self._read(source)
         copies = plan_include(target, included, Tenancy.from_units(included.units))
-        return with_stand_ins(copies, target, in_order=False)
+        return with_stand_ins(copies, target, self._state.namespaces.get, in_order=False)
 
     def _read(self, zone: Zone) -> ZoneState:
         claims = {each.key: each for each in self._claims.get(zone.key, ())}

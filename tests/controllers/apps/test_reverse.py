@@ -18,7 +18,7 @@ from controllers.core.zoneunit.parts import build_item
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from kube.errors import Forbidden
 from kube.objects import ObjectKey
-from tests.controllers.apps.caches import DELETING, NAMESPACE, Caches
+from tests.controllers.apps.caches import DELETING, NAMESPACE, Caches, store
 from zonemodel.field import Field
 from zonemodel.reverse import reverse_owner
 
@@ -26,6 +26,14 @@ DOMAIN = "2.0.192.in-addr.arpa"
 KEY, FORWARD = ObjectKey(NAMESPACE, "reverse"), ObjectKey(NAMESPACE, "zone")
 IN_REVERSE = {"zoneRef": {"name": "reverse"}, "name": "1", "a": None}
 POINTER = {**IN_REVERSE, "type": "PTR", "ptr": {"records": [{"target": "app.example.test"}]}}
+
+
+def grant(pattern: str = ".*", **more: Any) -> list[Any]:
+    return [{"namespaces": {"from": "All"}, "records": [{"name": {"pattern": pattern}, "types": ["PTR"]}], **more}]
+
+
+def addresses(*hosts: int) -> dict[str, Any]:
+    return {"a": {"addresses": [f"192.0.2.{each}" for each in hosts]}}
 
 
 class Zones(Caches):
@@ -43,7 +51,9 @@ class Zones(Caches):
         self.place(KEY, domainName=DOMAIN)
 
     def select(self, reverse: Any, **more: Any) -> None:
-        self.reverse = self.zone("reverse", spec={"domainName": DOMAIN, "reverse": reverse, **more})
+        self.reverse = self.zone(
+            "reverse", spec={"domainName": DOMAIN, "reverse": reverse, "allowedRecordSets": grant(), **more}
+        )
 
     def place(self, key: ObjectKey, provider: Any = None, **fields: Any) -> None:
         ref = key._asdict()
@@ -133,6 +143,53 @@ def test_only_its_tenant_and_the_owner_can_redirect_a_pointer(zones: Zones, riva
     zones.pointer("shop")
     zones.add("aaa", **rival)
     assert zones.outcome() == outcome
+
+
+@pytest.mark.parametrize(
+    ("grants", "outcome"),
+    [([], "3=mail"), (grant("2"), "2=app 3=mail"), (grant(maxRecordSets=1), "1=app 3=mail warn")],
+)
+def test_tenant_names_only_what_the_reverse_zone_grants(zones: Zones, grants: Any, outcome: str) -> None:
+    zones.select({}, allowedRecordSets=grants)
+    zones.add("app", addresses(*range(1, 100)), namespace="shop")
+    zones.add("mail", addresses(3))
+    assert zones.outcome() == outcome
+
+
+def test_budget_counts_planned_records_and_is_reused(zones: Zones) -> None:
+    zones.select({}, allowedRecordSets=grant(maxRecordSets=1))
+    zones.add("app", addresses(5), namespace="shop")
+    assert zones.outcome() == "5=app"
+    zones.add("next", addresses(2, 3), namespace="shop")
+    assert zones.outcome() == "warn", "although the cache does not show the first record"
+    zones.add("app", addresses(5), namespace="shop", **DELETING)
+    assert zones.outcome() == "2=next warn"
+
+
+def test_pointer_outlasts_a_lower_limit_and_unknown_labels_but_not_its_grant(zones: Zones) -> None:
+    zones.add("app", namespace="shop")
+    zones.pointer("shop")
+    zones.select({}, allowedRecordSets=grant(maxRecordSets=0, namespaces={"selector": {"matchLabels": {"ptr": "yes"}}}))
+    assert zones.outcome() == ""
+    for label, outcome in (("yes", ""), ("no", "delete")):
+        store(zones.context.namespaces, "shop", {}, namespace="", labels={"ptr": label})
+        assert zones.outcome() == outcome
+
+
+@pytest.mark.parametrize("holder", [NAMESPACE, "shop"])
+def test_another_zone_cannot_redirect_a_pointer(zones: Zones, holder: str) -> None:
+    zones.place(ObjectKey(NAMESPACE, "lab"), domainName="lab.test")
+    zones.add("app", namespace=holder)
+    zones.pointer(holder)
+    zones.add("x", {"zoneRef": {"name": "lab"}}, choice="prefer")
+    assert zones.outcome() == "1=app warn"
+    zones.add("app", namespace=holder, choice="never")
+    assert zones.outcome().startswith("1=x")
+
+
+def test_pointer_is_cached_for_a_day_at_most(zones: Zones) -> None:
+    zones.add("app", {"ttl": 2**31 - 1})
+    assert [each.record.spec.ttl for each in zones.planner.plan(zones.reverse).writes] == [86_400]
 
 
 def test_name_that_opts_out_keeps_its_address_from_other_tenants(zones: Zones) -> None:

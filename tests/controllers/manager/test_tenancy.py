@@ -13,7 +13,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONES
-from controllers.core.pattern import Pattern
+from controllers.api.pattern import Pattern
 from controllers.core.webhook.claims import MAX_PATTERN_INSTRUCTIONS, MAX_PATTERNS
 from controllers.core.webhook.provider import validate_provider
 from kube.objects import ObjectKey

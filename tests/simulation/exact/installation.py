@@ -63,6 +63,9 @@ def draw_installation(dice: Dice) -> Installation:
         model.view.tenancy.grants = [Grant(RIVAL, ((r".*", ("A",)),))]
     if "reverse" in options:
         model.reverse = Zone("reverse", "0.18.198.in-addr.arpa")
+        model.reverse.tenancy.grants = [
+            Grant(each, ((dice.pick(f"addresses of {each}", (".*", ".*[13579]")), ("PTR",)),)) for each in (SHOP, RIVAL)
+        ]
         # A Zone at another provider could be a private view if its domain has several.
         is_main_selected = main.provider == HOSTED or model.view is None
         model.forward = [main, *model.others] if is_main_selected else list(model.others)

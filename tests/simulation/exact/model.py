@@ -88,6 +88,7 @@ class Pointee:
     author: str
     choice: str
     ttl_s: int
+    zone: str
 
 
 class Observer(Protocol):
@@ -232,12 +233,22 @@ class Model:
             label = address.removeprefix(ADDRESS_PREFIX)
             if (label, "PTR") in reverse.content:
                 continue
-            allowed = _allowed_pointees(names, previous.get(address))
+            granted = [each for each in names if self._may_point(reverse, each.author, label)]
+            if not granted:
+                continue
+            allowed = _allowed_pointees(granted, previous.get(address))
             observed = observer.pointer_of(reverse, label)
             chosen = next((each for each in allowed if (each and each.name) == observed), allowed[0])
             if chosen is not None:
                 self.pointees[address] = chosen
                 reverse.content[label, "PTR"] = RRset(chosen.ttl_s, frozenset({chosen.name}))
+
+    def _may_point(self, reverse: Zone, author: str, label: str) -> bool:
+        if author in self.main.tenancy.unlabeled:
+            return False
+        return author == OWNER or any(
+            each.author == author and each.covers(label, "PTR") for each in reverse.tenancy.grants
+        )
 
     def _names_by_address(self) -> dict[str, list[Pointee]]:
         found: dict[str, list[Pointee]] = {}
@@ -247,7 +258,7 @@ class Model:
                 assert spec is not None
                 if claim.type != "A" or claim.name.startswith("*") or cut_above(zone.content, claim.name):
                     continue
-                name = Pointee(f"{zone.absolute(claim.name)}.", claim.author, claim.spec.pointer, spec.ttl_s)
+                name = Pointee(f"{zone.absolute(claim.name)}.", claim.author, claim.spec.pointer, spec.ttl_s, zone.name)
                 for address in (each for each in spec.values if each.startswith(ADDRESS_PREFIX)):
                     found.setdefault(address, []).append(name)
         return found
@@ -282,6 +293,9 @@ def _hides(own: Claim, included: Claim) -> bool:
 
 def _allowed_pointees(names: list[Pointee], previous: Pointee | None) -> list[Pointee | None]:
     """Return the names to which an address may point. None stands for no PTR record."""
+    wanted = {(each.zone, each.author) for each in names if each.choice != "never"}
+    if previous is not None and (previous.zone, previous.author) in wanted:
+        names = [each for each in names if each.zone == previous.zone]
     authors = {each.author for each in names}
     if any(each.author == OWNER and each.choice == "prefer" for each in names):
         authors = {OWNER}

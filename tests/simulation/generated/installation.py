@@ -21,7 +21,19 @@ from tests.simulation.cluster import (
 from tests.simulation.generated.dice import Dice
 from tests.simulation.generated.model import Model, Place, Record, Switch, Zone
 from tests.simulation.paths import SOURCES
-from tests.simulation.site import ANCHOR, FOREIGN, GRANTED_NAMES, HOSTED, PLATFORM, RIVAL, SHOP, TTL, Change, View
+from tests.simulation.site import (
+    ANCHOR,
+    FOREIGN,
+    GRANTED_NAMES,
+    HOSTED,
+    PLATFORM,
+    POINTER_GRANT,
+    RIVAL,
+    SHOP,
+    TTL,
+    Change,
+    View,
+)
 from tests.simulation.world import LOOPBACK
 
 PUBLIC: Final = Place(HOSTED, "")
@@ -280,6 +292,8 @@ def zone_manifest(cluster: Cluster, zone: Zone) -> Object:
     spec: Object = {}
     if "tenants" in zone.features:
         spec["allowedRecordSets"] = grants(SHOP, RIVAL, CAPPED)
+    if zone.domain.endswith(".in-addr.arpa"):
+        spec["allowedRecordSets"] = [POINTER_GRANT]
     if zone.parent is not None:
         spec["delegation"] = {"ttl": TTL}
     if zone.included is not None:

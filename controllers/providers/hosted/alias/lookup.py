@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from ipaddress import ip_address, ip_network
 from typing import Final
 
@@ -14,6 +14,7 @@ import dns.message
 import dns.rcode
 import dns.rdatatype
 
+from controllers.api.transfer_limit import MAX_TRANSFERABLE_RECORDS
 from controllers.probe.address import Address
 from controllers.probe.answer import MALFORMED, MAX_RECORDS, TOO_MANY, Answer, Question
 from controllers.probe.client import TIMEOUT_S, DnsClient
@@ -55,7 +56,9 @@ def failure(error: str) -> Lookups:
 def combine_families(lookups: Sequence[Lookup]) -> Lookups:
     """Combine the lookups for ADDRESS_TYPES. An empty answer is trusted only if the other family has addresses."""
     if any(each.addresses for each in lookups):
-        return dict(zip(ADDRESS_TYPES, lookups, strict=True))
+        # Whoever controls the target must not be able to stop the transfers of the alias's zone.
+        bounded = (replace(each, addresses=each.addresses[:MAX_TRANSFERABLE_RECORDS]) for each in lookups)
+        return dict(zip(ADDRESS_TYPES, bounded, strict=True))
     return failure(next((each.error for each in lookups if each.error), "it has no addresses"))
 
 

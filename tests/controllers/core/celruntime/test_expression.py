@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from controllers.api.pattern import Pattern
 from controllers.core.celruntime.expression import Bindings, CelFailure, Environment, Expression, ResultType
 from controllers.core.celruntime.shape import shape_from_schema
-from controllers.core.pattern import Pattern
 
 SCHEMA: Final[dict[str, Any]] = {
     "type": "object",

@@ -44,6 +44,13 @@ def test_replacement_of_a_delegation_controls_the_names_below_it(order: int) -> 
     assert not index.check(item("a www.sub A")).accepted
 
 
+@pytest.mark.parametrize("delegator", ["a", "team"])
+@pytest.mark.parametrize("author", ["a", "b", "team"])
+def test_glue_comes_only_from_the_delegator_or_the_owner(delegator: str, author: str) -> None:
+    index = OcclusionIndex(zone(), inputs(), [item(f"{delegator} sub NS")])
+    assert index.check(item(f"{author} ns.sub A")).accepted is (author in (delegator, "team"))
+
+
 def test_terminating_delegation_still_hides_the_names_below_it() -> None:
     index = OcclusionIndex(zone(), inputs(), [item("a sub NS", terminating=True)])
     assert not index.check(item("b www.sub A")).accepted
