@@ -24,7 +24,7 @@ from operations.access.update_keys import (
     find_server,
     is_dynamic,
     list_covered_records,
-    list_reverse_keys,
+    list_parts,
     read_credentials,
     read_key,
 )
@@ -63,7 +63,9 @@ def register(app: typer.Typer) -> None:
 
 def create_command(
     name: NameArgument,
-    zone: Annotated[str, typer.Option(metavar="[NAMESPACE/]ZONE", help="Name or domain of the Zone.")],
+    zones: Annotated[
+        list[str], typer.Option("--zone", metavar="[NAMESPACE/]ZONE", help="Name or domain of a Zone. Repeatable.")
+    ],
     acme: Annotated[
         bool, typer.Option("--acme", help="Allow only _acme-challenge TXT records, for each --name or the whole zone.")
     ] = False,
@@ -90,9 +92,7 @@ def create_command(
     ] = False,
     reverse_zones: Annotated[
         list[str] | None,
-        typer.Option(
-            "--reverse-zone", metavar="NETWORK|ZONE", help="Also create a key for this zone's PTR records. Repeatable."
-        ),
+        typer.Option("--reverse-zone", metavar="NETWORK|ZONE", help="Also allow this zone's PTR records. Repeatable."),
     ] = None,
     respond_when: Annotated[
         RespondWhen | None,
@@ -124,7 +124,7 @@ def create_command(
         raise typer.BadParameter(f"the key name {tsig_name(key)} {error}", param_hint="NAME")
     request = KeyRequest(
         key,
-        zone,
+        zones,
         names=names or (),
         types=types or (),
         acme=acme,
@@ -138,7 +138,7 @@ def create_command(
 
     async def create(client: Client) -> int:
         await _create_and_print(
-            client, request, chosen, await _choose_server(client, chosen, address, request.zone, request.key.namespace)
+            client, request, chosen, await _choose_server(client, chosen, address, zones[0], key.namespace)
         )
         return 0
 
@@ -148,7 +148,7 @@ def create_command(
 async def _create_and_print(client: Client, request: KeyRequest, output: KeyFormat, server: Address | None) -> None:
     created = await create_key(client, request)
     credentials = created.credentials
-    for each in (credentials.main, *credentials.reverse):
+    for each in (credentials.main, *credentials.parts):
         names, types = ",".join(each.key.spec.names), ",".join(each.key.spec.types)
         typer.echo(f"created UpdateKey {short_name(each.key.key)} for names {names} and types {types}", err=True)
     for warning in created.warnings:
@@ -263,7 +263,8 @@ async def _describe(client: Client, key: UpdateKey) -> list[str]:
         "Responds when": spec.respond_when.lower(),
         "Limits": f"{spec.max_records} records, {spec.requests_per_second} requests per second",
         "Secret": spec.secret_ref.name,
-        "Reverse keys": ", ".join(each.meta.name for each in await list_reverse_keys(client, key)),
+        "Part of": spec.part_of or "",
+        "Parts": ", ".join(f"{each.meta.name} ({each.spec.zone_ref.name})" for each in await list_parts(client, key)),
         "Record sets": f"{len(dynamic)} from dynamic updates",
     }
     lines = [f"{label + ':':15}{escape_line(value)}" for label, value in values.items() if value]
@@ -272,7 +273,7 @@ async def _describe(client: Client, key: UpdateKey) -> list[str]:
 
 
 def delete_command(name: NameArgument, *, flags: ConnectionFlags) -> None:
-    """Revoke a key, and delete the Secret and reverse keys that `key create` made with it. Its records are kept."""
+    """Revoke a key, and delete its parts for other zones and the Secret from `key create`. Its records are kept."""
     connection = flags.connect()
 
     async def delete(client: Client) -> int:

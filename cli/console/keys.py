@@ -49,7 +49,7 @@ async def _create(request: Request, zone: Manifest) -> Page:
         raise InputError("types", "a key for certificates can change only TXT records; leave this empty")
     wanted = KeyRequest(
         ObjectKey(namespace_for_records(request, zone), name),
-        str(ObjectKey.parse(zone)),
+        [str(ObjectKey.parse(zone)), *_split(request.field("zones"))],
         names=_split(request.field("names")),
         types=_split(request.field("types")),
         acme="acme" in request.form,

@@ -18,6 +18,9 @@ from zonemodel.records import MAX_LISTED_TYPES, MAX_TTL_S, RecordType
 
 UPDATE_KEYS: Final = ResourceRef(GROUP, VERSION, "updatekeys", "UpdateKey")
 
+MAX_KEY_ZONES: Final = 256
+"""The number of UpdateKeys that one credential can cover, including the one that it names."""
+
 DYNDNS_PATH: Final = "/nic/update"
 """The URL path that dyndns2 clients request."""
 
@@ -29,6 +32,8 @@ KEY_ANNOTATION: Final = f"{GROUP}/update-key"
 """The UpdateKey that last changed the RecordSet."""
 VALUES_ANNOTATION: Final = f"{GROUP}/update-values"
 """The UpdateKey and expiry time of each record."""
+NOTES_ANNOTATION: Final = f"{GROUP}/update-notes"
+"""The comments and spellings that a client of the PowerDNS API expects to read back."""
 UNDO_ANNOTATION: Final = f"{GROUP}/update-undo"
 """The undo log of an unfinished update. While it exists, changes to the namespace's dynamic RecordSets are not published."""
 
@@ -68,6 +73,14 @@ class UpdateKeySpec(Model):
     secret_ref: Annotated[
         KeySecretRef, Field(description="Secret in the same namespace that contains the TSIG secret.")
     ]
+    part_of: Annotated[
+        str | None,
+        Field(
+            max_length=253,
+            description="Name of an UpdateKey in the same namespace with the same secretRef. "
+            "Clients of that key can also use this one, so that one credential covers several zones.",
+        ),
+    ] = None
     algorithm: Annotated[Literal["hmac-sha256", "hmac-sha384", "hmac-sha512"], Field(description="TSIG algorithm.")] = (
         "hmac-sha256"
     )
@@ -149,6 +162,14 @@ class UpdateKeyStatus(Model):
 
 UpdateKey = ApiObject[UpdateKeySpec, UpdateKeyStatus]
 parse_update_key = make_parser(UpdateKeySpec, UpdateKeyStatus)
+
+
+def is_part_of(part: UpdateKey, key: UpdateKey) -> bool:
+    """Return whether the credential of `key` also covers another key of its namespace.
+
+    This grants nothing new: whoever has the shared Secret could use the other key's name instead.
+    """
+    return part.spec.part_of == key.meta.name != part.meta.name and part.spec.secret_ref == key.spec.secret_ref
 
 
 def uses_http(spec: Mapping[str, Any]) -> bool:

@@ -14,6 +14,7 @@ import yaml
 from controllers.api.update_key import DYNDNS_PATH, UpdateKey, tsig_name
 from operations.output.errors import CommandError
 from operations.read.classless import is_classless_zone
+from operations.read.values import REVERSE_SUFFIXES
 
 Address = tuple[str, int]
 _KEA_TIMEOUT_MS: Final = 2000
@@ -50,7 +51,7 @@ class ZoneKey:
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """A key, the keys for reverse zones that share its Secret, and what clients need to use them.
+    """A key, its parts for other zones, and what clients need to use them.
 
     Attributes:
         secret: The TSIG secret in base64.
@@ -60,7 +61,7 @@ class Credentials:
     """
 
     main: ZoneKey
-    reverse: tuple[ZoneKey, ...]
+    parts: tuple[ZoneKey, ...]
     secret: str = field(repr=False)
     password: str = field(default="", repr=False)
     api_password: str = field(default="", repr=False)
@@ -86,10 +87,7 @@ def format_key(output: KeyFormat, credentials: Credentials, server: Address | No
     values: dict[str, Any]
     match output:
         case KeyFormat.NSUPDATE:
-            statement = 'key "{}" {{\n\talgorithm {};\n\tsecret "{}";\n}};'
-            return "\n".join(
-                statement.format(each.name, algorithm, secret) for each in (credentials.main, *credentials.reverse)
-            )
+            return f'key "{name}" {{\n\talgorithm {algorithm};\n\tsecret "{secret}";\n}};'
         case KeyFormat.CERTBOT:
             values = {"server": host, "port": port, "name": name, "secret": secret, "algorithm": algorithm.upper()}
             values["sign_query"] = "true"
@@ -125,8 +123,9 @@ def require_kea_reverse_zone(domain: str) -> None:
 
 def _format_kea(credentials: Credentials, host: str, port: int) -> str:
     """Return a complete kea-dhcp-ddns.conf (Kea Administrator Reference Manual, "The DHCP-DDNS Server")."""
-
-    for each in credentials.reverse:
+    reverse = [each for each in credentials.parts if each.domain.endswith(REVERSE_SUFFIXES)]
+    forward = [each for each in credentials.parts if each not in reverse]
+    for each in reverse:
         require_kea_reverse_zone(each.domain)
 
     def domains(*keys: ZoneKey) -> dict[str, Any]:
@@ -135,13 +134,13 @@ def _format_kea(credentials: Credentials, host: str, port: int) -> str:
 
     keys = [
         {"name": each.name, "algorithm": each.key.spec.algorithm.upper(), "secret": credentials.secret}
-        for each in (credentials.main, *credentials.reverse)
+        for each in (credentials.main, *credentials.parts)
     ]
     settings = {
         "dns-server-timeout": _KEA_TIMEOUT_MS,
         "tsig-keys": keys,
-        "forward-ddns": domains(credentials.main),
-        "reverse-ddns": domains(*credentials.reverse),
+        "forward-ddns": domains(credentials.main, *forward),
+        "reverse-ddns": domains(*reverse),
     }
     return json.dumps({"DhcpDdns": settings}, indent=2)
 

@@ -9,9 +9,17 @@ from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
-from controllers.api.group import API_VERSION, GROUP, SECRETS, SERVICES
+from controllers.api.group import API_VERSION, SECRETS, SERVICES
 from controllers.api.managed_by import find_adoption_obstacle
-from controllers.api.update_key import DYNAMIC_LABEL, UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name
+from controllers.api.update_key import (
+    DYNAMIC_LABEL,
+    MAX_KEY_ZONES,
+    UPDATE_KEYS,
+    UpdateKey,
+    is_part_of,
+    parse_update_key,
+    tsig_name,
+)
 from kube import system
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, NotFound
@@ -31,8 +39,6 @@ from operations.read.views import server_group_of
 from zonemodel.hostname import CHALLENGE_LABEL
 from zonemodel.name import APEX, validate_host_name
 
-REVERSE_OF_ANNOTATION: Final = f"{GROUP}/reverse-of"
-"""Marks the key for a reverse zone. The value is the name of the key that it was created with."""
 NEEDS_ADOPTION: Final = "the key may not take over existing records"
 _MAX_NAMED_RECORDS: Final = 5
 _HEADER: Final = {"apiVersion": API_VERSION, "kind": UPDATE_KEYS.kind}
@@ -42,12 +48,13 @@ _HEADER: Final = {"apiVersion": API_VERSION, "kind": UPDATE_KEYS.kind}
 class KeyRequest:
     """The key to create. Zones are given as on the command line, and empty `names` or `types` allow all.
 
-    With `acme`, `names` are those of the certificates. Each of `reverse_zones` gets its own key, for PTR and DHCID.
+    With `acme`, `names` are those of the certificates. Each zone gets an UpdateKey, and the later ones are part of
+    the first. Those of `reverse_zones` allow only PTR and DHCID.
     `dyndns` and `dhcp` narrow the default types to those that such a client needs. `powerdns` adds an API key.
     """
 
     key: ObjectKey
-    zone: str
+    zones: Sequence[str]
     names: Sequence[str] = ()
     types: Sequence[str] = ()
     acme: bool = False
@@ -69,14 +76,47 @@ class CreatedKey:
 
 async def create_key(client: Client, request: KeyRequest) -> CreatedKey:
     """Create the UpdateKeys of a request and their Secret, or nothing. Raises CommandError or KubeError."""
-    if request.powerdns and request.reverse_zones:
-        raise CommandError("an API key is for one zone", "create another key for the reverse zone")
     warnings: list[str] = []
-    zone, domain = await _find_zone(client, request.zone, request.key.namespace, warnings)
-    scope = _build_scope(request, domain)
-    if absolute := [each for each in scope["names"] if f".{each}".endswith(f".{domain}")]:
-        raise CommandError(f"the names must be relative to {domain}, with @ for the apex; got {absolute[0]}")
-    manifests, domains = [_build_manifest(request, request.key.name, zone, scope)], [domain]
+    planned = [
+        *await _plan_forward_keys(client, request, warnings),
+        *await _plan_reverse_keys(client, request, warnings),
+    ]
+    domains = [domain for domain, _ in planned]
+    if len(domains) > MAX_KEY_ZONES:
+        raise CommandError(f"a key can cover {MAX_KEY_ZONES} zones, got {len(domains)}", "create several keys")
+    if repeated := [each for each in domains if domains.count(each) > 1]:
+        raise CommandError(f"{repeated[0]} is given twice", "a key can cover only one view of a domain")
+
+    entries = {"secret": b64encode(system.token_bytes(32)).decode()}
+    if request.dyndns:  # Many routers allow only 32 letters and digits.
+        entries["password"] = system.token_hex(16)
+    if request.powerdns:
+        entries["api-password"] = system.token_hex(32)
+    keys = await _create_objects(client, [manifest for _, manifest in planned], entries)
+    for key in keys:
+        warnings += await describe_locked_records(client, key)
+    warnings += await find_key_warnings(client, http=request.dyndns or request.powerdns)
+    main, *parts = map(ZoneKey, keys, domains)
+    password, api_password = entries.get("password", ""), entries.get("api-password", "")
+    url = (await read_switches(client)).client_url
+    return CreatedKey(Credentials(main, tuple(parts), entries["secret"], password, api_password, url), warnings)
+
+
+async def _plan_forward_keys(client: Client, request: KeyRequest, warnings: list[str]) -> list[tuple[str, Manifest]]:
+    """Return the domain and the UpdateKey for each of `request.zones`."""
+    planned = []
+    for number, text in enumerate(request.zones, start=1):
+        zone, domain = await _find_zone(client, text, request.key.namespace, warnings)
+        scope = _build_scope(request, domain)
+        if absolute := [each for each in scope["names"] if f".{each}".endswith(f".{domain}")]:
+            raise CommandError(f"the names must be relative to {domain}, with @ for the apex; got {absolute[0]}")
+        name = request.key.name + (f"-zone-{number}" if number > 1 else "")
+        planned.append((domain, _build_manifest(request, name, zone, scope)))
+    return planned
+
+
+async def _plan_reverse_keys(client: Client, request: KeyRequest, warnings: list[str]) -> list[tuple[str, Manifest]]:
+    planned = []
     texts = [each for text in request.reverse_zones for each in _expand_network(text)]
     for number, text in enumerate(dict.fromkeys(texts), start=1):
         zone, domain = await _find_zone(client, text, request.key.namespace, warnings)
@@ -89,24 +129,8 @@ async def create_key(client: Client, request: KeyRequest) -> CreatedKey:
                 cli_fix="give --reverse-zone a network such as 192.0.2.0/24",
             )
         name = f"{request.key.name}-reverse" + (f"-{number}" if number > 1 else "")
-        manifest = _build_manifest(request, name, zone, {"names": ["*"], "types": ["PTR", "DHCID"]})
-        manifest["metadata"]["annotations"] = {REVERSE_OF_ANNOTATION: request.key.name}
-        manifests.append(manifest)
-        domains.append(domain)
-
-    entries = {"secret": b64encode(system.token_bytes(32)).decode()}
-    if request.dyndns:  # Many routers allow only 32 letters and digits.
-        entries["password"] = system.token_hex(16)
-    if request.powerdns:
-        entries["api-password"] = system.token_hex(32)
-    keys = await _create_objects(client, manifests, entries)
-    for key in keys:
-        warnings += await describe_locked_records(client, key)
-    warnings += await find_key_warnings(client, http=request.dyndns or request.powerdns)
-    main, *reverse = map(ZoneKey, keys, domains)
-    password, api_password = entries.get("password", ""), entries.get("api-password", "")
-    url = (await read_switches(client)).client_url
-    return CreatedKey(Credentials(main, tuple(reverse), entries["secret"], password, api_password, url), warnings)
+        planned.append((domain, _build_manifest(request, name, zone, {"names": ["*"], "types": ["PTR", "DHCID"]})))
+    return planned
 
 
 def _build_scope(request: KeyRequest, domain: str) -> dict[str, Any]:
@@ -135,6 +159,8 @@ def _build_manifest(request: KeyRequest, name: str, zone: ObjectKey, scope: dict
     if error := validate_host_name(tsig_name(key)):
         raise CommandError(f"the key name {tsig_name(key)} {error}")
     spec = {"zoneRef": zone._asdict(), "secretRef": {"name": f"{request.key.name}-tsig"}, **scope}
+    if key != request.key:
+        spec["partOf"] = request.key.name
     if request.powerdns:
         spec["powerdns"] = {}
     if request.adopt:
@@ -226,10 +252,10 @@ async def read_key(client: Client, key: ObjectKey) -> UpdateKey:
     return parse_required(parse_update_key, await client.get(UPDATE_KEYS, namespace=key.namespace, name=key.name))
 
 
-async def list_reverse_keys(client: Client, key: UpdateKey) -> list[UpdateKey]:
-    """Return the keys for reverse zones that were created with a key."""
+async def list_parts(client: Client, key: UpdateKey) -> list[UpdateKey]:
+    """Return the keys for other zones that a key's credential covers."""
     keys = parse_each(parse_update_key, (await client.list(UPDATE_KEYS, namespace=key.meta.namespace)).items)
-    return [each for each in keys if each.meta.annotations.get(REVERSE_OF_ANNOTATION) == key.meta.name]
+    return [each for each in keys if is_part_of(each, key)]
 
 
 async def read_credentials(client: Client, name: ObjectKey) -> Credentials:
@@ -244,7 +270,7 @@ async def read_credentials(client: Client, name: ObjectKey) -> Credentials:
         return escape_line(b64decode(data[entry]).decode(errors="replace").strip())
 
     zone_keys = []
-    for each in (key, *await list_reverse_keys(client, key)):
+    for each in (key, *await list_parts(client, key)):
         zone = each.spec.zone_ref.resolve_key(name.namespace)
         zone_keys.append(ZoneKey(each, (await _find_zone(client, str(zone), name.namespace, []))[1]))
     password = read_entry(key.spec.dyndns.password_key) if key.spec.dyndns else ""
@@ -254,9 +280,9 @@ async def read_credentials(client: Client, name: ObjectKey) -> Credentials:
 
 
 async def delete_key(client: Client, name: ObjectKey) -> list[ObjectKey]:
-    """Delete a key, those for its reverse zones and its Secret if it owns it. Return the deleted keys."""
+    """Delete a key, its parts and its Secret if it owns it. Return the deleted keys."""
     key = await read_key(client, name)
-    keys = [*await list_reverse_keys(client, key), key]
+    keys = [*await list_parts(client, key), key]
     for each in keys:
         await client.delete(UPDATE_KEYS, namespace=name.namespace, name=each.meta.name, uid=each.meta.uid)
     with suppress(NotFound, Forbidden):  # Garbage collection would be too late for an immediate `key create`.

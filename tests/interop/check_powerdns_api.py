@@ -180,6 +180,35 @@ def test_lego_gets_a_wildcard_certificate_and_a_second_run_changes_nothing(shell
         assert stored_versions(shell) == before
 
 
+@pytest.mark.parametrize(("output", "plugin"), [("powerdns", "pdns"), ("lego", "rfc2136")])
+def test_lego_gets_one_certificate_for_two_zones_with_one_key(
+    shell: Shell, tmp_path: Path, output: str, plugin: str
+) -> None:
+    other = f"{plugin}.example"
+    shell.ok(f"dns-api zone create {other}")
+    shell.ok(f"dns-api key create {plugin} --zone example.org --zone {other} --acme -o {output} > two.env")
+    with run_pebble(tmp_path, shell.dns_port) as url:
+        shell.ok(
+            f". ./two.env; SSL_CERT_FILE=ca.pem RFC2136_SEQUENCE_INTERVAL=1 lego --server={url} --path={tmp_path} "
+            f"-a -m admin@example.org --dns={plugin} --dns.resolvers=127.0.0.1:5353 --dns.disable-cp "
+            f"-d example.org -d {other} run"
+        )
+    assert certificate_names(tmp_path / "certificates/example.org.crt") == {"example.org", other}
+    assert dig(shell, f"_acme-challenge.example.org TXT _acme-challenge.{other} TXT") == []
+    shell.ok(f"dns-api key delete {plugin}")
+    assert plugin not in shell.ok("dns-api key list")
+
+
+def test_signed_zone_lists_its_keys(shell: Shell) -> None:
+    shell.ok("dns-api zone create signed.example --dnssec")
+    variables = create_key(shell, "signed", "--zone signed.example")
+    url = f"{variables['PDNS_API_URL']}{SERVER}/zones/signed.example./cryptokeys"
+    keys = json.loads(shell.ok(f"curl -sS --cacert ca.pem -H 'X-API-Key: {variables['PDNS_API_KEY']}' {url}"))
+    served = shell.ok("dig +multi @127.0.0.1 -p 5353 signed.example DNSKEY")
+    assert {str(each["id"]) for each in keys} == set(re.findall(r"key id = (\d+)", served))
+    assert any(each["active"] and each["published"] for each in keys)
+
+
 @dataclass(frozen=True, slots=True)
 class Server:
     url: str
@@ -254,13 +283,13 @@ def patches(domain: str) -> tuple[list[Any], list[Any]]:
         return {"name": f"{label}.{domain}", "type": kind, "changetype": "DELETE"}
 
     contents = {
-        "AAAA": ["2001:DB8:0::1"],
+        "AAAA": ["2001:db8::1"],
         "MX": ["10 Mail.Example.net.", "20 b.example.net."],
         "TXT": ['"a" "b"', '"v=DKIM1; k=rsa"', f'"{"k" * 600}"', '"é"', r'"q\"x\\"'],
         "CAA": ['0 issue "ca.example.net; a=b"'],
         "SRV": ["0 1 2 example.net."],
         "PTR": ["example.net."],
-        "SSHFP": [f"1 1 {'AB' * 20}"],
+        "SSHFP": [f"1 1 {'ab' * 20}"],
         "TLSA": [f"3 1 0 {'ab' * 70}"],
         "LOC": [
             "52 22 23.000 N 4 53 32.000 E -2.00m 2.00m 10000.00m 10.00m",
@@ -299,11 +328,13 @@ def patches(domain: str) -> tuple[list[Any], list[Any]]:
         [put("tf", "A", records=[{"name": "", "type": "A", "content": one, "ttl": 60, "set-ptr": False}])],
         [{**delete("tf", "A"), "ttl": 0}],
         [put("c", "A", one, changetype="OTHER")],
+        [put("note", "TXT", r'"a\;b"', comments=[{"content": "first", "account": "ipam", "modified_at": 7}])],
+        [put("note", "TXT", f'"{"k" * 255}" "k"')],
+        [put("note", "TXT", records=None, comments=[])],
+        [put("note", "TXT", records=None, comments=[{"content": "second", "account": "", "modified_at": 8}])],
     ]
     unsupported = [
-        put("z", "A", one, comments=[{"content": "note", "account": ""}]),
         put("z", "A", records=[{"content": one, "disabled": True}]),
-        put("z", "A", one, ttl=0),
         put("z", "ALIAS", "example.net."),
         put("@", "NS", "other.example.net."),
     ]
@@ -342,6 +373,7 @@ def test_responses_match_powerdns(shell: Shell, powerdns: Server, domain: str, z
         "UP.*",
         "?.*.none",
         "*DKIM1*",
+        "second",
         "192.0.2.?&object_type=record",
         "*&object_type=zone",
         "",

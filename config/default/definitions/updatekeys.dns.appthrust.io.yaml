@@ -71,6 +71,11 @@ spec:
                     type: string
                     description: Entry that contains the base64 text of at least 16 random bytes.
                     default: secret
+              partOf:
+                type: string
+                description: Name of an UpdateKey in the same namespace with the same secretRef. Clients of that key can also
+                  use this one, so that one credential covers several zones.
+                maxLength: 253
               algorithm:
                 type: string
                 description: TSIG algorithm.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import groupby
@@ -20,7 +20,15 @@ from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION, UpdateKey
 from controllers.api.zone_unit import ZoneUnit
 from controllers.apps.update.keys import KeyStore
 from controllers.apps.update.message import Record, RejectedError
-from controllers.apps.update.plan import Changes, RRsetKey, check_prerequisites, plan_updates, require_exact_result
+from controllers.apps.update.notes import Comments
+from controllers.apps.update.plan import (
+    Changes,
+    RRsetKey,
+    check_prerequisites,
+    plan_comments,
+    plan_updates,
+    require_exact_result,
+)
 from controllers.apps.update.publication import Progress, find_progress
 from controllers.apps.update.timing import BRIEF_WAIT_S, PENDING_WAIT_S, RETRY_S, TIMEOUT_S
 from controllers.apps.update.view import (
@@ -55,12 +63,14 @@ class Update:
 
     Attributes:
         exact: Whether the update fails instead of skipping records. See `require_exact_result`.
+        comments: The new comments of RRsets. All others keep theirs.
     """
 
     key: UpdateKey
     prerequisites: list[Record]
     records: list[Record]
     exact: bool = False
+    comments: Mapping[RRsetKey, Comments] = field(default_factory=dict)
     result: asyncio.Future[RejectedError | None] = field(default_factory=asyncio.Future)
     ignored: set[Record] = field(default_factory=set)
     received_at: float = field(default_factory=system.monotonic)
@@ -202,6 +212,7 @@ class UpdateReconciler:
             planned = plan_updates(update.records, view.node, key, math.ceil(system.time()), update.ignored.add)
             if update.exact:
                 require_exact_result(update.records, view.node, planned)
+            planned |= plan_comments(update.comments, view.node, planned, key, int(system.time()))
             view.stage(planned, key)
         except RejectedError as error:
             return error
@@ -348,7 +359,8 @@ def _scopes_for_key(change: Change[UpdateKey]) -> Iterator[Scope]:
 
 
 def _touched_by(updates: list[Update]) -> set[RRsetKey]:
-    return {(record.name or "", record.rdtype) for update in updates for record in update.records}
+    written = {(record.name or "", record.rdtype) for update in updates for record in update.records}
+    return written.union(*(update.comments for update in updates))
 
 
 def _fail(batch: list[Update], error: RejectedError) -> None:

@@ -153,8 +153,10 @@ class UpdateGateway:
             fields["key"] = tsig_name(key.key)  # Until here, the name could be a password that lacks its prefix.
             async with self._keys.admit(cost, key):
                 key = await self._confirm_password(key, matches)
-                apply = partial(self._replace_once, key, request.client)
-                return await ApiCall(request, key, self._context, self._scheduler, apply).run()
+                confirm = partial(self._confirm_part, key, matches)
+                apply = partial(self._replace_once, request.client)
+                keys = {domain: each for domain, each in self._keys.by_domain(key).items() if each.spec.powerdns}
+                return await ApiCall(request, key, keys, self._context, self._scheduler, confirm, apply).run()
         except (RejectedError, KubeError) as error:
             self.log_rejection(request.client, str(error), **fields)
             return ApiResponse.rejection(_as_rejection(error))
@@ -173,9 +175,21 @@ class UpdateGateway:
         """Authenticate it again without caches, so that revocation is immediate. Return the current key."""
         return _require_match(await self._keys.read_current(key), matches)
 
+    async def _confirm_part(self, key: UpdateKey, matches: Callable[[Credentials], bool], part: UpdateKey) -> UpdateKey:
+        """Do the same for a part of a key that has just been confirmed."""
+        return key if part is key else await self._confirm_password(part, matches)
+
+    async def _confirm_signature(self, request: Request, key: UpdateKey, part: UpdateKey) -> UpdateKey:
+        """Verify a request for the key that it names and for the part that it uses. Return the current part."""
+        if part is not key:
+            await self._keys.confirm(request, key)
+        return await self._keys.confirm(request, part)
+
     async def _update_host(self, key: UpdateKey, request: AddressRequest, hostname: str) -> HostResult:
         log = self._log.bind(key=tsig_name(key.key), hostname=hostname, client=request.client, protocol="dyndns2")
         try:
+            matches = partial(Credentials.has_password, password=request.password)
+            key = await self._confirm_part(key, matches, self._keys.for_name(key, hostname))
             view = ZoneView(self._context, Scope.of(key))
             records = plan_addresses(view, key, hostname, request.addresses)
             if not records:
@@ -188,20 +202,21 @@ class UpdateGateway:
         log.info("update applied", records=_describe(records))
         return HostResult(Code.GOOD, request.addresses)
 
-    async def _replace_once(self, key: UpdateKey, client: str, records: list[Record]) -> None:
+    async def _replace_once(self, client: str, update: Update) -> None:
         """Apply the update of an API request. Raises RejectedError."""
         self._require_ready()
-        result = self._tasks.create_task(self._replace(key, client, records))
+        result = self._tasks.create_task(self._replace(client, update))
         await _wait_for_update(result)
         if rejection := result.result():
             raise rejection
 
-    async def _replace(self, key: UpdateKey, client: str, records: list[Record]) -> RejectedError | None:
+    async def _replace(self, client: str, update: Update) -> RejectedError | None:
+        key, records = update.key, update.records
         log = self._log.bind(key=tsig_name(key.key), client=client, protocol="powerdns", records=_describe(records))
         try:
             view = ZoneView(self._context, Scope.of(key))
             log = log.bind(zone=view.zone.spec.domain_name)
-            await self._apply(view, Update(key, [], records, exact=True))
+            await self._apply(view, update)
         except Exception as error:  # noqa: BLE001 - one update must not stop the gateway
             return _log_failure(log, error)
         log.info("update applied")
@@ -212,6 +227,8 @@ class UpdateGateway:
         validate_updates(update.records)
         for record in update.records:
             view.authorize(update.key, record.name or "", record.rdtype)
+        for name, code in update.comments:
+            view.authorize(update.key, name, code)
         self._reconciler.submit(update)
         if rejection := await update.result:
             raise rejection
@@ -227,12 +244,14 @@ class UpdateGateway:
             if (request.opcode, request.rdtype) != (dns.opcode.QUERY, RdataType.SOA):
                 raise RejectedError("The request is not signed.")
             return _answer(request, self._find_zone(request, group), None)
-        if not self._is_in_group(Scope.of(key).zone, group):
+        # The rate limit and the replay log stay with the key that the signature names.
+        part = self._keys.for_name(key, request.name.to_text())
+        if not self._is_in_group(Scope.of(part).zone, group):
             raise RejectedError("The key's zone is in another server group. Send the request to its name servers.")
         if request.opcode == dns.opcode.UPDATE:
-            return [await self._update_once(request, key, client)]
+            return [await self._update_once(request, key, part, client)]
         self._keys.limit_rate(request.opcode, key)
-        key = await self._keys.confirm(request, key)
+        key = await self._confirm_signature(request, key, part)
         view = ZoneView(self._context, Scope.of(key))
         await view.load_header()
         return _answer(request, view, key)
@@ -261,17 +280,20 @@ class UpdateGateway:
                         return ZoneView(self._context, Scope.of(key))
         raise RejectedError("No zone accepts updates for this name.")
 
-    async def _update_once(self, request: Request, key: UpdateKey, client: str) -> bytes:
+    async def _update_once(self, request: Request, key: UpdateKey, part: UpdateKey, client: str) -> bytes:
         """Apply an update. A retransmission or replay gets the result of the original."""
         signature = Signature(request.tsig.time_signed, digest(request.tsig.mac))
-        result = self._keys.replay_log(key).find(signature) or self._start_update(request, key, signature, client)
+        earlier = self._keys.replay_log(key).find(signature)
+        result = earlier or self._start_update(request, key, part, signature, client)
         await _wait_for_update(result)
         failure = result.result()
         if failure is POSSIBLE_REPLAY:
             raise failure.to_error()  # Nothing has logged this one yet.
         return request.reply() if failure is None else request.reject(failure.to_error())
 
-    def _start_update(self, request: Request, key: UpdateKey, signature: Signature, client: str) -> Result:
+    def _start_update(
+        self, request: Request, key: UpdateKey, part: UpdateKey, signature: Signature, client: str
+    ) -> Result:
         self._require_ready()
         replay_log = self._keys.replay_log(key)
         try:
@@ -281,17 +303,17 @@ class UpdateGateway:
             # The reconcile saves the log. A write for every throttled update would defeat the rate limit.
             self._reconciler.controller.queue.add_after(Scope.of(key), RETRY_S)
             raise
-        result = self._tasks.create_task(self._update(request, key, client))
+        result = self._tasks.create_task(self._update(request, key, part, client))
         replay_log.add(signature, result)
         return result
 
-    async def _update(self, request: Request, key: UpdateKey, client: str) -> Failure | None:
+    async def _update(self, request: Request, key: UpdateKey, part: UpdateKey, client: str) -> Failure | None:
         """Apply and log an update."""
         log = self._log.bind(key=tsig_name(key.key), zone=request.name.to_text(True), client=client)
         try:
             # The signature is stored first, so that no crash or failure lets the update be evaluated twice.
             await self._keys.save_replay_log(key)
-            key = await self._keys.confirm(request, key)
+            key = await self._confirm_signature(request, key, part)
             if request.rdtype != RdataType.SOA:
                 raise RejectedError("The zone section must have type SOA.", Rcode.FORMERR)
             view = ZoneView(self._context, Scope.of(key))

@@ -20,7 +20,7 @@ from dns.rcode import Rcode
 
 from controllers.api.condition import Condition, ConditionStatus, ConditionType, merge_conditions, with_health
 from controllers.api.group import SECRETS
-from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name
+from controllers.api.update_key import MAX_KEY_ZONES, UPDATE_KEYS, UpdateKey, is_part_of, parse_update_key, tsig_name
 from controllers.apps.update.future_signatures import FutureSignatures
 from controllers.apps.update.message import RateLimitedError, RejectedError, Request
 from controllers.apps.update.replay import REPLAY_WINDOW_S, ReplayLog
@@ -34,7 +34,7 @@ from kube.informer import Change, Informer
 from kube.objects import ObjectKey
 from kube.ratelimit import TokenBucket
 from kube.timestamp import format_time, utc_now
-from zonemodel.name import to_wire
+from zonemodel.name import is_at_or_below, to_wire
 
 MIN_SECRET_BYTES: Final = 16
 MIN_PASSWORD_BYTES: Final = 16
@@ -43,6 +43,7 @@ SECRET_CACHE_S: Final = 1.0
 """Forged requests cause at most one Secret read per key in this time."""
 RECHECK_S: Final = {True: 60.0, False: 5.0}
 """The interval between status checks of an accepted and a rejected key. Secrets are not watched."""
+_PART_INDEX: Final = "update/part-of"
 
 _log = structlog.get_logger(__name__)
 
@@ -130,6 +131,7 @@ class KeyStore:
         self.informer = Informer(context.client, UPDATE_KEYS, parse_update_key)
         self.informer.add_index(SCOPE_INDEX, lambda key: (Scope.of(key),))
         self.informer.add_index(ZONE_INDEX, lambda key: (Scope.of(key).zone,))
+        self.informer.add_index(_PART_INDEX, lambda key: [ObjectKey(key.meta.namespace, key.spec.part_of or "")])
         self.informer.subscribe(self._on_change)
 
     def state(self, key: UpdateKey) -> KeyState:
@@ -182,6 +184,37 @@ class KeyStore:
     def find(self, key_name: str) -> UpdateKey | None:
         name, _, namespace = key_name.lower().rpartition(".")
         return self.informer.get(ObjectKey(namespace, name))
+
+    def by_domain(self, key: UpdateKey) -> dict[str, UpdateKey]:
+        """Return a key and its parts by the domain of their Zones, without those that cannot use their Zone.
+
+        Raises:
+            RejectedError: There are too many, or a request could not say which of two it is for.
+        """
+        parts = self.informer.by_index(_PART_INDEX, key.key)
+        if len(parts) >= MAX_KEY_ZONES:
+            raise RejectedError(f"The key covers more than {MAX_KEY_ZONES} zones. Remove spec.partOf from some keys.")
+        found: dict[str, UpdateKey] = {}
+        for each in (key, *(part for part in parts if is_part_of(part, key))):
+            try:
+                domain = ZoneView(self._context, Scope.of(each)).zone.spec.domain_name
+            except RejectedError:
+                continue
+            if domain in found:
+                raise RejectedError(f"UpdateKeys {found[domain].key} and {each.key} are both for {domain}. Delete one.")
+            found[domain] = each
+        return found
+
+    def for_name(self, key: UpdateKey, name: str) -> UpdateKey:
+        """Return the part of a key whose zone is the closest above an absolute name, or else the key itself.
+
+        The caller must authenticate the request for that part too. Raises RejectedError.
+        """
+        if not self.informer.keys_by_index(_PART_INDEX, key.key):
+            return key
+        keys, name = self.by_domain(key), name.lower().removesuffix(".")
+        enclosing = [domain for domain in keys if is_at_or_below(name, domain)]
+        return keys[max(enclosing, key=len)] if enclosing else key
 
     async def authenticate(self, request: Request) -> UpdateKey:
         """Verify a signature with cached data. Raises RejectedError or KubeError."""
@@ -320,7 +353,16 @@ class KeyStore:
         for protocol, password in passwords:
             if protocol and not password:
                 return "InvalidSecret", f'The entry "{protocol.password_key}" of Secret {ref.name} must be {expected}.'
-        return "Accepted", f"Clients must use the key name {tsig_name(key.key)}."
+        return "Accepted", self._describe_names(key)
+
+    def _describe_names(self, key: UpdateKey) -> str:
+        usage = f"Clients must use the key name {tsig_name(key.key)}"
+        if key.spec.part_of is None:
+            return f"{usage}."
+        whole = self.informer.get(ObjectKey(key.meta.namespace, key.spec.part_of))
+        if whole is None or not is_part_of(key, whole):
+            return f"{usage}, because spec.partOf names no other UpdateKey with the same secretRef."
+        return f"{usage} or {tsig_name(whole.key)}."
 
     async def _read_credentials(self, key: UpdateKey) -> Credentials:
         try:

@@ -61,6 +61,8 @@ class Record:
     rdata: bytes
     canonical: bytes = field(default=b"", compare=False)
     """The canonical form of `rdata`, if the parser has computed it already."""
+    text: str = field(default="", compare=False)
+    """The record as a client of the PowerDNS API wrote it, unless that is its usual spelling."""
 
 
 def relative_name(name: dns.name.Name, origin: dns.name.Name) -> str | None:

@@ -14,6 +14,7 @@ from dns.rdatatype import RdataType
 
 from controllers.api.update_key import UpdateKey
 from controllers.apps.update.message import Record, RejectedError
+from controllers.apps.update.notes import Comments
 from zonemodel.hostname import CHALLENGE_LABEL
 from zonemodel.name import APEX
 from zonemodel.records import MAX_TTL_S, RecordType
@@ -24,11 +25,15 @@ _PROTECTED: Final = ((APEX, RdataType.SOA), (APEX, RdataType.NS))
 
 
 class Value(NamedTuple):
-    """One record, the UpdateKey that added it, and the Unix time at which it expires (0 for never)."""
+    """One record, the UpdateKey that added it, and the Unix time at which it expires (0 for never).
+
+    `text` is that of `Record`.
+    """
 
     rdata: bytes
     key: str = ""
     expires_at: int = 0
+    text: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +53,7 @@ class Content:
     read_only: bool = field(default=False, compare=False)
     adoptable: bool = field(default=False, compare=False)
     generated: bool = field(default=False, compare=False)
+    comments: Comments = ()
 
     @property
     def rdatas(self) -> set[bytes]:
@@ -57,7 +63,7 @@ class Content:
     def without(self, rdatas: Iterable[bytes]) -> Content:
         removed = set(rdatas)
         values = {rdata: value for rdata, value in self.values.items() if rdata not in removed}
-        return replace(self, ttl=self.ttl if values else 0, values=values)
+        return replace(self, values=values) if values else replace(self, ttl=0, values={}, comments=())
 
 
 EMPTY: Final = Content()
@@ -148,7 +154,7 @@ def plan_updates(
         if _is_ignored(record, nodes[name]):
             on_ignored(record)
         elif record.rdclass == IN:
-            _add(record, nodes[name], Value(record.rdata, key.meta.name, _expiry(record, key, now_s)))
+            _add(record, nodes[name], Value(record.rdata, key.meta.name, _expiry(record, key, now_s), record.text))
         else:
             _delete(record, nodes[name])
 
@@ -164,8 +170,38 @@ def plan_updates(
                 continue
             if not adopts:
                 _require_managed(name, code, old)
-            changes[name, code] = Content(new.ttl, new.values, key.meta.name)
+            changes[name, code] = Content(
+                new.ttl, new.values, key.meta.name, comments=old.comments if new.values else ()
+            )
     return changes
+
+
+def plan_comments(
+    requested: Mapping[RRsetKey, Comments], read: NodeReader, planned: Changes, key: UpdateKey, now_s: int
+) -> Changes:
+    """Return the changes that replace the comments of RRsets, on top of the `planned` ones. Raises RejectedError."""
+    changes: Changes = {}
+    for (name, code), comments in requested.items():
+        old = planned.get((name, code), read(name).get(code, EMPTY))
+        dated = _with_times(comments, old.comments, now_s)
+        # Many clients always send an empty list, also when they only repeat records that they may not change.
+        if dated == old.comments or (old.read_only and not comments):
+            continue
+        if not (old.adoptable and key.spec.adopt):
+            _require_managed(name, code, old)
+        if not old.values:
+            raise RejectedError(f"{name} {type_name(code)} has no records to comment on. Send them with the comment.")
+        changes[name, code] = Content(old.ttl, old.values, key.meta.name, comments=dated)
+    return changes
+
+
+def _with_times(comments: Comments, previous: Comments, now_s: int) -> Comments:
+    """Date the comments that have no time. A repeated one keeps its time, so that it causes no write."""
+    times = {(each.content, each.account): each.modified_at for each in previous}
+    return tuple(
+        each._replace(modified_at=each.modified_at or times.get((each.content, each.account), now_s))
+        for each in comments
+    )
 
 
 def require_exact_result(updates: Iterable[Record], read: NodeReader, changes: Changes) -> None:
@@ -262,11 +298,13 @@ def _expiry(record: Record, key: UpdateKey, now_s: int) -> int:
 
 def _is_unchanged(old: Content, new: Content, *, adopts: bool) -> bool:
     if not old.read_only:
-        return new == old  # This includes the key and expiry time, so adding a challenge again extends its life.
+        # The values include the key and expiry time, so adding a challenge again extends its life.
+        return (old.ttl, old.values) == (new.ttl, new.values)
     if not old.values:
         return new is old  # An alias looks empty, but deleting it is a change.
-    if adopts:  # A client that reads its records back also needs a change of case to be applied.
-        return (old.ttl, old.rdatas) == (new.ttl, new.rdatas)
+    if adopts:  # A client that reads its records back also needs a change of spelling to be applied.
+        is_respelled = any(each.text for each in new.values.values()) and old.values != new.values
+        return (old.ttl, old.rdatas) == (new.ttl, new.rdatas) and not is_respelled
     return (old.ttl, old.values.keys()) == (new.ttl, new.values.keys())
 
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import fnmatch
 import re
-from collections.abc import Awaitable, Callable, Iterator, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 from typing import Any, Final, TypeVar
 from urllib.parse import parse_qsl, unquote
@@ -20,14 +20,16 @@ from dns.rcode import Rcode
 from dns.rdatatype import RdataType
 
 from controllers.api.update_key import UpdateKey
-from controllers.apps.update.message import RateLimitedError, Record, RejectedError, relative_name
+from controllers.apps.update.controller import Update
+from controllers.apps.update.message import RateLimitedError, RejectedError, relative_name
 from controllers.apps.update.plan import Content, RRsetKey, type_name
 from controllers.apps.update.powerdns_content import format_content
 from controllers.apps.update.powerdns_openapi import OPENAPI
-from controllers.apps.update.powerdns_patch import order_update, parse_name, parse_patch, parse_type
+from controllers.apps.update.powerdns_patch import NewComments, order_update, parse_name, parse_patch, parse_type
 from controllers.apps.update.view import Scope, UpdateContext, ZoneView
 from kube import system
 from kube.fairness import TIME_SLICE_S, FairScheduler
+from kube.text import format_list
 from zonemodel.name import APEX
 
 T = TypeVar("T")
@@ -101,27 +103,37 @@ class ApiResponse:
 
 @dataclass(frozen=True, slots=True)
 class ApiCall:
-    """An authenticated request. `apply` performs a dynamic update with its key, and raises RejectedError."""
+    """An authenticated request.
+
+    Attributes:
+        key: The key that the request names or, after `in_zone`, its part for one zone.
+        keys: That key and its parts, by domain.
+        confirm: Authenticates the request for one of `keys`, and returns its current state.
+        apply: Performs a dynamic update. Both raise RejectedError.
+    """
 
     request: ApiRequest
     key: UpdateKey
+    keys: Mapping[str, UpdateKey]
     context: UpdateContext
     scheduler: FairScheduler
-    apply: Callable[[list[Record]], Awaitable[None]]
+    confirm: Callable[[UpdateKey], Awaitable[UpdateKey]]
+    apply: Callable[[Update], Awaitable[None]]
 
     async def run(self) -> ApiResponse:
         """Return the response. Raises RejectedError or KubeError."""
         request, route = self.request, self.request.path
+        call = self
         if match := re.fullmatch(rf"{_SERVER_PATH}/zones/([^/]+)(/.*)?", request.path):
-            self._require_own_zone(match[1])
+            call = await self.in_zone(unquote(match[1].replace("=", "%")).lower().removesuffix("."))
             route = _ZONE_PATH + (match[2] or "")
         if handler := ROUTES.get((request.method, route)):
-            return await handler(self)
+            return await handler(call)
         # Clients take 404 to mean that an object does not exist, or that its deletion has succeeded.
         is_of_server = request.path.startswith(f"{_SERVER_PATH}/")
         raise RejectedError(
             f"{request.method} {request.path[:200]} is not supported. "
-            f"An API key can read its zone below {_SERVER_PATH}/zones, and change its records with PATCH.",
+            f"An API key can read its zones below {_SERVER_PATH}/zones, and change their records with PATCH.",
             Rcode.REFUSED if is_of_server else Rcode.NOTZONE,
         )
 
@@ -144,11 +156,15 @@ class ApiCall:
     def parameter(self, name: str) -> str | None:
         return dict(parse_qsl(self.request.query)).get(name)
 
-    def _require_own_zone(self, zone_id: str) -> None:
-        """Answer alike for every other zone, whether or not it exists."""
-        domain = self.view().zone.spec.domain_name
-        if unquote(zone_id.replace("=", "%")).lower().removesuffix(".") != domain:
-            raise RejectedError(f"Not Found. The key is for the zone {domain}.", Rcode.NOTZONE)
+    def domains(self) -> list[str]:
+        """Return the domains of the key's usable zones. Raises RejectedError with the reason if there are none."""
+        return sorted(self.keys) or [self.view().zone.spec.domain_name]
+
+    async def in_zone(self, domain: str) -> ApiCall:
+        """Return the call for one of the key's zones. Answer alike for every other, whether or not it exists."""
+        if domain not in self.keys:
+            raise RejectedError(f"Not Found. The key is for {format_list(self.domains(), 10)}.", Rcode.NOTZONE)
+        return replace(self, key=await self.confirm(self.keys[domain]))
 
 
 def _constant(value: object) -> Callable[[ApiCall], Awaitable[ApiResponse]]:
@@ -159,11 +175,35 @@ def _constant(value: object) -> Callable[[ApiCall], Awaitable[ApiResponse]]:
 
 
 async def _list_zones(call: ApiCall) -> ApiResponse:
+    wanted, zones = _name_parameter(call, "zone"), []
+    for domain in call.domains():
+        if wanted in (None, dns.name.from_text(domain)):
+            view = (await call.in_zone(domain)).view()
+            await view.load_header()
+            zones.append(_describe_zone(view))
+    return ApiResponse.of(zones)
+
+
+async def _list_cryptokeys(call: ApiCall) -> ApiResponse:
+    """List the keys in the status of a signed hosted zone. Clients learn from them whether the zone is signed."""
     view = call.view()
-    if _name_parameter(call, "zone") not in (None, view.origin):
-        return ApiResponse.of([])
-    await view.load_header()
-    return ApiResponse.of([_describe_zone(view)])
+    provider = view.zone.status.provider
+    data = provider.data if provider is not None and view.is_hosted else None
+    dnssec = (data or {}).get("dnssec") or {}
+    return ApiResponse.of([_describe_cryptokey(each, dnssec.get("ds", ())) for each in dnssec.get("keys", ())])
+
+
+def _describe_cryptokey(key: Mapping[str, Any], ds_records: Iterable[str]) -> dict[str, Any]:
+    role = key["role"].lower()
+    return {
+        "type": "Cryptokey",
+        "id": key["tag"],
+        "keytype": role,
+        "algorithm": key["algorithm"],
+        "published": True,
+        "active": role == "ksk" or key["state"] == "Active",  # A published KSK always signs.
+        "ds": [each for each in ds_records if each.startswith(f"{key['tag']} ")],
+    }
 
 
 async def _get_zone(call: ApiCall) -> ApiResponse:
@@ -196,7 +236,7 @@ def _visible_rrsets(view: ZoneView, key: UpdateKey, name: dns.name.Name | None) 
 
 
 async def _search(call: ApiCall) -> ApiResponse:
-    """Find the zone by its name, and records by their name or content. Names are compared without the final dot."""
+    """Find zones by name, and records and comments by name or content. Names are compared without the final dot."""
     query, limit = call.parameter("q") or "", call.parameter("max") or "100"
     object_type = call.parameter("object_type") or "all"
     if not 0 < len(query) <= _MAX_QUERY_CHARS:
@@ -206,6 +246,14 @@ async def _search(call: ApiCall) -> ApiResponse:
     if object_type not in ("all", "zone", "record", "comment"):
         raise RejectedError("The parameter object_type must be all, zone, record or comment.")
     pattern = re.compile(fnmatch.translate(query.replace("[", "[[]")), re.IGNORECASE)  # Only * and ? are special.
+    found: list[dict[str, Any]] = []
+    for domain in call.domains():
+        if len(found) < int(limit):
+            found += await _search_zone(await call.in_zone(domain), pattern, object_type)
+    return ApiResponse.of(found[: int(limit)])
+
+
+async def _search_zone(call: ApiCall, pattern: re.Pattern[str], object_type: str) -> list[dict[str, Any]]:
     view = call.view()
     await view.load_header()
     zone = _describe_zone(view)
@@ -213,23 +261,26 @@ async def _search(call: ApiCall) -> ApiResponse:
     def matches(text: str) -> bool:
         return pattern.match(text.removesuffix(".")) is not None
 
-    def find_records(rrset: Mapping[str, Any]) -> list[dict[str, Any]]:
-        shared = {"object_type": "record", "zone": zone["name"], "zone_id": zone["id"]}
-        shared |= {name: rrset[name] for name in ("name", "type", "ttl")}
-        return [shared | each for each in rrset["records"] if matches(rrset["name"]) or matches(each["content"])]
+    def find_in(rrset: Mapping[str, Any]) -> list[dict[str, Any]]:
+        shared = {"zone": zone["name"], "zone_id": zone["id"], "name": rrset["name"], "type": rrset["type"]}
+        entries = [{"object_type": "record", "ttl": rrset["ttl"], **each} for each in rrset["records"]]
+        entries += [{"object_type": "comment", "content": each["content"]} for each in rrset["comments"]]
+        wanted = (each for each in entries if object_type in ("all", each["object_type"]))
+        return [shared | each for each in wanted if matches(rrset["name"]) or matches(each["content"])]
 
     found: list[dict[str, Any]] = []
     if object_type in ("all", "zone") and matches(zone["name"]):
         found.append({"object_type": "zone", "name": zone["name"], "zone_id": zone["id"]})
-    if object_type in ("all", "record"):
-        for records in await call.collect(map(find_records, await _read_rrsets(call, view))):
-            found += records
-    return ApiResponse.of(found[: int(limit)])
+    if object_type != "zone":
+        for entries in await call.collect(map(find_in, await _read_rrsets(call, view))):
+            found += entries
+    return found
 
 
 async def _patch_zone(call: ApiCall) -> ApiResponse:
-    if records := await call.collect(parse_patch(call.request.body, call.view().origin)):
-        await call.apply(order_update(records))
+    if steps := await call.collect(parse_patch(call.request.body, call.view().origin)):
+        comments = {each.rrset: each.comments for each in steps if isinstance(each, NewComments)}
+        await call.apply(Update(call.key, [], order_update(steps), exact=True, comments=comments))
     return ApiResponse(HTTPStatus.NO_CONTENT)
 
 
@@ -242,6 +293,7 @@ ROUTES: Final[Mapping[tuple[str, str], Callable[[ApiCall], Awaitable[ApiResponse
     ("GET", f"{_SERVER_PATH}/zones"): _list_zones,
     ("GET", f"{_SERVER_PATH}/search-data"): _search,
     ("GET", _ZONE_PATH): _get_zone,
+    ("GET", f"{_ZONE_PATH}/cryptokeys"): _list_cryptokeys,
     ("PATCH", _ZONE_PATH): _patch_zone,
     # Clients call these after a change, and fail if they do.
     ("PUT", f"{_ZONE_PATH}/notify"): _constant({"result": "Secondaries are notified of every change."}),
@@ -287,11 +339,11 @@ def _describe_zone(view: ZoneView) -> dict[str, Any]:
 
 def _describe_rrset(rrset: RRsetKey, content: Content, domain: str) -> dict[str, Any]:
     name, code = rrset
-    contents = sorted(format_content(code, each) for each in content.rdatas)
+    contents = sorted(each.text or format_content(code, each.rdata) for each in content.values.values())
     return {
         "name": f"{domain}." if name == APEX else f"{name}.{domain}.",
         "type": type_name(code),
         "ttl": content.ttl,
         "records": [{"content": each, "disabled": False} for each in contents],
-        "comments": [],
+        "comments": [each._asdict() for each in content.comments],
     }

@@ -1,8 +1,8 @@
 """The `content` of a record in the PowerDNS API.
 
 It is zone file syntax with three exceptions: a text string can be longer than 255 octets, most SVCB parameters have no
-quotes, and LOC has all of its fields. PowerDNS returns text as it was sent. A RecordSet keeps only the data, so this module
-returns the usual spelling.
+quotes, and LOC has all of its fields. This module returns the usual spelling, and `notes` keeps any other that a client
+has sent.
 """
 
 from __future__ import annotations

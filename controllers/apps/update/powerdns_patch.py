@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterator, Sequence
-from typing import Annotated, Final
+from typing import Annotated, Final, NamedTuple
 
 import dns.exception
 import dns.name
@@ -14,13 +14,17 @@ from dns.rdatatype import RdataType
 from pydantic import BaseModel, Field, ValidationError
 
 from controllers.apps.update.message import Record, RejectedError, relative_name
-from controllers.apps.update.powerdns_content import parse_content
+from controllers.apps.update.notes import Comment, Comments
+from controllers.apps.update.plan import RRsetKey
+from controllers.apps.update.powerdns_content import format_content, parse_content
 from zonemodel.field import truncate
 from zonemodel.records import MAX_TTL_S, RecordType
 from zonemodel.records.rdata import MAX_WIRE_OCTETS, canonical_rdata, is_too_large
 
 MAX_RRSETS: Final = 1000
 MAX_PATCH_RECORDS: Final = 2500
+MAX_COMMENTS: Final = 100
+MAX_COMMENT_CHARS: Final = 1024
 _MAX_CONTAINERS: Final = 20_000
 """Several times as many JSON objects and arrays as the largest valid body has. A mebibyte could hold 350,000."""
 _MAX_NAME_CHARS: Final = 4 * 255
@@ -35,21 +39,37 @@ class _Record(BaseModel):
     set_ptr: Annotated[bool | None, Field(alias="set-ptr")] = None
 
 
+class _Comment(BaseModel):
+    content: Annotated[str, Field(max_length=MAX_COMMENT_CHARS)]
+    account: Annotated[str, Field(max_length=255)] | None = None
+    modified_at: Annotated[int, Field(ge=0, lt=2**53)] | None = None
+
+
 class _RRset(BaseModel):
     name: str
     type: Annotated[str, Field(max_length=16)]
     changetype: Annotated[str, Field(max_length=16)]
     ttl: int | None = None
     records: Annotated[list[_Record], Field(fail_fast=True)] | None = None
-    comments: list[object] | None = None
+    comments: Annotated[list[_Comment], Field(max_length=MAX_COMMENTS, fail_fast=True)] | None = None
 
 
 class _Patch(BaseModel):
     rrsets: Annotated[list[_RRset], Field(max_length=MAX_RRSETS, fail_fast=True)]
 
 
-def parse_patch(body: bytes, origin: dns.name.Name) -> Iterator[Record]:
-    """Yield the deletion and then the new records of each RRset. Each is parsed when it is requested.
+class NewComments(NamedTuple):
+    """The comments that replace those of an RRset."""
+
+    rrset: RRsetKey
+    comments: Comments
+
+
+PatchStep = Record | NewComments
+
+
+def parse_patch(body: bytes, origin: dns.name.Name) -> Iterator[PatchStep]:
+    """Yield the deletion, the new records and the comments of each RRset. Each is parsed when it is requested.
 
     Raises:
         RejectedError: With FORMERR if the body is not JSON.
@@ -67,25 +87,21 @@ def parse_patch(body: bytes, origin: dns.name.Name) -> Iterator[Record]:
             if (deletion, changetype) in seen:
                 raise ValueError(f"It has the changetype {changetype} twice. List all of its records in one RRset.")
             seen.add((deletion, changetype))
-            if changetype not in ("REPLACE", "DELETE"):
-                raise ValueError(f"The changetype {changetype!r} is not supported. Use REPLACE or DELETE.")
-            yield deletion
-            if changetype == "DELETE":
-                continue
-            for record in _parse_records(rrset, deletion):
-                remaining_octets -= len(record.rdata)
+            for step in _parse_change(rrset, changetype, deletion):
+                remaining_octets -= len(step.rdata) if isinstance(step, Record) else 0
                 if remaining_octets < 0:
                     raise RejectedError(_TOO_LARGE)
-                yield record
+                yield step
         except ValueError as error:
             raise RejectedError(f"RRset {_shorten(rrset.name)} IN {rrset.type}: {error}") from None
 
 
-def order_update(records: Sequence[Record]) -> list[Record]:
+def order_update(steps: Sequence[PatchStep]) -> list[Record]:
     """Return an update that first deletes every RRset, and then adds the new records.
 
     The order of the RRsets therefore does not matter when a CNAME takes the place of other records.
     """
+    records = [each for each in steps if isinstance(each, Record)]
     deletions = dict.fromkeys(each for each in records if each.rdclass == ANY)
     return [*deletions, *(each for each in records if each.rdclass == IN)]
 
@@ -133,19 +149,31 @@ def _parse_target(rrset: _RRset, origin: dns.name.Name) -> Record:
     return Record(name, parse_type(rrset.type), ANY, 0, b"")
 
 
-def _parse_records(rrset: _RRset, target: Record) -> Iterator[Record]:
-    """Yield the updates that add the records of a REPLACE."""
-    if rrset.comments:
-        raise ValueError("Comments are not supported. Leave them out.")
-    if rrset.records is None:
-        raise ValueError("REPLACE needs records. To remove all of them, use DELETE.")
-    if not rrset.records:
+def _parse_change(rrset: _RRset, changetype: str, deletion: Record) -> Iterator[PatchStep]:
+    """A REPLACE changes the records, the comments or both. Comments go with the last record."""
+    if changetype not in ("REPLACE", "DELETE"):
+        raise ValueError(f"The changetype {changetype!r} is not supported. Use REPLACE or DELETE.")
+    if changetype == "DELETE" or rrset.records == []:
+        yield deletion
         return
-    if rrset.ttl is None or not 1 <= rrset.ttl <= MAX_TTL_S:
-        raise ValueError(f"The ttl must be from 1 to {MAX_TTL_S}.")
+    if rrset.records is None and rrset.comments is None:
+        raise ValueError("REPLACE needs records or comments. To remove all of them, use DELETE.")
+    if rrset.records is not None:
+        yield deletion
+        yield from _parse_records(rrset.records, rrset.ttl, deletion)
+    if rrset.comments is not None:
+        comments = tuple(Comment(each.content, each.account or "", each.modified_at or 0) for each in rrset.comments)
+        yield NewComments((deletion.name or "", deletion.rdtype), comments)
+
+
+def _parse_records(records: Sequence[_Record], ttl_s: int | None, target: Record) -> Iterator[Record]:
+    """Yield the updates that add the records of a REPLACE."""
+    if ttl_s is None or not 0 <= ttl_s <= MAX_TTL_S:
+        raise ValueError(f"The ttl must be from 0 to {MAX_TTL_S}.")
+    ttl_s = max(ttl_s, 1)  # The lowest TTL of a RecordSet.
     seen: set[bytes] = set()
     octets = 0
-    for each in rrset.records:
+    for each in records:
         if each.content is None:
             raise ValueError("A record has no content.")
         if each.disabled:
@@ -163,7 +191,8 @@ def _parse_records(rrset: _RRset, target: Record) -> Iterator[Record]:
         if octets > MAX_WIRE_OCTETS:
             raise ValueError("The records do not fit in a DNS message.")
         seen.add(canonical)
-        yield Record(target.name, target.rdtype, IN, rrset.ttl, rdata, canonical)
+        text = "" if each.content == format_content(target.rdtype, rdata) else each.content
+        yield Record(target.name, target.rdtype, IN, ttl_s, rdata, canonical, text)
 
 
 def _shorten(text: str) -> str:

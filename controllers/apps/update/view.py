@@ -32,6 +32,7 @@ from controllers.api.update_key import (
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.apps.update.message import RejectedError
+from controllers.apps.update.notes import read_notes
 from controllers.apps.update.plan import EMPTY, Changes, Content, RRsetKey, Value, type_name
 from kube.client import Client
 from kube.informer import Informer
@@ -412,12 +413,14 @@ def read_content(source: RecordSet | UnitRecordSet) -> Content:
         spec, writer = source, ""
     else:
         spec, writer, origins = source.spec, source.meta.annotations.get(KEY_ANNOTATION, ""), read_origins(source)
+    texts, comments = read_notes({} if isinstance(source, UnitRecordSet) else source.meta.annotations)
     values = {}
     with suppress(ValueError):  # An alias has no record data.
         for rdata in encode_bodies(spec):
             canonical = canonical_rdata(spec.type.code, rdata)
-            values[canonical] = Value(rdata, *origins.get(digest(canonical), ("", 0)))
-    return Content(spec.ttl or 1, values, writer, read_only=spec is source)
+            text = texts.get(digest(rdata), "") if texts else ""
+            values[canonical] = Value(rdata, *origins.get(digest(canonical), ("", 0)), text)
+    return Content(spec.ttl or 1, values, writer, read_only=spec is source, comments=comments)
 
 
 @lru_cache(maxsize=256)

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from itertools import count
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from dns.rcode import Rcode
 from pydantic import ConfigDict, TypeAdapter
@@ -29,6 +29,7 @@ from controllers.api.update_key import (
     VALUES_ANNOTATION,
 )
 from controllers.apps.update.message import RejectedError
+from controllers.apps.update.notes import NOTE_ANNOTATIONS, Comments, Notes, write_notes
 from controllers.apps.update.plan import EMPTY, Changes, Content, RRsetKey, Value, type_name
 from controllers.apps.update.view import Scope, UpdateContext, digest, dynamic_scopes, object_name, read_content
 from kube.errors import NotFound
@@ -38,18 +39,28 @@ from zonemodel.records import RecordType, decode_rrset, decode_spelling, present
 from zonemodel.records.rdata import canonical_rdata
 
 _CONCURRENCY: Final = 24
-_UNDO_LOG: Final = TypeAdapter(
-    list[tuple[str, int, int, str, list[tuple[bytes, str, int]]]],
-    config=ConfigDict(ser_json_bytes="base64", val_json_bytes="base64"),
-)
+
+
+class _UndoEntry(NamedTuple):
+    name: str
+    code: int
+    ttl: int
+    writer: str
+    values: list[Value]
+    comments: Comments = ()
+
+    def to_content(self) -> Content:
+        values = {canonical_rdata(self.code, each.rdata): each for each in self.values}
+        return Content(self.ttl, values, self.writer, comments=self.comments)
+
+
+_UNDO_LOG: Final = TypeAdapter(list[_UndoEntry], config=ConfigDict(ser_json_bytes="base64", val_json_bytes="base64"))
 
 
 def read_undo_log(claim: RecordSet) -> Changes:
     """Decode the undo log on a RecordSet. Raises ValueError."""
-    return {
-        (name, code): Content(ttl, {canonical_rdata(code, each[0]): Value(*each) for each in values}, writer)
-        for name, code, ttl, writer, values in _UNDO_LOG.validate_json(claim.meta.annotations[UNDO_ANNOTATION])
-    }
+    entries = _UNDO_LOG.validate_json(claim.meta.annotations[UNDO_ANNOTATION])
+    return {(each.name, each.code): each.to_content() for each in entries}
 
 
 class PendingError(RejectedError):
@@ -110,7 +121,10 @@ class Transaction:
         """Write the changes. `holder` is the RecordSet that already has the undo log, if any. Raises KubeError."""
         upserts = list(self._upserts)
         if holder is None and self.needs_undo_log:
-            entries: Any = [(*key, old.ttl, old.writer, list(old.values.values())) for key, old in undo.items()]
+            entries = [
+                _UndoEntry(*key, old.ttl, old.writer, list(old.values.values()), old.comments)
+                for key, old in undo.items()
+            ]
             marks = {UNDO_ANNOTATION: _UNDO_LOG.dump_json(entries).decode()}
             if upserts:
                 self._upserts[upserts[0]]["metadata"]["annotations"].update(marks)
@@ -160,8 +174,9 @@ class Transaction:
         else:
             # An adopted RecordSet may name its Zone without the namespace, and the field is immutable.
             spec = manifest["spec"] | {"zoneRef": old.spec.zone_ref.dump()}
+            outdated = {name: None for name in NOTE_ANNOTATIONS if name in old.meta.annotations}
             patch = {
-                "metadata": self._patch_metadata(old.meta, manifest["metadata"]["annotations"]),
+                "metadata": self._patch_metadata(old.meta, outdated | manifest["metadata"]["annotations"]),
                 "spec": dict.fromkeys(present_body_fields(old.spec)) | spec,
             }
             stored = await self._client.patch_merge(
@@ -199,12 +214,14 @@ class Transaction:
         names = (object_name(zone, name, kind) + (f"-{number}" if number else "") for number in count())
         unused = (each for each in names if self._context.record_sets.get(ObjectKey(namespace, each)) is None)
         origins = {digest(rdata): (value.key, value.expires_at) for rdata, value in content.values.items()}
+        texts = {digest(value.rdata): value.text for value in content.values.values() if value.text}
+        notes = write_notes(Notes(texts, content.comments))
         metadata = {
             "namespace": namespace,
             "name": self._live[key].meta.name if key in self._live else next(unused),
             "labels": {DYNAMIC_LABEL: "true"},
             "finalizers": [CORE_FINALIZER],  # Otherwise, composition would have to wait for a write that adds it.
-            "annotations": {KEY_ANNOTATION: content.writer, VALUES_ANNOTATION: dump_json(origins).decode()},
+            "annotations": {KEY_ANNOTATION: content.writer, VALUES_ANNOTATION: dump_json(origins).decode(), **notes},
         }
         spec = {
             "zoneRef": zone._asdict(),

@@ -33,7 +33,7 @@ def test_yaml_files_do_not_invent_zones(tmp_path: Path) -> None:
 
 
 def test_acme_key_covers_the_apex_of_a_delegated_challenge_zone() -> None:
-    assert _build_scope(KeyRequest(ObjectKey("own", "acme"), "", acme=True), "_acme-challenge.z.test")["names"] == ["@"]
+    assert _build_scope(KeyRequest(ObjectKey("own", "acme"), [], acme=True), "_acme-challenge.z.test")["names"] == ["@"]
 
 
 def test_every_reverse_network_is_covered_or_explained() -> None:

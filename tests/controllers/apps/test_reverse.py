@@ -184,6 +184,7 @@ def test_another_zone_cannot_redirect_a_pointer(zones: Zones, holder: str) -> No
     zones.add("x", {"zoneRef": {"name": "lab"}}, choice="prefer")
     assert zones.outcome() == "1=app warn"
     zones.add("app", namespace=holder, choice="never")
+    zones.planner.retry(["1"])  # As the watch of annotations does.
     assert zones.outcome().startswith("1=x")
 
 

@@ -15,7 +15,7 @@ import aiohttp
 import pytest
 from yarl import URL
 
-from controllers.api.group import NAMESPACES, RECORD_SETS, SECRETS, ZONES
+from controllers.api.group import DESCRIPTION, NAMESPACES, RECORD_SETS, SECRETS, ZONES
 from controllers.api.switches import UPDATE_URL_ANNOTATION
 from controllers.api.update_key import KEY_ANNOTATION, UPDATE_KEYS
 from controllers.apps.update.powerdns import ROUTES
@@ -158,7 +158,7 @@ KINDS = {
 UNSUPPORTED = [
     ("POST", f"{SERVER}/zones"),
     *((method, f"{SERVER}/zones/{{zone}}") for method in ("PUT", "DELETE", "POST")),
-    *(("GET", f"{SERVER}/zones/{{zone}}/{each}") for each in ("export", "cryptokeys", "metadata")),
+    *(("GET", f"{SERVER}/zones/{{zone}}/{each}") for each in ("export", "cryptokeys/1", "metadata")),
     *(("GET", f"{SERVER}/{each}") for each in ("config", "statistics", "tsigkeys")),
 ]
 
@@ -279,6 +279,73 @@ async def test_patch_is_applied_exactly_or_not_at_all(harness: Harness) -> None:
 
     assert await api.patch("www CNAME example.net.", "www A", "absent A") == 204
     harness.assert_answered([claim("www", "CNAME", "example.net")])
+
+
+async def test_comments_and_spelling_are_returned_as_they_were_sent(harness: Harness) -> None:
+    await harness.set_up(claim("static", "A", "192.0.2.1"))
+    api, narrow = await create_api(harness), await create_api(harness, "narrow", names=["other"])
+    comments = [{"content": "managed", "account": "ipam", "modified_at": 7}]
+
+    async def send(line: str, sender: Api = api, **fields: object) -> int:
+        rrset = {**api.rrset(line), "changetype": "REPLACE", **fields}
+        return (await sender.call("PATCH", body={"rrsets": [rrset]}))[0]
+
+    async def read(name: str) -> Any:
+        return (await api.call("GET", f"?rrset_name=vm.{api.domain}"))[1]["rrsets"][0][name]
+
+    assert await send('vm TXT "a"', ttl=0, comments=comments) == 204
+    assert await read("ttl") == 1
+    for text in (r'"a\;b"', '"a;b"', f'"{"k" * 255}" "k"'):
+        assert await send(f"vm TXT {text}") == 204
+        assert ((await api.read())["vm TXT"], await read("comments")) == (text, comments)
+    # Admission refuses the second write, after the first has been stored.
+    assert await api.patch('vm TXT "b"', "* NS example.net.", "bad\\032host MX 0 .,1 a.") == 422
+    assert ((await api.read())["vm TXT"], await read("comments")) == (text, comments)
+    for line, sender in (("absent A", api), ("static A", api), ("vm TXT", narrow)):
+        assert await send(line, sender, comments=comments) == 422
+
+    assert await send("vm TXT", comments=[{"content": "new"}]) == 204
+    assert (await read("comments"))[0]["modified_at"] > 7
+    assert [each["object_type"] for each in (await api.call("GET", f"{SEARCH}?q=new"))[1]] == ["comment"]
+    listed = (await harness.client.list(RECORD_SETS, namespace=harness.namespace)).items
+    (stored,) = (each["metadata"] for each in listed if each["spec"]["name"] == "vm")
+    assert stored["annotations"][DESCRIPTION] == "new"
+    assert stored["generation"] == 5, "three contents, the refused one and its rollback"
+    edit = {"metadata": {"annotations": {DESCRIPTION: "edited"}}}
+    await harness.client.patch_merge(RECORD_SETS, edit, namespace=harness.namespace, name=stored["name"])
+    assert await read("comments") == [{"content": "edited", "account": "", "modified_at": 0}]
+    assert await send("vm TXT", comments=[]) == 204
+    assert ((await api.read())["vm TXT"], await read("comments")) == (text, [])
+
+
+async def test_credential_covers_the_parts_of_its_key_each_with_its_own_scope(harness: Harness) -> None:
+    await harness.set_up()
+    api = await create_api(harness)
+    shared = {"secretRef": {"name": "key"}}
+    parts: dict[str, dict[str, Any]] = {
+        "part": {**shared, "partOf": "key", "names": ["www"]},
+        "other-secret": {"partOf": "key"},
+        "unrelated": shared,
+        "tsig-only": {**shared, "partOf": "key", "powerdns": None},
+    }
+    for name, spec in parts.items():
+        other = zone(f"{name}.{api.domain}")
+        other["metadata"]["name"] = name
+        await harness.apply(other)
+        await harness.until_programmed(ZONES, name)
+        await create_api(harness, name, zoneRef={"name": name}, **spec)
+        status = await replace(api, domain=f"{name}.{api.domain}").patch("www A 192.0.2.1")
+        assert status == (204 if name == "part" else 404), name
+    part = replace(api, domain=f"part.{api.domain}")
+    assert {each["name"][:-1] for each in (await api.call("GET", f"{SERVER}/zones"))[1]} == {api.domain, part.domain}
+    assert await api.search("www.*") == {"www.part A"}
+    assert "outside spec.names" in await part.refusal("mail A 192.0.2.1")
+    await create_api(harness, "twin", zoneRef={"name": "part"}, **parts["part"])
+    assert "are both for" in await part.refusal("www A")
+    for name in ("twin", "part"):
+        await harness.delete(UPDATE_KEYS, name)
+    assert await part.patch("www A") in (401, 404)
+    assert await api.patch("www A 192.0.2.1") == 204
 
 
 async def test_delegation_or_dname_cannot_take_over_what_the_key_may_not_change(harness: Harness) -> None:

@@ -287,7 +287,9 @@ async def test_unfinished_update_fails(gateway: Gateway, is_cancelled: bool, mon
         result.cancel()
     monkeypatch.setattr("controllers.apps.update.replay.ReplayLog.find", lambda *_: result)
     with pytest.raises(RejectedError, match="interrupted"):
-        await gateway.gateway._update_once(Request(gateway.probe("www")), gateway.update_key, "client")
+        await gateway.gateway._update_once(
+            Request(gateway.probe("www")), gateway.update_key, gateway.update_key, "client"
+        )
 
 
 async def test_recreated_key_inherits_signatures_but_not_the_secret(gateway: Gateway) -> None:

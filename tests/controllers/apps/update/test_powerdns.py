@@ -60,11 +60,12 @@ def test_all_deletions_precede_the_additions() -> None:
         ([rrset(name="a." * 100_000)], "too long"),
         *(([rrset(kind)], "is not supported") for kind in ("ALIAS", "LUA", "ANY", "RRSIG", "TYPE1", "")),
         ([rrset(changetype="EXTEND")], "Use REPLACE or DELETE"),
-        *(([rrset(ttl=ttl)], "ttl must be") for ttl in (None, 0, -1, 2**31)),
+        *(([rrset(ttl=ttl)], "ttl must be") for ttl in (None, -1, 2**31)),
         ([rrset(records=None)], "use DELETE"),
         ([rrset(records=[{"content": None}])], "no content"),
         ([rrset(comments=[[]] * 20_000)], "smaller parts"),
-        ([rrset(comments=[{"content": "note"}])], "Comments"),
+        ([rrset(comments=[{"content": "n" * 1025}])], "comments.0.content"),
+        ([rrset(comments=[{"content": ""}] * 101)], "at most 100"),
         ([rrset(records=[{"content": "192.0.2.1", "disabled": True}])], "Disabled"),
         ([rrset(records=[{"content": "192.0.2.1", "set-ptr": True}])], "set-ptr"),
         ([rrset(), rrset()], "twice"),
@@ -91,7 +92,7 @@ def test_malformed_json_is_a_bad_request(body: bytes) -> None:
 
 def test_each_step_parses_one_record() -> None:
     steps = parse_patch(json.dumps({"rrsets": [rrset("A", "192.0.2.1", "invalid")]}).encode(), ORIGIN)
-    assert [next(steps).rdclass, next(steps).rdclass] == [ANY, IN]
+    assert [each.rdclass for each in order_update([next(steps), next(steps)])] == [ANY, IN]
     with pytest.raises(RejectedError, match="invalid"):
         next(steps)
 
