@@ -386,6 +386,8 @@ def test_responses_match_powerdns(shell: Shell, powerdns: Server, domain: str, z
         compare(method, route.format(zone=zone_id), body)
         compare(method, route.format(zone=zone_id), body, key="wrong")
         compare(method, route.format(zone="missing.example."), body)
+    # PowerDNS 4.7 does not apply the filters to comments.
+    compare("PATCH", zone, {"rrsets": [{"name": f"note.{domain}", "type": "TXT", "changetype": "DELETE"}]})
     filters = ("rrsets=false", "rrsets=x", f"rrset_name={domain}", f"rrset_name=up.{domain}&rrset_type=A")
     for query in (*filters, f"rrset_name=_x._tcp.{domain}&rrset_type=MX", f"rrset_name=absent.{domain}"):
         compare("GET", f"{zone}?{query}")

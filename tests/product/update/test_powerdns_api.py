@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from itertools import product as combinations
 from typing import Any
+from unittest import mock
 
 import aiohttp
 import pytest
@@ -19,6 +20,8 @@ from controllers.api.group import DESCRIPTION, NAMESPACES, RECORD_SETS, SECRETS,
 from controllers.api.switches import UPDATE_URL_ANNOTATION
 from controllers.api.update_key import KEY_ANNOTATION, UPDATE_KEYS
 from controllers.apps.update.powerdns import ROUTES
+from controllers.apps.update.writer import Transaction
+from kube.errors import Forbidden
 from standalone.up.config import SYSTEM_NAMESPACE
 from tests.product.claim import ZONE, claim, zone
 from tests.product.conftest import new_harness
@@ -298,8 +301,16 @@ async def test_comments_and_spelling_are_returned_as_they_were_sent(harness: Har
     for text in (r'"a\;b"', '"a;b"', f'"{"k" * 255}" "k"'):
         assert await send(f"vm TXT {text}") == 204
         assert ((await api.read())["vm TXT"], await read("comments")) == (text, comments)
-    # Admission refuses the second write, after the first has been stored.
-    assert await api.patch('vm TXT "b"', "* NS example.net.", "bad\\032host MX 0 .,1 a.") == 422
+    write = Transaction._write
+
+    async def refuse_second(self: Transaction, key: tuple[str, int], *, dry_run: bool = False) -> object:
+        if key[0] == "second":
+            raise Forbidden("quota")
+        return await write(self, key, dry_run=dry_run)
+
+    with mock.patch.object(Transaction, "_write", refuse_second):
+        rrsets = [{**api.rrset('vm TXT "b"'), "comments": []}, api.rrset("second A 192.0.2.1")]
+        assert (await api.call("PATCH", body={"rrsets": rrsets}))[0] == 422
     assert ((await api.read())["vm TXT"], await read("comments")) == (text, comments)
     for line, sender in (("absent A", api), ("static A", api), ("vm TXT", narrow)):
         assert await send(line, sender, comments=comments) == 422
