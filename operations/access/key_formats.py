@@ -94,7 +94,7 @@ def format_key(output: KeyFormat, credentials: Credentials, server: Address | No
             return "\n".join(f"dns_rfc2136_{setting} = {value}" for setting, value in values.items())
         case KeyFormat.LEGO:
             values = {"NAMESERVER": address, "TSIG_KEY": name, "TSIG_SECRET": secret, "TSIG_ALGORITHM": f"{algorithm}."}
-            return "\n".join(f"export RFC2136_{setting}={value}" for setting, value in values.items())
+            return _format_exports("RFC2136", values)
         case KeyFormat.CERT_MANAGER:
             values = {"nameserver": address, "tsigKeyName": name, "tsigAlgorithm": algorithm.upper().replace("-", "")}
             values["tsigSecretSecretRef"] = key.spec.secret_ref.dump()
@@ -103,7 +103,7 @@ def format_key(output: KeyFormat, credentials: Credentials, server: Address | No
         case KeyFormat.TERRAFORM:
             values = {"SERVER": host, "PORT": port, "TRANSPORT": "tcp"}
             values |= {"KEYNAME": f"{name}.", "KEYALGORITHM": algorithm, "KEYSECRET": secret}
-            return "\n".join(f"export DNS_UPDATE_{setting}={value}" for setting, value in values.items())
+            return _format_exports("DNS_UPDATE", values)
         case KeyFormat.KEA:
             return _format_kea(credentials, host, port)
         case KeyFormat.DYNDNS:
@@ -112,6 +112,10 @@ def format_key(output: KeyFormat, credentials: Credentials, server: Address | No
             return _format_powerdns(credentials, f"https://{address}" if server else credentials.url)
         case _:
             assert_never(output)
+
+
+def _format_exports(prefix: str, values: dict[str, Any]) -> str:
+    return "\n".join(f"export {prefix}_{setting}={value}" for setting, value in values.items())
 
 
 def require_kea_reverse_zone(domain: str) -> None:
