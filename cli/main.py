@@ -28,7 +28,7 @@ from zonemodel.extras import exit_on_missing_extra
 
 EVERYDAY_TASKS: Final = {
     "Get started": {
-        "up": ("cli.run.up", "Run the API server, manager and name server in one process."),
+        "up": ("cli.run.up", "Run the API server, manager and name server on this machine."),
         "console": ("cli.console.command", "Serve the web console for any cluster."),
         "migrate": ("cli.migrate.command", "Migrate records from another DNS controller."),
     },
@@ -162,11 +162,16 @@ def _find_subcommand(args: list[str], command_name: str) -> str:
 
 def _start_early(args: list[str]) -> AbstractContextManager[object]:
     """Let `dns-api up` answer DNS queries before its command is imported."""
-    if args[:1] != ["up"]:
+    if args[:1] != ["up"] or not {"--help", "-h", "--help-all", "--check"}.isdisjoint(args):
         return nullcontext()
+    from kube import system
+    from standalone.up.dns import MAIN_MODULE
+
+    child = system.start_child(MAIN_MODULE)  # It imports its modules while this process does.
+    atexit.register(child.end)
     from cli.run.up_dns import start_early
 
-    return start_early(args[1:], COMMANDS["up"][0])
+    return start_early(args[1:], COMMANDS["up"][0], child)
 
 
 def main(arguments: Sequence[str] | None = None) -> None:

@@ -14,7 +14,10 @@ import time as _time
 import uuid
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
-from typing import Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+if TYPE_CHECKING:
+    from kube.child import Child
 
 T = TypeVar("T")
 
@@ -42,6 +45,11 @@ class System:
 
     def open_socket(self, family: socket.AddressFamily, kind: socket.SocketKind) -> socket.socket:
         return socket.socket(family, kind)
+
+    def start_child(self, module: str) -> Child:
+        from kube.child import ChildProcess  # Imported lazily to keep CLI startup fast.
+
+        return ChildProcess(module)
 
     def run(self, main: Coroutine[Any, Any, T]) -> T:
         import asyncio  # Imported lazily to keep CLI startup fast.
@@ -122,6 +130,11 @@ def new_uid() -> str:
 def open_socket(family: socket.AddressFamily, kind: socket.SocketKind) -> socket.socket:
     """Create a socket, for code that cannot let the event loop create it. Raises OSError."""
     return _current.open_socket(family, kind)
+
+
+def start_child(module: str) -> Child:
+    """Start a process that runs a module. The caller must end it. Raises OSError."""
+    return _current.start_child(module)
 
 
 def run(main: Coroutine[Any, Any, T]) -> T:

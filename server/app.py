@@ -54,7 +54,7 @@ class NameServer:
             plane.transfer_encoder,
         )
         gateway = config.update_gateway
-        forwarder = UpdateForwarder(gateway, self.transfers.keys, config.update_secrets) if gateway else None
+        forwarder = UpdateForwarder(gateway, self.transfers.keys) if gateway else None
         self.listeners = Listeners(config, plane, self.transfers.delegate, forwarder)
         self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.is_draining = False
@@ -172,7 +172,7 @@ class NameServer:
     async def _load(self) -> None:
         self.listeners.bind()
         if self._config.http:
-            self._http = HealthServer(self, self._config.http)
+            self._http = HealthServer(self, self._config.http, self._config.process_metrics)
         await self.transfers.load()
         await self.zone_files.load()
         if self._watcher is not None:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from kube.client import Client
 from server.answer.chaos import ChaosConfig
-from server.answer.forward import Gateway, SecretLookup
+from server.answer.forward import Gateway
 from server.protocol.address import PRIVATE, Address, NetworkSet
 from server.transfer.config import TransferConfig
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
@@ -109,7 +110,7 @@ class ServerConfig:
         rotate_addresses: Whether to vary the order of A and AAAA answers.
         follow_cnames: Whether a query with the RD bit gets the rest of a CNAME chain from the other served zones.
         update_gateway: Where to forward dynamic updates. Without it, they get NOTIMP.
-        update_secrets: The secrets of a gateway in this process, which let authentic updates bypass a flood.
+        process_metrics: Returns Prometheus text to serve in place of the metrics of this process.
     """
 
     listen: tuple[Address, ...]
@@ -138,4 +139,4 @@ class ServerConfig:
     rotate_addresses: bool = False
     follow_cnames: bool = False
     update_gateway: Gateway | None = None
-    update_secrets: SecretLookup | None = None
+    process_metrics: Callable[[], Awaitable[bytes]] | None = None

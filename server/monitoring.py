@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 import socket
 from collections import Counter
-from collections.abc import Iterator, Sequence, Set
+from collections.abc import Awaitable, Callable, Iterator, Sequence, Set
 from typing import Final, Protocol
 
 import dns.rcode
@@ -243,9 +243,8 @@ class ZoneSeries:
             yield _OTHER_ZONES, self._overflow_count
 
 
-def render_metrics(registry: CollectorRegistry) -> bytes:
-    """Render the server and process metrics in the Prometheus text format."""
-    return generate_latest(registry) + generate_latest(REGISTRY)
+async def _render_process_metrics() -> bytes:
+    return generate_latest(REGISTRY)
 
 
 _STALE_AFTER_S: Final = 180.0
@@ -255,8 +254,14 @@ _STALE_AFTER_S: Final = 180.0
 class HealthServer:
     """The HTTP server for health checks and metrics."""
 
-    def __init__(self, server: ServerState, addresses: Sequence[Address]) -> None:
+    def __init__(
+        self,
+        server: ServerState,
+        addresses: Sequence[Address],
+        process_metrics: Callable[[], Awaitable[bytes]] | None = None,
+    ) -> None:
         """Bind the addresses. Raises ListenError."""
+        self._process_metrics = process_metrics or _render_process_metrics
         self._server = server
         self._sockets: list[socket.socket] = []
         try:
@@ -301,7 +306,8 @@ class HealthServer:
         return web.json_response(body, status=200 if server.is_ready else 503)
 
     async def _metrics(self, _request: web.Request) -> web.Response:
-        return web.Response(body=render_metrics(self._registry), headers={"Content-Type": CONTENT_TYPE_LATEST})
+        body = generate_latest(self._registry) + await self._process_metrics()
+        return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
 
 
 def readiness_message(server: ServerState) -> str:

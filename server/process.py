@@ -81,7 +81,7 @@ async def _serve(config: ServerConfig, ready_fd: int | None) -> None:
     gc.collect()
     gc.freeze()  # Zones are long-lived, and rescanning them would add latency.
     stop_task: asyncio.Future[Any] = asyncio.create_task(stop_requested.wait())
-    reload_task = asyncio.create_task(reload_on_request(server, reload_requested))
+    reload_task = asyncio.create_task(_reload_on_request(server, reload_requested))
     try:
         _signal_ready(server, ready_fd)
         await asyncio.wait([stop_task, server.failed], return_when=asyncio.FIRST_COMPLETED)
@@ -94,7 +94,7 @@ async def _serve(config: ServerConfig, ready_fd: int | None) -> None:
         server.failed.result()
 
 
-async def reload_on_request(server: NameServer, requested: asyncio.Event) -> None:
+async def _reload_on_request(server: NameServer, requested: asyncio.Event) -> None:
     """Reload on request. Signals that arrive during a reload are coalesced into one more reload."""
     while True:
         await requested.wait()

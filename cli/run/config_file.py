@@ -6,8 +6,11 @@ The file only supplies defaults to the option parser, so a key has the type, lim
 from __future__ import annotations
 
 import difflib
+import grp
 import os
+import pwd
 import re
+import stat
 import tomllib
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -110,11 +113,32 @@ def _find_and_read(given: Mapping[str, Any]) -> tuple[Path, dict[str, Any]]:
 
 def _read(path: Path) -> dict[str, Any]:
     try:
+        _check_writers(path)
         return tomllib.loads(path.read_text(encoding="utf-8"))
     except OSError as error:
         raise ConfigFileError(path, f"{error.strerror}; check --config and the file's permissions") from error
     except (ValueError, RecursionError) as error:
         raise ConfigFileError(path, f'{error}; write each setting once, like dns = ["192.0.2.53:53"]') from error
+
+
+def _check_writers(path: Path) -> None:
+    """Refuse a file that other users can write, because its settings control all of DNS."""
+    status = path.stat()
+    if not stat.S_ISREG(status.st_mode):  # Such as /dev/null or a pipe.
+        return
+    if status.st_mode & stat.S_IWOTH:
+        raise ConfigFileError(path, "every user can write it; check its content, and run `chmod go-w` on it")
+    if status.st_mode & stat.S_IWGRP and not _is_private_group(status):
+        raise ConfigFileError(path, "its group can write it; check its content, and run `chmod go-w` on it")
+
+
+def _is_private_group(status: os.stat_result) -> bool:
+    """Return whether a file's group is only its owner's. Systems with such groups create files with mode 664."""
+    try:
+        owner, group = pwd.getpwuid(status.st_uid).pw_name, grp.getgrgid(status.st_gid)
+    except KeyError:
+        return False
+    return {group.gr_name, *group.gr_mem} == {owner}
 
 
 def _convert(path: Path, key: str, value: object, options: Mapping[str, TyperOption]) -> bool | str | list[str]:

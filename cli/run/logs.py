@@ -10,6 +10,7 @@ from typing import Annotated
 import structlog
 import typer
 
+from cli.run.process import tune_gc
 from kube.log_stream import nonblocking_stderr
 from operations.output.escaping import escape_line, escape_text
 
@@ -48,6 +49,15 @@ def configure_logging(*, log_format: LogFormat, level: LogLevel) -> None:
         cache_logger_on_first_use=True,
     )
     logging.basicConfig(handlers=[_LibraryHandler()])
+
+
+def prepare_service(log_format: LogFormat, level: LogLevel) -> None:
+    """Set up logging, the open file limit and garbage collection in either process of `dns-api up`."""
+    from server.process import raise_open_file_limit  # The manager does not need the name server's modules.
+
+    configure_logging(log_format=log_format, level=level)
+    raise_open_file_limit()
+    tune_gc()
 
 
 def _escape_fields(_logger: object, _level: str, event: structlog.types.EventDict) -> structlog.types.EventDict:

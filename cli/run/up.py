@@ -1,4 +1,4 @@
-"""`dns-api up`: run all components in one process."""
+"""`dns-api up`: run all components on this machine."""
 
 from __future__ import annotations
 
@@ -31,18 +31,18 @@ from kube import system
 from kube.client import Client
 from kube.errors import KubeError
 from server.listening.sockets import ListenError as DnsListenError
-from server.process import STARTUP_ERRORS
 from standalone.apiserver.server import ListenError as ApiListenError
 from standalone.store.errors import DataDirError
 from standalone.up.config import SYSTEM_NAMESPACE, Reload, ReloadError, UpConfig
 from standalone.up.console import UpConsole
 from standalone.up.console_proxy import read_proxy_secret
 from standalone.up.console_tls import ConsoleCertificate
+from standalone.up.dns.channel import CallError
 from standalone.up.name_servers import NameServers
 from standalone.up.run import up
 from standalone.up.web_console import DEFAULT_PORT
 
-EXPECTED_ERRORS = (*STARTUP_ERRORS, DataDirError, ApiListenError, DyndnsListenError, TimeoutError)
+EXPECTED_ERRORS = (CallError, DnsListenError, KubeError, DataDirError, ApiListenError, DyndnsListenError, TimeoutError)
 
 
 _COMMON, _CONSOLE, _PROVIDERS, _SOURCES = "Common options", "Web console", "Providers", "Records from sources"
@@ -207,7 +207,7 @@ def up_command(
     check: Annotated[bool, typer.Option("--check", help="Check the options and the file, and exit.")] = False,
     help_all: HelpAllOption = False,
 ) -> _Settings:
-    """Run the API server, manager and name server in one process.
+    """Run the API server, manager and name server on this machine.
 
     Each option can also be set in the file, as in: dns = ["192.0.2.53:53"]. SIGHUP reloads it, and lists the changes
     that need a restart.
@@ -244,17 +244,16 @@ async def _save_zone(client: Client, zone: dict[str, Any]) -> None:
 def _run(settings: _Settings, reloader: _Reloader, early: EarlyStart | None) -> None:
     config, dns_options = settings.config, settings.dns
 
-    def prepare_process() -> None:
-        dns_options.prepare_process()
-        tune_gc()
-
     console_output = UpConsole(sys.stdout)
     try:
         if early is not None and early.take_over(dns_options):
             tune_gc()
             early.runner.run(up(config, early.servers, console_output, reloader))
         else:
-            system.serve(partial(up, config, settings.servers, console_output, reloader), prepare_process)
+            system.serve(
+                partial(up, config, settings.servers, console_output, reloader),
+                settings.servers.settings.prepare_process,
+            )
     except (*EXPECTED_ERRORS, ExceptionGroup) as error:
         texts = [_format_error(each) for each in flatten_exceptions(error)]
         if not all(texts):

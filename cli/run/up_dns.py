@@ -12,6 +12,7 @@ import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Annotated
@@ -21,12 +22,13 @@ from typer.main import get_command
 
 from cli.flags import reject_repeated_options, with_option_groups
 from cli.run.config_file import DEFAULT_DATA_DIR, ConfigFileCommand, ConfigOption
-from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
+from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, prepare_service
 from cli.run.server import ServerOptions, parse_addresses, parse_server_group
+from kube.child import Child
 from kube.event_loop import EventLoop
 from server.config import Address
-from server.process import raise_open_file_limit
 from standalone.up.config import SERVER_NAME
+from standalone.up.dns.groups import DnsSettings, build_configs
 from standalone.up.name_servers import NameServers
 
 
@@ -67,11 +69,8 @@ class DnsOptions:
         if unknown := [each for each in following if each not in groups]:
             message = f"the group {unknown[0]!r} is not served; add --server-group {unknown[0]}=HOST:PORT"
             raise typer.BadParameter(message, param_hint="--follow-cnames-in")
-        return NameServers(self.data_dir, config, groups, following)
-
-    def prepare_process(self) -> None:
-        configure_logging(log_format=self.log_format, level=self.log_level)
-        raise_open_file_limit()
+        prepare = partial(prepare_service, self.log_format, self.log_level)
+        return NameServers(DnsSettings(self.data_dir, build_configs(config, groups, following), prepare))
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,23 +92,26 @@ class EarlyStart:
 
 
 @contextmanager
-def start_early(args: list[str], command_module: str) -> Iterator[EarlyStart | None]:
-    """Answer from the snapshots while importing the command. `args` follow `up`. Yield None if there are none to serve."""
+def start_early(args: list[str], command_module: str, child: Child) -> Iterator[EarlyStart | None]:
+    """Answer from the snapshots while importing the command. `args` follow `up`. Yield None if they are invalid."""
     parsed = _parse_dns_options(args)
-    if parsed is None or not parsed[1].has_record():
+    if parsed is None:
+        child.end()
         yield None
         return
     options, servers = parsed
+    servers.adopt(child)
 
     async def answer_and_import() -> None:
         asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, servers.reload_requested.set)
         await servers.start_early()
         await asyncio.to_thread(importlib.import_module, command_module)
 
-    options.prepare_process()
+    servers.settings.prepare_process()
     with asyncio.Runner(loop_factory=EventLoop) as runner:
         try:
-            runner.run(answer_and_import())
+            if servers.has_record():
+                runner.run(answer_and_import())
             yield EarlyStart(options, servers, runner)
         finally:
             runner.run(servers.stop())
@@ -120,9 +122,7 @@ class _PartialCommand(ConfigFileCommand):
 
 
 def _parse_dns_options(args: list[str]) -> tuple[DnsOptions, NameServers] | None:
-    """Return None for a request for help or a check, and for invalid options, which the whole command then reports."""
-    if not {"--help", "-h", "--help-all", "--check"}.isdisjoint(args):
-        return None
+    """Return None for invalid options, which the whole command then reports."""
     found: list[DnsOptions] = []
 
     def collect(options: DnsOptions, config: ConfigOption = None) -> None:

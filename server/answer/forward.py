@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import hmac
 import math
 from collections import Counter
 from collections.abc import AsyncGenerator, Callable
@@ -16,14 +15,13 @@ from dns.rcode import Rcode
 from kube import system
 from kube.ratelimit import TokenBucket
 from server.answer.query import Query
-from server.protocol.keyring import SERVER_ALGORITHMS, KeyStore
+from server.protocol.keyring import KeyStore
 from server.protocol.wire import ForwardedReply
-from zonemodel.name import WireName, wire_labels
-from zonemodel.protocol.tsig import MacChain, TsigKey, read_tsig, strip_tsig
+from zonemodel.name import WireName
+from zonemodel.protocol.tsig import read_tsig
 
 Gateway = Callable[[bytes, str], AsyncGenerator[bytes]]
 """A function that takes a request and the client's address, and yields the responses."""
-SecretLookup = Callable[[str], bytes | None]
 
 MAX_PENDING: Final = 512
 MAX_PENDING_PER_CLIENT: Final = 128
@@ -37,7 +35,6 @@ MAX_REJECTION_DELAY_S: Final = 5.0
 _REQUEST_OVERHEAD_BYTES: Final = 512
 _BURST_S: Final = 4
 _MAX_VERIFIED: Final = 4096
-_ALGORITHMS: Final = {each.wire: each for each in SERVER_ALGORITHMS}
 _PROCESSED: Final = frozenset({Rcode.NOERROR, Rcode.NXDOMAIN, Rcode.YXDOMAIN, Rcode.YXRRSET, Rcode.NXRRSET})
 _CLIENT_BUCKETS: Final = 1024
 DRAIN_TIMEOUT_S: Final = 75.0
@@ -50,10 +47,9 @@ log = structlog.get_logger(__name__)
 class UpdateForwarder:
     """A bounded relay. Limits apply separately to UDP and TCP and to signed and unsigned requests."""
 
-    def __init__(self, gateway: Gateway, keys: KeyStore, secrets: SecretLookup | None) -> None:
+    def __init__(self, gateway: Gateway, keys: KeyStore) -> None:
         self._gateway = gateway
         self._keys = keys
-        self._secrets = secrets
         self._pending: Counter[object] = Counter()
         self._buckets: dict[object, TokenBucket] = {}
         self._verified: dict[object, TokenBucket] = {}
@@ -100,24 +96,10 @@ class UpdateForwarder:
 
     def _allow_datagram(self, query: Query, signed: bool) -> bool:
         name = _read_key_name(query)
-        if name and self._is_authentic(query, name) and self._allow(name, UDP_VERIFIED_RATE_PER_S):
-            return True
         if bucket := self._verified.get((query.client, name)):
             return bucket.try_acquire(system.monotonic())
         client = (signed, hash(query.client) % _CLIENT_BUCKETS)
         return self._allow(client, UDP_CLIENT_RATE_PER_S) and self._allow(signed, UDP_RATE_PER_S)
-
-    def _is_authentic(self, query: Query, name: WireName) -> bool:
-        secret = self._secrets(b".".join(wire_labels(name)).decode("latin-1")) if self._secrets else None
-        if not secret or query.tsig_offset is None:
-            return False
-        tsig = read_tsig(query.packet, query.tsig_offset)
-        if tsig.algorithm not in _ALGORITHMS or abs(system.time() - tsig.time_s) > tsig.fudge_s:
-            return False
-        chain = MacChain(TsigKey(name, _ALGORITHMS[tsig.algorithm], secret))
-        return hmac.compare_digest(
-            tsig.mac, chain.mac(strip_tsig(query.packet, query.tsig_offset, tsig.original_id), tsig)
-        )
 
     def _allow(self, bucket: object, rate_per_s: int) -> bool:
         if bucket not in self._buckets:

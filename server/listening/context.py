@@ -10,6 +10,7 @@ from server.answer.matcher import Matcher
 from server.answer.rate_limit import ResponseRateLimiter
 from server.config import Limits
 from server.listening.connection_limit import ConnectionLimiter
+from server.listening.turns import ClientTurns
 from server.observe.counters import Counters
 from server.observe.query_log import Observer
 from server.protocol.address import NetworkSet
@@ -30,3 +31,4 @@ class ListenerContext:
     observers: tuple[Observer, ...] = ()
     proxies: NetworkSet = field(default_factory=NetworkSet)
     executor: Executor = field(default_factory=partial(ThreadPoolExecutor, 1, "dns-long-reply"))
+    turns: ClientTurns = field(default_factory=ClientTurns)

@@ -18,6 +18,7 @@ from server.listening.context import ListenerContext
 from server.listening.proxy import ProxyError, decode_proxy_header
 from server.listening.sockets import BACKLOG
 from server.listening.tls import CertificateStore, TlsChannel
+from server.listening.turns import TIME_SLICE_S, client_key
 from server.observe.query_log import Endpoint, Exchange
 from server.protocol.wire import DeferredReply, Reply, StreamedReply, Transport, read_rcode
 
@@ -26,10 +27,7 @@ _WRITE_HIGH_WATER_BYTES: Final = 128 * 1024
 """Write buffer size at which the server stops reading a client's queries."""
 
 _MAX_BATCH_QUERIES: Final = 32
-"""Maximum number of queries answered on one connection before yielding to the event loop."""
-
-_TIME_SLICE_S: Final = 0.002
-"""Maximum time spent on one connection before yielding to the event loop."""
+"""Maximum number of queries answered on one connection in a turn of its client."""
 
 _MAX_STREAMS: Final = 8
 """Maximum number of concurrent streamed or deferred replies per connection."""
@@ -64,6 +62,7 @@ class Connection(asyncio.Protocol):
         self._durations = context.counters.durations[self._kind]
         self._transport: asyncio.Transport
         self._client: Endpoint = ("", 0)
+        self._client_key = ""
         self._proxy_buffer = bytearray()
         self._awaits_proxy = False
         self._buffer = bytearray(received)
@@ -95,14 +94,14 @@ class Connection(asyncio.Protocol):
         if self._buffer or self._unsent:
             self._transport.write(self._unsent)
             self._unsent = b""
-            self._has_backlog = True  # A transport cannot pause reading until this callback returns.
-            self._loop.call_soon(self._process_backlog)
+            self._wait_for_turn()
 
     def connection_lost(self, exc: Exception | None) -> None:
         if self._idle_timer is not None:
             self._idle_timer.cancel()
         for stream in self._streams:
             stream.cancel()
+        self._buffer.clear()  # A turn can keep this object alive after the limiter has stopped counting it.
         self._can_write.set()
         self._context.connection_limiter.release(self)
         if not self.closed.done():
@@ -125,9 +124,10 @@ class Connection(asyncio.Protocol):
             self._at_eof = self._channel.at_eof
         self._buffer += data
         if self._has_backlog:
-            self._report_buffer_size()
+            self._set_reading(False)
         else:
-            self._answer_buffered()
+            self._wait_for_turn()
+        self._report_buffer_size()
 
     def eof_received(self) -> bool:
         """Keep the connection half-open until the buffered queries are answered."""
@@ -197,7 +197,7 @@ class Connection(asyncio.Protocol):
         buffer, start, replies = self._buffer, 0, bytearray()
         started_s, answered = monotonic(), 0
         while answered < _MAX_BATCH_QUERIES and len(replies) < _WRITE_HIGH_WATER_BYTES and not self._is_backpressured:
-            if answered and monotonic() - started_s > _TIME_SLICE_S:
+            if answered and monotonic() - started_s > TIME_SLICE_S:
                 break
             if (end := _message_end(buffer, start)) is None:
                 break
@@ -230,16 +230,23 @@ class Connection(asyncio.Protocol):
         is_reading = False
         if not self._is_backpressured:
             if _message_end(self._buffer, 0) is not None:
-                self._has_backlog = True
-                self._loop.call_soon(self._process_backlog)
+                self._wait_for_turn()
             elif self._at_eof and not self._streams:
                 self.close()
                 return
             else:
                 is_reading = True
+        self._set_reading(is_reading)
+
+    def _set_reading(self, is_reading: bool) -> None:
         if is_reading is not self._is_reading:
             self._is_reading = is_reading
             (self._transport.resume_reading if is_reading else self._transport.pause_reading)()
+
+    def _wait_for_turn(self) -> None:
+        self._has_backlog = True
+        self._client_key = self._client_key or client_key(self._client[0])
+        self._context.turns.add(self._client_key, self._process_backlog)
 
     def _process_backlog(self) -> None:
         self._has_backlog = False
@@ -342,7 +349,7 @@ class Connection(asyncio.Protocol):
         elif not self._can_write.is_set():
             self._context.counters.tcp_closed_slow += 1
             self._transport.abort()  # The client is not reading, so the buffer would never drain.
-        elif self._streams:  # The client is waiting for the server, for example for a queued transfer.
+        elif self._streams or self._has_backlog:  # The client is waiting for the server.
             self._idle_timer = self._loop.call_later(self._idle_timeout_s, self._check_idle)
         else:
             self._context.counters.tcp_closed_idle += 1

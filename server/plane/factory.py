@@ -20,11 +20,15 @@ log = structlog.get_logger(__name__)
 
 def make_plane(config: ServerConfig) -> PythonPlane:
     """Create the native data plane if it is available and enabled, otherwise the Python one."""
-    if os.environ.get(PURE_PYTHON_ENV) == "1" or not has_native():
+    if not is_native_enabled():
         return PythonPlane()
     from server.plane.native import NativePlane  # Requires the extension.
 
     return NativePlane(config)
+
+
+def is_native_enabled() -> bool:
+    return os.environ.get(PURE_PYTHON_ENV) != "1" and has_native()
 
 
 @cache

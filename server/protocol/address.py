@@ -35,6 +35,9 @@ class NetworkSet:
         """Parse IP addresses and CIDR networks. Raises ValueError."""
         return cls(_parse_network(text) for text in texts)
 
+    def __reduce__(self) -> tuple[object, ...]:
+        return NetworkSet, (self._networks,)  # The cache cannot be pickled.
+
     def __contains__(self, host: str) -> bool:
         return self._cached_search(host)
 

@@ -14,7 +14,7 @@ from typing import Any, Final
 import orjson
 from aiohttp import web
 
-from server.credential import DIGEST_ENTRY, SECRET_TYPE, digest_entry, server_of_token
+from server.credential import DIGEST_ENTRY, SECRET_TYPE, digest_entry, generate_token, server_of_token
 from server.registration import (
     ENDPOINT_SLICES,
     NAMESPACE,
@@ -46,6 +46,13 @@ class NameServerAccess:
 
     def __init__(self, store: Store) -> None:
         self._store = store
+        self._admitted: dict[str, ServerIdentity] = {}
+
+    def admit(self, name: str, group: str) -> str:
+        """Return a token that is valid until the API server stops. It is not stored, so it works on a full disk."""
+        token = generate_token(name)
+        self._admitted[digest_entry(token)] = ServerIdentity(name, group, Key("", "secrets", *secret_key(name)))
+        return token
 
     def authenticate(self, request: web.BaseRequest) -> ServerIdentity | None:
         """Return None unless the request has a name server's kind of token. Raises ApiError 401 if that is invalid."""
@@ -53,6 +60,8 @@ class NameServerAccess:
         name = server_of_token(token)
         if name is None:
             return None
+        if admitted := self._admitted.get(digest_entry(token)):
+            return admitted
         record = self._store.get(Key("", "secrets", *secret_key(name)))
         if record is None or record.terminating:
             raise unauthorized()

@@ -181,7 +181,7 @@ class Router:
         self._handlers = ResourceHandlers(api, virtual_resources)
         api.store.add_listener(self._handlers.on_event)
         self._authenticate = authenticate
-        self._name_servers = NameServerAccess(api.store)
+        self.name_servers = NameServerAccess(api.store)
         self._open_requests = OpenRequests(api.store)
         self.stale_markers: dict[tuple[str, str], MarkStale] = {}
         """By (group, plural). They apply to the reads of HTTP clients while the store cannot write."""
@@ -209,14 +209,14 @@ class Router:
             return build_error_response(_to_api_error(error, request.method, request.path))
 
     async def _route(self, request: web.BaseRequest) -> web.StreamResponse:
-        server = self._name_servers.authenticate(request)
+        server = self.name_servers.authenticate(request)
         caller = self._identify(request) if server is None else Caller(UserInfo(server.name), (server.secret,))
         with self._open_requests.until_revoked(caller, request):
             target = self._find_target(request.rel_url.raw_path)
             if server is None:
                 await _send_continue(request)
             else:
-                await self._name_servers.authorize(server, request, target)
+                await self.name_servers.authorize(server, request, target)
             return await self._serve_http(request, target, caller.user)
 
     def _identify(self, request: web.BaseRequest) -> Caller:

@@ -196,6 +196,12 @@ class ApiServer(ApiListener):
         """Return why writes fail, or None if they work or the server is stopped."""
         return None if self._store is None else await self._store.find_write_problem()
 
+    def admit_name_server(self, name: str, group: str) -> str:
+        """Return a name server's token that is valid until this server stops. The server must be running."""
+        if self._router is None:
+            raise RuntimeError("the API server has not started")
+        return self._router.name_servers.admit(name, group)
+
     def register_stale_marker(self, group: str, plural: str, mark: MarkStale) -> None:
         """Pass what HTTP clients read through `mark` while writes fail. In-process controllers get what is stored.
 

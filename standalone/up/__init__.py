@@ -1,4 +1,4 @@
-"""`dns-api up`: the API server, controller manager and name server in one process.
+"""`dns-api up`: the API server and the controller manager, with the name server as their child process.
 
 The components communicate through the Kubernetes API, as they do in a cluster.
 """

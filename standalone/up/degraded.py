@@ -10,7 +10,6 @@ from typing import Final
 import structlog
 
 from kube.ratelimit import Backoff
-from server.app import NameServer
 from server.sources.hosted.manifest import HOSTED_ZONES
 from standalone.apiserver.server import UnavailableApi
 from standalone.store.data_dir import find_disk_problem
@@ -36,7 +35,7 @@ class DegradedMode:
         self._attempts = 0
 
     @asynccontextmanager
-    async def serve(self, error: DataDirUnusableError) -> AsyncIterator[NameServer]:
+    async def serve(self, error: DataDirUnusableError) -> AsyncIterator[None]:
         """Answer API requests with `error` until the context exits.
 
         Raises:
@@ -49,7 +48,7 @@ class DegradedMode:
         async with UnavailableApi(config.data_dir, *config.api, message) as api:
             with suppress(DataDirUnusableError):  # The existing file still works if the address is the same.
                 write_kubeconfig(config.kubeconfig, api.url, ca_pem=api.security.ca_pem, token=api.security.token)
-            yield self._servers.default
+            yield
 
     def _read_hosted_zones(self) -> list[Record] | None:
         """Return None if the database is unreadable. It comes first, because the caches can lack acknowledged changes."""

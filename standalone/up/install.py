@@ -89,7 +89,7 @@ def query_address(listen: Address, api_url: str) -> Address:
 
 
 async def publish_server_endpoint(client: Client, address: str, port: int) -> None:
-    """Publish this process's name server as the ready endpoint of the server Service, as a cluster would."""
+    """Publish the default group's name server as the ready endpoint of the server Service, as a cluster would."""
     slice_ = build_endpoint_slice(SERVER_SERVICE, SERVER_NAME, address, port)
     await client.apply(ENDPOINT_SLICES, slice_, manager=FIELD_MANAGER, force=True)
 

@@ -1,226 +1,235 @@
-"""The name servers of `dns-api up`, one for each server group.
-
-They can answer from their snapshots while there is no API server: during a start, and in degraded mode. When the API
-server is ready, the same servers connect to it, so no query is lost. This module must not import the controllers.
-"""
+"""The supervisor of the name server process of `dns-api up`. This module must not import the controllers."""
 
 from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import AsyncGenerator, Callable, Container, Mapping, Sequence
-from contextlib import AsyncExitStack, aclosing, suppress
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
-from functools import partial
-from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
-import orjson
 import structlog
+from prometheus_client import generate_latest
 
-from kube.client import Client
-from kube.transport import Transport, TransportFactory, WarningHandler
-from server.app import NameServer
-from server.config import Address, ServerConfig
-from server.process import STARTUP_ERRORS
-from server.storage import CacheError, fsync_directory
-from server.transfer.config import TransferConfig
-from standalone.store.data_dir import restrict_to_owner, write_private
-from standalone.store.errors import DataDirUnusableError
+from kube import system
+from kube.child import Child
+from kube.ratelimit import Backoff
+from server.answer.forward import DRAIN_TIMEOUT_S
+from server.config import Address
+from server.credential import JoinCode
+from standalone.store.data_dir import restrict_to_owner
 from standalone.store.record import Record
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, SERVER_GROUP_LABEL
+from standalone.up.dns import MAIN_MODULE
+from standalone.up.dns.channel import CALL_ERRORS, CallError, Channel
+from standalone.up.dns.groups import DnsSettings, GroupStatus
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_of_labels
 
 if TYPE_CHECKING:
     from controllers.apps.update.gateway import UpdateGateway
+    from standalone.apiserver.server import ApiServer
+
+RESTART_BACKOFF: Final = Backoff(first_s=0.0, base_s=0.5, cap_s=5.0)
+_COUNT_TIMEOUT_S: Final = 2.0
+_STOP_MARGIN_S: Final = 10.0
 
 log = structlog.get_logger(__name__)
 
 
 class NameServers:
-    """The servers of all groups. `default` has the default group's settings, and `groups` the others' addresses.
-
-    A server writes its cache after it serves a change, so the cache can be older than an answer that a client has
-    seen. `stop` therefore records what was served last, and `connect` removes that record before anything can change.
+    """The name servers of all groups, in a child process that is restarted if it ends.
 
     Attributes:
-        running: The servers that are answering, by group.
+        running: The servers that have started, by group.
         reload_requested: Set on SIGHUP.
     """
 
-    def __init__(
-        self,
-        data_dir: Path,
-        default: ServerConfig,
-        groups: Mapping[str, tuple[Address, ...]],
-        follow_cnames_in: Container[str] = (),
-    ) -> None:
-        self.running: dict[str, NameServer] = {}
+    def __init__(self, settings: DnsSettings) -> None:
+        self.settings = settings
+        self.running: dict[str, GroupStatus] = {}
         self.reload_requested = asyncio.Event()
-        self._api: TransportFactory | None = None
-        self._client = Client(TransportFactory(self._create_transport))
         self._gateway: UpdateGateway | None = None
-        self._stack = AsyncExitStack()
-        self._namespace = default.namespace
-        self._caches = {DEFAULT_SERVER_GROUP: data_dir / "snapshots"}
-        self.configs = {DEFAULT_SERVER_GROUP: default}
-        for group, listen in groups.items():
-            self._caches[group] = data_dir / f"snapshots-{group}"
-            follows = default.follow_cnames or group in follow_cnames_in
-            self.configs[group] = replace(_group_config(default, group, listen), follow_cnames=follows)
-        self._record = self._caches[DEFAULT_SERVER_GROUP] / "last-served"
+        self._child: Child | None = None
+        self._channel: Channel | None = None
+        self._receiver: asyncio.Task[None] | None = None
+        self._supervisor: asyncio.Task[None] | None = None
+        self._writable_caches: set[int] = set()
 
     @property
-    def default(self) -> NameServer:
+    def default(self) -> GroupStatus:
         """The running server of the default group."""
         return self.running[DEFAULT_SERVER_GROUP]
 
+    def adopt(self, child: Child) -> None:
+        """Use a process that was started before the settings were known."""
+        self._child = child
+
     def has_record(self) -> bool:
         """Return whether the last run recorded what it served, which `start_early` needs."""
-        return bool(self._read_record())
+        return os.access(self.settings.record, os.R_OK)
 
     async def start_early(self) -> None:
         """Start each server whose cache has exactly what it served last. The others wait for `connect`."""
-        fingerprints = self._read_record()
-        for group in self._stopped_groups():
-            if group not in fingerprints:
-                continue
-            try:
-                await self._start_from_cache(group, fingerprints[group])
-            except STARTUP_ERRORS as error:  # If the problem remains, `connect` reports it.
-                log.info("Cannot answer from the snapshots yet.", group=group, reason=str(error))
+        if self.has_record():
+            with suppress(*CALL_ERRORS):  # If the problem remains, `connect` reports it.
+                await self._start("start_early")
 
     async def start_degraded(self, read_hosted_zones: Callable[[], Sequence[Record] | None]) -> bool:
         """Serve the stored HostedZones, or else whatever the caches have. Return False if there is nothing to serve."""
-        if not os.access(self._caches[DEFAULT_SERVER_GROUP], os.R_OK):
+        if not os.access(self.settings.caches[DEFAULT_SERVER_GROUP], os.R_OK):
             return False
-        hosted_zones = read_hosted_zones()
-        for group in self._stopped_groups():
-            with suppress(CacheError):  # The other groups are still worth serving.
-                objects = None if hosted_zones is None else self._select(hosted_zones, group)
-                await self._start_from_cache(group, None, objects)
-        has_zones = any(server.catalog.apexes for server in self.running.values())
-        return has_zones and DEFAULT_SERVER_GROUP in self.running
+        objects = {}
+        if (hosted_zones := read_hosted_zones()) is not None:
+            objects = {group: self._select(hosted_zones, group) for group in self.settings.configs}
+        await self._start("start_degraded", objects)
+        return DEFAULT_SERVER_GROUP in self.running and any(each.zones for each in self.running.values())
 
-    async def connect(self, api: TransportFactory, gateway: UpdateGateway) -> None:
+    async def connect(self, api: ApiServer, gateway: UpdateGateway) -> None:
         """Make all servers follow the API server, starting those that are not running. Call `stop` before it stops.
 
-        Raises DataDirUnusableError, or what `NameServer.start` does.
+        Raises DataDirUnusableError, ListenError or CallError.
         """
-        self._remove_record()
-        self._api = api
-        await self._stack.enter_async_context(self._client)
-        for group, cache in self._caches.items():
-            _create_cache(cache)
-            restrict_to_owner(cache)
-            if group in self.running:
-                await self.running[group].start_watch()
-            else:
-                server = self._build(group)
-                await server.start()
-                self.running[group] = server
+        restrict_to_owner(*self.settings.caches.values())
+        codes = {}
+        for group, config in self.settings.configs.items():
+            token = api.admit_name_server(config.name, group)
+            codes[group] = JoinCode(name=config.name, url=api.url, ca=api.security.ca_pem.decode(), token=token)
+        await self._start("connect", codes)
         self._gateway = gateway
 
     def use_gateway(self, gateway: UpdateGateway | None) -> None:
         """Forward dynamic updates to another gateway, or answer them with SERVFAIL while there is none."""
         self._gateway = gateway
 
+    async def reload_on_request(self) -> None:
+        """Have the servers reload their files after each SIGHUP, until cancelled."""
+        while True:
+            await self.reload_requested.wait()
+            self.reload_requested.clear()
+            with suppress(*CALL_ERRORS):  # The process has logged the error, or its successor reads the files.
+                await self._call("reload")
+
+    async def count_responses(self) -> dict[str, int] | None:
+        """Return the default group's responses by RCODE since its process started, or None if it does not answer."""
+        with suppress(*CALL_ERRORS, ValueError, TypeError):
+            counts = await asyncio.wait_for(self._call("count_responses"), _COUNT_TIMEOUT_S)
+            return {str(rcode): int(number) for rcode, number in dict(counts).items()}
+        return None
+
     async def stop(self) -> None:
-        """Release the DNS addresses and the caches, and record what was served. The servers can be started again."""
+        """Let the servers drain and record what they served, and end the process. They can be started again."""
         self._gateway = None
-        servers, self.running = self.running, {}
-        async with self._stack:
-            for server in servers.values():
-                self._stack.push_async_callback(server.stop)
-        self._write_record(servers)
+        self.running = {}
+        timeout_s = self.settings.default.limits.linger_s + DRAIN_TIMEOUT_S + _STOP_MARGIN_S
+        try:
+            await _cancel(self._supervisor)
+            with suppress(*CALL_ERRORS):  # Without the record, the next start only answers later.
+                await asyncio.wait_for(self._call("stop"), timeout_s)
+        finally:
+            await self._end_process()
 
-    def _stopped_groups(self) -> list[str]:
-        return [group for group in self.configs if group not in self.running]
+    async def _start(self, method: str, *arguments: object) -> None:
+        """Make a call that starts servers, and repeat it in each new process."""
+        await _cancel(self._supervisor)
+        await self._start_once(method, arguments)
+        self._supervisor = asyncio.create_task(self._supervise(method, arguments))
 
-    def _select(self, hosted_zones: Sequence[Record], group: str) -> list[dict[str, Any]]:
-        """Return the objects that a group's server would get from the API server."""
-        visible = (each for each in hosted_zones if self._namespace in (None, each.key.namespace))
-        return [each.object() for each in visible if each.labels.get(SERVER_GROUP_LABEL, DEFAULT_SERVER_GROUP) == group]
+    async def _start_once(self, method: str, arguments: Sequence[object]) -> None:
+        caches = self._create_caches()
+        # A confined process cannot use a directory that was created later, such as after the repair of a disk.
+        if self._receiver is not None and (self._receiver.done() or caches != self._writable_caches):
+            await self._end_process()
+        if self._receiver is None:
+            await self._begin_process()
+            self._writable_caches = caches
+        self.running = _parse_statuses(await self._call(method, *arguments))
 
-    async def _start_from_cache(
-        self, group: str, fingerprint: str | None, objects: Sequence[Mapping[str, Any]] | None = None
-    ) -> None:
-        _create_cache(self._caches[group])
-        server = self._build(group)
-        await server.start_from_cache(fingerprint, objects)
-        self.running[group] = server
+    async def _supervise(self, method: str, arguments: Sequence[object]) -> None:
+        attempts = 0
+        while True:
+            if self._receiver is not None:
+                started_at = system.monotonic()
+                await asyncio.wait([self._receiver])
+                log.warning("The name server process has ended; restarting it.", status=await self._end_process())
+                if system.monotonic() - started_at > RESTART_BACKOFF.cap_s:
+                    attempts = 0
+            await asyncio.sleep(RESTART_BACKOFF.delay_s(attempts))
+            attempts += 1
+            try:
+                await self._start_once(method, arguments)
+            except CALL_ERRORS as error:
+                log.error("Cannot restart the name server; retrying.", error=str(error))
+                await self._end_process()
+            except asyncio.CancelledError:
+                await self._end_process()  # The next call must not find servers that are half started.
+                raise
 
-    def _build(self, group: str) -> NameServer:
-        config = replace(
-            self.configs[group],
-            client=self._client,
-            cache_dir=self._caches[group],
-            update_gateway=partial(self._forward_update, group),
-            update_secrets=self._find_update_secret,
-        )
-        return NameServer(config)
+    async def _begin_process(self) -> None:
+        configs = dict(self.settings.configs)
+        for group, config in configs.items():
+            if group in self.running:  # Where the system chose a port, it has been published.
+                ports = (each.port for each in self.running[group].addresses)
+                listen = tuple(
+                    Address(each.host, each.port or port) for each, port in zip(config.listen, ports, strict=False)
+                )
+                configs[group] = replace(config, listen=listen)
+        self._child = self._child or system.start_child(MAIN_MODULE)
+        connection = self._child.begin(replace(self.settings, configs=configs))
+        self._channel = Channel(*await asyncio.open_connection(sock=connection), is_parent=True)
+        self._receiver = asyncio.create_task(self._channel.run({"update": self._update, "metrics": _render_metrics}))
 
-    def _create_transport(self, user_agent: str, warn: WarningHandler | None) -> Transport:
-        assert self._api is not None, "only `connect` opens the client"
-        return self._api.create(user_agent, warn)
+    async def _end_process(self) -> int | None:
+        """Return the exit status, or None if there was no process."""
+        status = None if self._child is None else self._child.end()
+        receiver = self._receiver
+        self._child = self._channel = self._receiver = None
+        await _cancel(receiver)
+        return status
 
-    async def _forward_update(self, group: str, packet: bytes, client: str) -> AsyncGenerator[bytes]:
-        """Yield the gateway's responses. Without a gateway there are none, and the name server answers SERVFAIL.
+    async def _call(self, method: str, *arguments: object) -> Any:
+        if self._channel is None:
+            raise CallError("the name server process is not running")
+        return await self._channel.call(method, *arguments)
+
+    async def _update(self, group: str, packet_hex: str, client: str) -> list[bytes]:
+        """Return the gateway's responses. Without a gateway there are none, and the name server answers SERVFAIL.
 
         Waiting would not help, because the gateway rejects what was signed before its start as a possible replay.
         """
-        if self._gateway is None:
-            return
-        async with aclosing(self._gateway.handle(packet, client, group=group)) as replies:
-            async for reply in replies:
-                yield reply
+        if self._gateway is None or group not in self.settings.configs:
+            return []
+        return [reply async for reply in self._gateway.handle(bytes.fromhex(packet_hex), str(client), group=group)]
 
-    def _find_update_secret(self, name: str) -> bytes | None:
-        return None if self._gateway is None else self._gateway.cached_secret(name)
+    def _create_caches(self) -> set[int]:
+        """Return the inode numbers of the cache directories that exist."""
+        inodes = set()
+        for cache in self.settings.caches.values():
+            with suppress(OSError):  # The name server reports an unusable cache directory.
+                cache.mkdir(mode=0o700, exist_ok=True)
+                inodes.add(cache.stat().st_ino)
+        return inodes
 
-    def _read_record(self) -> dict[str, str]:
-        """Return the fingerprints by group, or none if the last run crashed or served another namespace."""
-        try:
-            # The data directory's permissions have not been checked yet.
-            is_ours = self._record.stat().st_uid == os.geteuid()
-            record = orjson.loads(self._record.read_bytes())
-            return dict(record["groups"]) if is_ours and record["namespace"] == self._namespace else {}
-        except (OSError, ValueError, LookupError, TypeError):
-            return {}
-
-    def _write_record(self, servers: Mapping[str, NameServer]) -> None:
-        fingerprints = {group: found for group, server in servers.items() if (found := server.snapshot_fingerprint())}
-        if not fingerprints:  # If the servers never connected, the previous record is still true.
-            return
-        with suppress(DataDirUnusableError):  # Without the record, the next start only answers later.
-            write_private(self._record, orjson.dumps({"namespace": self._namespace, "groups": fingerprints}))
-
-    def _remove_record(self) -> None:
-        if not os.access(self._record, os.F_OK):
-            return
-        try:
-            self._record.unlink()
-            fsync_directory(self._record.parent)
-        except OSError as error:
-            raise DataDirUnusableError(
-                f"cannot remove {self._record}: {error.strerror}; check the directory's permissions"
-            ) from error
+    def _select(self, hosted_zones: Sequence[Record], group: str) -> list[dict[str, Any]]:
+        """Return the objects that a group's server would get from the API server."""
+        visible = (each for each in hosted_zones if self.settings.default.namespace in (None, each.key.namespace))
+        return [each.object() for each in visible if group_of_labels(each.labels) == group]
 
 
-def _create_cache(path: Path) -> None:
-    with suppress(OSError):  # The name server reports an unusable cache directory.
-        path.mkdir(mode=0o700)
+def _parse_statuses(reported: Any) -> dict[str, GroupStatus]:
+    statuses = {}
+    try:
+        for group, (addresses, zones) in dict(reported).items():
+            statuses[group] = GroupStatus(tuple(Address(str(host), int(port)) for host, port in addresses), int(zones))
+    except (ValueError, TypeError) as error:
+        raise CallError("the name server process has reported an invalid status") from error
+    return statuses
 
 
-def _group_config(default: ServerConfig, group: str, listen: tuple[Address, ...]) -> ServerConfig:
-    """Return the default server's settings for another group, without its own zones and listeners."""
-    return replace(
-        default,
-        group=group,
-        name=f"{default.name}-{group}",
-        listen=listen,
-        zone_files=(),
-        zone_dirs=(),
-        transfer=TransferConfig(key_files=default.transfer.key_files),
-        http=(),
-        tls=None,
-    )
+async def _render_metrics() -> bytes:
+    return generate_latest()
+
+
+async def _cancel(task: asyncio.Task[None] | None) -> None:
+    if task is not None:
+        task.cancel()
+        await asyncio.wait([task])

@@ -18,10 +18,7 @@ from controllers.apps.update.dyndns_server import DyndnsListenError
 from kube.client import Client
 from kube.errors import KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
-from server.app import NameServer
 from server.config import Address
-from server.monitoring import count_responses
-from server.process import reload_on_request
 from server.registration import expire_registrations
 from standalone.apiserver.server import ApiServer
 from standalone.store.errors import DatabaseDamagedError, DataDirUnusableError
@@ -107,7 +104,7 @@ async def up(config: UpConfig, servers: NameServers, console: UpConsole, read_co
         await servers.start_early()
         while not stop.is_set():
             if error := await _run_normally(config, servers, console, signals, read_config):
-                await _run_degraded(config, console, degraded, error, stop, servers.reload_requested)
+                await _run_degraded(config, console, degraded, error, stop, servers)
     finally:
         await servers.stop()
 
@@ -120,7 +117,7 @@ async def _run_normally(
     try:
         async with (
             run_components(config, servers, console) as controllers,
-            run_in_background(reload_on_request(servers.default, servers.reload_requested)),
+            run_in_background(servers.reload_on_request()),
         ):
             while await signals.next_reload():
                 await _reload(config, controllers, console, read_config)
@@ -155,19 +152,19 @@ async def _run_degraded(
     degraded: DegradedMode,
     error: DataDirUnusableError,
     stop: asyncio.Event,
-    reload_requested: asyncio.Event,
+    servers: NameServers,
 ) -> None:
     """Serve the snapshots until `stop`, or until the next attempt to start normally."""
     async with AsyncExitStack() as stack:
-        name_server = await stack.enter_async_context(degraded.serve(error))
+        await stack.enter_async_context(degraded.serve(error))
         stack.enter_context(register_instance(config.kubeconfig))
-        await stack.enter_async_context(run_in_background(reload_on_request(name_server, reload_requested)))
-        web_console = await _start_web_console(stack, config, name_server)
-        zones = len(name_server.catalog.apexes)
+        await stack.enter_async_context(run_in_background(servers.reload_on_request()))
+        web_console = await _start_web_console(stack, config, servers)
+        addresses, zones = servers.default
         # Opening a database that is still being copied could damage it, and an older one replaces the served zones.
         # The operator therefore chooses that moment by restarting.
         retries = not isinstance(error, DatabaseDamagedError)
-        console.print_degraded(str(error), web_console, name_server.addresses, zones, retries=retries)
+        console.print_degraded(str(error), web_console, addresses, zones, retries=retries)
         waits: list[asyncio.Task[object]] = [asyncio.create_task(stop.wait())]
         if retries:
             waits.append(asyncio.create_task(degraded.wait_until_retry()))
@@ -203,7 +200,7 @@ async def run_components(config: UpConfig, servers: NameServers, console: UpCons
         gateway = await controllers.start_manager(stack)
         console.print_starting("name server")
         stack.push_async_callback(servers.stop)
-        await servers.connect(api.in_process(), gateway)
+        await servers.connect(api, gateway)
         name_server = servers.default
         async with _blame_failing_writes(api):
             groups = await _publish_endpoints(client, servers)
@@ -219,7 +216,7 @@ async def run_components(config: UpConfig, servers: NameServers, console: UpCons
         sample = find_sample_query(applied)
         if sample is not None:
             await wait_until_programmed(client, sample)
-        web_console = await _start_web_console(stack, config, name_server)
+        web_console = await _start_web_console(stack, config, servers)
         console.print_ready(
             api.url, web_console, name_server.addresses, config.kubeconfig, applied, problems, dyndns_url, groups
         )
@@ -249,14 +246,14 @@ async def _publish_endpoints(client: Client, servers: NameServers) -> dict[str, 
     """Publish each name server as the endpoint of its group, and return the addresses of the additional groups."""
     address = query_address(servers.default.addresses[0], client.url)
     await publish_server_endpoint(client, address.host, address.port)
-    groups = [group for group in servers.configs if group != DEFAULT_SERVER_GROUP]
+    groups = [group for group in servers.settings.configs if group != DEFAULT_SERVER_GROUP]
     await remove_other_group_endpoints(client, groups)
     for group in groups:
-        await publish_group_endpoint(client, servers.configs[group], servers.running[group])
+        await publish_group_endpoint(client, servers.settings.configs[group], servers.running[group].addresses[0])
     return {group: servers.running[group].addresses for group in groups}
 
 
-async def _start_web_console(stack: AsyncExitStack, config: UpConfig, name_server: NameServer) -> str:
+async def _start_web_console(stack: AsyncExitStack, config: UpConfig, servers: NameServers) -> str:
     """Return the sign-in URL, or why there is none."""
     if config.web_console is None:
         return "off"
@@ -264,7 +261,7 @@ async def _start_web_console(stack: AsyncExitStack, config: UpConfig, name_serve
         listener = stack.enter_context(bind(*config.web_console))
     except OSError as error:
         return f"off: {error.strerror}; check --console"
-    launcher = ConsoleLauncher(listener, config, lambda: count_responses(name_server.counters))
+    launcher = ConsoleLauncher(listener, config, servers.count_responses)
     await stack.enter_async_context(run_in_background(launcher.run()))
     return launcher.url
 

@@ -7,8 +7,7 @@ from typing import Final
 
 from controllers.api.group import ENDPOINT_SLICES
 from kube.client import Client
-from server.app import NameServer
-from server.config import ServerConfig
+from server.config import Address, ServerConfig
 from server.registration import build_endpoint_slice
 from standalone.up.config import FIELD_MANAGER, SERVER_SERVICE, SYSTEM_NAMESPACE
 from standalone.up.install import query_address
@@ -17,9 +16,9 @@ from zonemodel.hosted_zone import SERVER_GROUP_LABEL, group_labels, group_servic
 _SLICE_PREFIX: Final = "up-"
 
 
-async def publish_group_endpoint(client: Client, config: ServerConfig, name_server: NameServer) -> None:
+async def publish_group_endpoint(client: Client, config: ServerConfig, listen: Address) -> None:
     """Publish a name server as the ready endpoint of its group's Service."""
-    address = query_address(name_server.addresses[0], client.url)
+    address = query_address(listen, client.url)
     name = _SLICE_PREFIX + group_service(SERVER_SERVICE, config.group)
     manifest = build_endpoint_slice(name, config.name, address.host, address.port, config.group)
     manifest["metadata"]["labels"] |= group_labels(config.group)

@@ -12,7 +12,7 @@ import os
 import socket
 import sys
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -68,7 +68,9 @@ def _is_journal() -> bool:
 class ConsoleLauncher:
     """Starts the console on demand, and again if it exits."""
 
-    def __init__(self, listener: socket.socket, config: UpConfig, count: Callable[[], Mapping[str, float]]) -> None:
+    def __init__(
+        self, listener: socket.socket, config: UpConfig, count: Callable[[], Awaitable[Mapping[str, float] | None]]
+    ) -> None:
         self._listener = listener
         self._config = config
         self._count = count
@@ -95,7 +97,7 @@ class ConsoleLauncher:
             loop.add_reader(self._listener.fileno(), connecting.set)
             try:
                 while not connecting.is_set():
-                    self._sample()
+                    await self._sample()
                     with suppress(TimeoutError):
                         async with asyncio.timeout(SAMPLE_INTERVAL_S):
                             await connecting.wait()
@@ -107,8 +109,9 @@ class ConsoleLauncher:
                 _log.warning("The web console failed; it restarts on the next request.", error=str(error))
                 await asyncio.sleep(SAMPLE_INTERVAL_S)
 
-    def _sample(self) -> None:
-        self._unsent.append(orjson.dumps([system.time(), {"up": self._count()}]) + b"\n")
+    async def _sample(self) -> None:
+        if (counts := await self._count()) is not None:
+            self._unsent.append(orjson.dumps([system.time(), {"up": counts}]) + b"\n")
 
     async def _run_child(self) -> None:
         fd = self._listener.fileno()
@@ -130,7 +133,7 @@ class ConsoleLauncher:
                 self._unsent.clear()
                 await child.stdin.drain()
                 await asyncio.sleep(SAMPLE_INTERVAL_S)
-                self._sample()
+                await self._sample()
         finally:
             child.stdin.close()
             with suppress(ProcessLookupError):

@@ -135,7 +135,7 @@ def test_the_token_is_not_printed(up: Up) -> None:
 @pytest.mark.skipif(not Path("/proc/net/tcp").exists(), reason="needs procfs")
 def test_only_the_configured_tcp_ports_are_open(product: Product, metrics_port: int) -> None:
     descriptors = set()
-    for path in Path(f"/proc/{product.pid}/fd").iterdir():
+    for path in (each for pid in (product.pid, product.name_server_pid) for each in Path(f"/proc/{pid}/fd").iterdir()):
         with suppress(FileNotFoundError):
             descriptors.add(os.readlink(path))
     rows = [line.split() for table in Path("/proc/net").glob("tcp*") for line in table.read_text().splitlines()[1:]]

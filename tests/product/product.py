@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import IO, Protocol
 
+from standalone.up.dns import MAIN_MODULE
 from tests.server.client import DnsClient
 from tools.fork import ForkedCommand
 from tools.ports import free_port
@@ -69,6 +70,12 @@ class Product:
     def pid(self) -> int:
         assert self._process is not None
         return self._process.pid
+
+    @property
+    def name_server_pid(self) -> int:
+        children = Path(f"/proc/{self.pid}/task/{self.pid}/children").read_text().split()
+        (found,) = (each for each in children if MAIN_MODULE in Path(f"/proc/{each}/cmdline").read_text())
+        return int(found)
 
     def launch(self) -> LineReader:
         """Start the process and return its output; it is not ready yet."""

@@ -93,11 +93,10 @@ def site(products: Products, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
 def test_every_group_answers_throughout_a_start_and_then_follows_changes(site: Site) -> None:
     site.up.stop()
     with site.starting():
-        sockets = set(site.up.process.sockets.values()) if site.up.process else set()
+        sockets = set(site.up.name_server.sockets.values())
         assert site.answers() == (OLD, INTERNAL)
         assert "manager" not in site.up.banner
-    assert site.up.process is not None
-    assert sockets <= set(site.up.process.sockets.values()), "binding again would drop queries"
+    assert sockets <= set(site.up.name_server.sockets.values()), "binding again would drop queries"
     site.set_address("public", NEW)
     site.set_address("internal", NEW)
     assert site.answers() == (NEW, NEW)

@@ -154,11 +154,9 @@ async def test_excess_rejections_stall_only_their_connections(monkeypatch: pytes
         await asyncio.wait(stalled)
 
 
-@pytest.mark.parametrize("has_secrets", [False, True])
-async def test_forged_datagrams_do_not_lock_out_a_valid_key(monkeypatch: pytest.MonkeyPatch, has_secrets: bool) -> None:
+async def test_forged_datagrams_do_not_lock_out_a_valid_key(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("server.answer.forward._new_bucket", lambda _: TokenBucket(0, 2, 0))
-    secrets = {"key.default": KEY.secret, "forged.default": b"another secret"}.get if has_secrets else None
-    async with run_server(ServerConfig((ANY_PORT,), update_gateway=accept_only_key, update_secrets=secrets)) as server:
+    async with run_server(ServerConfig((ANY_PORT,), update_gateway=accept_only_key)) as server:
         valid, forged = (Updater(server.ports[0], "example.test", key) for key in (KEY, FORGED))
 
         async def is_truncated(updater: Updater) -> bool:
@@ -168,5 +166,5 @@ async def test_forged_datagrams_do_not_lock_out_a_valid_key(monkeypatch: pytest.
                 return bool((await asyncio.to_thread(sock.recv, 512))[2] & 0x02)
 
         assert [await is_truncated(forged) for _ in range(3)] == [False, False, True]
-        assert await is_truncated(valid) is not has_secrets
+        assert await is_truncated(valid)
         assert await valid.send() == await valid.send(udp=True) == "NOERROR"

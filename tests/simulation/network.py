@@ -213,6 +213,10 @@ class VirtualSocket:
             observe(Packet(self.process, listener.process, b""))
         done(None)
 
+    def pair_with(self, other: VirtualSocket) -> None:
+        """Connect two sockets that have no address, as socketpair(2) does."""
+        self._peer, other._peer = other, self
+
     def accept(self) -> tuple[VirtualSocket, Endpoint]:
         accepted: VirtualSocket = self._take()
         return accepted, accepted.getpeername()

@@ -41,6 +41,12 @@ class SimulatedUp:
         """What the latest process has printed."""
         return self._output.getvalue()
 
+    @property
+    def name_server(self) -> Process:
+        assert self.process is not None
+        (child,) = self.process.children
+        return child
+
     def launch(self) -> Process:
         """Start the process without waiting for it."""
         arguments = ["up", "--data-dir", str(self.data_dir)]

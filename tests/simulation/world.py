@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import importlib
 import os
+import pickle
 import shutil
 import signal
 import socket
@@ -71,6 +73,7 @@ class Process:
         self.is_dead = False
         self.is_running = False
         self.main: asyncio.Task[Any] | None = None
+        self.children: list[Process] = []
         self._disk = disk
         self._skipped_s = 0.0
         self.loop = SimulatedLoop(self)
@@ -124,6 +127,8 @@ class Process:
         self.is_dead = True
         if self._disk is not None and self._disk.exists():
             shutil.copytree(self._disk, self._crash_image)
+        for child in self.children:
+            child.kill()
         if not self.is_running:
             self.clean_up()
 
@@ -190,6 +195,29 @@ class Process:
         self.world.record(self, "error", context["message"], {"exception": repr(context.get("exception"))})
 
 
+class SimulatedChild:
+    """A process that has the name and address of its parent, and is killed with it."""
+
+    def __init__(self, parent: Process, module: str) -> None:
+        self._parent = parent
+        self._serve = importlib.import_module(module).serve
+        self._process = Process(parent.world, parent.name, parent.address)
+        parent.children.append(self._process)
+
+    def begin(self, settings: object) -> socket.socket:
+        ours, theirs = (
+            VirtualSocket(each, socket.AF_UNIX, socket.SOCK_STREAM) for each in (self._parent, self._process)
+        )
+        ours.pair_with(theirs)
+        self._process.main = self._process.start_task(self._serve(pickle.loads(pickle.dumps(settings)), theirs))
+        return cast(socket.socket, ours)
+
+    def end(self) -> int:
+        self._process.kill()
+        self._parent.children.remove(self._process)
+        return -signal.SIGKILL
+
+
 class World(system.System):
     """The operating system of simulated processes. Use it inside `activated()`.
 
@@ -223,6 +251,9 @@ class World(system.System):
 
     def open_socket(self, family: socket.AddressFamily, kind: socket.SocketKind) -> socket.socket:
         return cast(socket.socket, VirtualSocket(self.current, family, kind))
+
+    def start_child(self, module: str) -> SimulatedChild:
+        return SimulatedChild(self.current, module)
 
     def run(self, main: Coroutine[Any, Any, T]) -> T:
         """Run a command in a process of its own."""

@@ -10,10 +10,10 @@ import dns.message
 import dns.rcode
 import dns.rdatatype
 import pytest
-from prometheus_client import CollectorRegistry
+from prometheus_client import CollectorRegistry, generate_latest
 
 from server.app import NameServer
-from server.monitoring import ServerCollector, render_metrics
+from server.monitoring import ServerCollector
 from server.transfer.quota import QuotaExceededError, TransferQuota
 from tests.server.async_server import wait_for_answer
 from tests.server.transfer.daemon import HOST, KEY_NAME
@@ -273,7 +273,7 @@ async def test_transfers_are_counted_in_metrics(tmp_path: Path) -> None:
         await send_tcp(server, query("AXFR", "elsewhere.example"))
         registry = CollectorRegistry()
         registry.register(ServerCollector(server))
-        text = render_metrics(registry).decode()
+        text = generate_latest(registry).decode()
     assert 'dns_api_server_transfers_sent_total{kind="AXFR"} 1.0' in text
     assert "dns_api_server_transfers_refused_total 1.0" in text
     assert "dns_api_server_zones_withheld 0.0" in text

@@ -113,7 +113,7 @@ async def test_only_own_endpoints_of_former_groups_are_deleted() -> None:
 
 def test_login_token_is_kept_out_of_the_journal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     listener = Mock(getsockname=lambda: ("127.0.0.1", 8053))
-    launcher = ConsoleLauncher(listener, Mock(data_dir=tmp_path, console_certificate=None), dict)
+    launcher = ConsoleLauncher(listener, Mock(data_dir=tmp_path, console_certificate=None), AsyncMock(return_value={}))
     monkeypatch.delenv("JOURNAL_STREAM", raising=False)
     assert "token=" in launcher.url
     monkeypatch.setenv("JOURNAL_STREAM", f"{os.fstat(1).st_dev}:{os.fstat(1).st_ino}")
