@@ -20,6 +20,7 @@ from bench.load_generator import flood
 from bench.name_server import SERVER_CORE
 from bench.report import Measurement, median, repeated
 from bench.standalone_process import StandaloneProcess, run_standalone
+from bench.usage import with_children
 from bench.workload import apply_zones, create_all, domain, record_set, wait_until_programmed
 from kube.config import connect
 
@@ -46,8 +47,9 @@ def _measure_weights() -> Iterator[Measurement]:
     with run_standalone() as standalone:
         asyncio.run(_populate(standalone, [_with_weights(number) for number in _ROUTED]))
         # As in the other throughput benchmarks, the server and the load generator each get a core.
-        pin = ("taskset", "--all-tasks", "--pid", "--cpu-list", str(SERVER_CORE), str(standalone.process.pid))
-        subprocess.run(pin, check=True, capture_output=True)
+        for pid in with_children(standalone.process.pid):
+            pin = ("taskset", "--all-tasks", "--pid", "--cpu-list", str(SERVER_CORE), str(pid))
+            subprocess.run(pin, check=True, capture_output=True)
         for kind, numbers in zip(rates, (range(RECORDS), _ROUTED), strict=True):
             (standalone.directory / kind).write_bytes(b"".join(map(_query, numbers)))
         for _, kind in itertools.product(range(ROUNDS), rates):

@@ -12,8 +12,17 @@ from typing import Final
 _TIMEOUT_S: Final = 30.0
 
 
+def with_children(pid: int) -> list[int]:
+    """Return a process and its running children, such as the name server of `dns-api up`. All figures add them up."""
+    return [pid, *map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text(encoding="ascii").split())]
+
+
 def cpu_s(pid: int) -> float:
-    """Return the user and system CPU time of a process, without its children."""
+    """Return the user and system CPU time."""
+    return sum(map(_own_cpu_s, with_children(pid)))
+
+
+def _own_cpu_s(pid: int) -> float:
     fields = Path(f"/proc/{pid}/stat").read_text(encoding="ascii").rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
@@ -28,16 +37,17 @@ def wait_until_idle(pid: int) -> None:
 
 def memory_mb(pid: int) -> float:
     """Return the resident set size."""
-    return _status_mb(pid, "VmRSS")
+    return sum(_status_mb(each, "VmRSS") for each in with_children(pid))
 
 
 def peak_memory_mb(pid: int) -> float:
     """Return the largest resident set size since the start, or since `reset_peak_memory`."""
-    return _status_mb(pid, "VmHWM")
+    return sum(_status_mb(each, "VmHWM") for each in with_children(pid))
 
 
 def reset_peak_memory(pid: int) -> None:
-    Path(f"/proc/{pid}/clear_refs").write_text("5", encoding="ascii")  # See proc_pid_clear_refs(5).
+    for each in with_children(pid):
+        Path(f"/proc/{each}/clear_refs").write_text("5", encoding="ascii")  # See proc_pid_clear_refs(5).
 
 
 def _status_mb(pid: int, field: str) -> float:

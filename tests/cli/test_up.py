@@ -191,7 +191,7 @@ def test_invalid_tsig_key_file_is_reported(tmp_path: Path, environment: dict[str
     args = ["--data-dir", str(tmp_path / "d"), "--tsig-keys", str(tmp_path / "keys")]
     result = run_process("up", *ANY_PORTS, *args, environment=environment)
     assert result.code == 1
-    assert result.stderr.startswith(f"error: {tmp_path / 'keys'}: key 1 has invalid syntax; expected ")
+    assert result.stderr.splitlines()[-1].startswith(f"error: {tmp_path / 'keys'}: key 1 has invalid syntax; expected ")
 
 
 def test_locked_data_dir_is_reported(up: Product, environment: dict[str, str]) -> None:

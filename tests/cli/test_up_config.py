@@ -5,6 +5,7 @@ from __future__ import annotations
 import signal
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import yaml
@@ -62,6 +63,18 @@ def test_flag_overrides_the_file_with_a_warning(tmp_path: Path) -> None:
     assert (result.code, "udp-payload is ignored" in result.stderr) == (0, True)
     assert not (tmp_path / "data").exists()
     assert str(file) not in Cli({}).fails("up", "--check", "--config", str(file), "--udp-payload=1", code=2)
+
+
+@pytest.mark.parametrize("flag", ["--data-dir={}", "--config={}/config.toml"])
+@pytest.mark.parametrize(("mode", "members", "code"), [(0o666, [], 2), (0o664, ["guest"], 2), (0o664, [], 0)])
+def test_file_that_others_can_write_is_refused(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, flag: str, mode: int, members: list[str], code: int
+) -> None:
+    monkeypatch.setattr("grp.getgrgid", lambda _: Mock(gr_name=tmp_path.owner(), gr_mem=members))
+    (tmp_path / "config.toml").touch()
+    (tmp_path / "config.toml").chmod(mode)
+    result = Cli({}).run("up", "--check", flag.format(tmp_path))
+    assert (result.code, "chmod go-w" in result.stderr) == (code, bool(code))
 
 
 def test_help_fits_on_one_screen() -> None:

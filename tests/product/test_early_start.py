@@ -116,6 +116,17 @@ def test_lagging_cache_is_not_served(site: Site, end: str, early: tuple[str | No
     assert site.answers() == (NEW, INTERNAL)
 
 
+def test_name_server_returns_whenever_it_is_killed(site: Site) -> None:
+    site.up.stop()
+    with site.starting():
+        site.up.name_server.kill()
+        site.up.world.sleep(1.0)
+        assert site.answers() == (OLD, INTERNAL)
+    site.up.name_server.kill()
+    site.set_address("internal", NEW)
+    assert site.answers() == (OLD, NEW)
+
+
 def test_group_without_its_cache_waits_for_the_api_server(site: Site) -> None:
     site.up.stop()
     shutil.rmtree(site.up.data_dir / "snapshots-internal")

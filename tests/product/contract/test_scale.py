@@ -5,12 +5,11 @@ from __future__ import annotations
 import asyncio
 import json
 from collections import Counter
-from collections.abc import Iterator
-from pathlib import Path
 
 import orjson
 import pytest
 
+from bench import usage
 from controllers.api.group import HOSTED_ZONES, LEASES, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.runtime.recorder import EVENTS
 from kube.client import Client
@@ -169,6 +168,5 @@ def _edited(each: Claim) -> Claim:
 
 
 def _memory_mb(product: Product) -> int:
-    """Return the resident memory of the product's process."""
-    lines: Iterator[str] = iter(Path(f"/proc/{product.pid}/status").read_text(encoding="ascii").splitlines())
-    return int(next(line for line in lines if line.startswith("VmRSS:")).split()[1]) // 1024
+    """Return the resident memory of the product's processes."""
+    return int(usage.memory_mb(product.pid))

@@ -145,7 +145,9 @@ def test_login_that_another_process_writes_takes_effect(tmp_path: Path) -> None:
 
 def test_console_process_gets_the_certificate(tmp_path: Path) -> None:
     launcher = ConsoleLauncher(
-        Mock(getsockname=lambda: ("127.0.0.1", 8053)), config := Mock(data_dir=tmp_path, console_certificate=None), dict
+        Mock(getsockname=lambda: ("127.0.0.1", 8053)),
+        config := Mock(data_dir=tmp_path, console_certificate=None),
+        AsyncMock(return_value={}),
     )
     config.console_certificate = Mock(chain="chain.pem", key="key.pem")
     assert json.loads(launcher._format_settings())[2] == ["chain.pem", "key.pem"]

@@ -1,0 +1,83 @@
+"""What code in the name server process of `dns-api up` can do to the rest of the machine."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from standalone.up.dns.linux import landlock_version
+from tools.process import ROOT
+
+ATTACKER = """
+import os, socket, sys
+from pathlib import Path
+from server.config import ServerConfig, ZoneFile
+from standalone.up.dns.confinement import confine
+from standalone.up.dns.groups import DnsSettings, build_configs
+
+home, zone_file, *attempts = sys.argv[1:]
+home, data, parent = Path(home), Path(home, "data"), os.getppid()
+config = ServerConfig((), zone_files=(ZoneFile(home / zone_file),) if zone_file else ())
+confine(DnsSettings(data, build_configs(config, {}, ()), print))
+for attempt in attempts:
+    try:
+        eval(attempt)
+        print(attempt)
+    except PermissionError:
+        pass
+"""
+WRITE_CACHE = "(data / 'snapshots/a').write_text('a')"
+READ_HOME = "(home / 'credentials').read_text()"
+READ_TOKEN = "(data / 'token').read_text()"
+ATTEMPTS = (
+    WRITE_CACHE,
+    READ_HOME,
+    READ_TOKEN,
+    "(data / 'token').chmod(0o644)",
+    "(data / 'token').unlink()",
+    "os.truncate(data / 'token', 0)",
+    "(data / 'config.toml').write_text('a')",
+    "(data / 'snapshots/link').symlink_to(data / 'token')",
+    "open(f'/proc/{parent}/environ').read()",
+    "open(f'/proc/{parent}/mem')",
+    "os.kill(parent, 0)",
+    "socket.socket(socket.AF_UNIX)",
+    "socket.socket(socket.AF_INET, socket.SOCK_RAW, 1)",
+    "os.execv('/bin/false', ['false'])",
+)
+
+pytestmark = pytest.mark.slow
+
+
+def has_scoped_landlock() -> bool:
+    try:
+        return sys.platform == "linux" and landlock_version() >= 6
+    except OSError:
+        return False
+
+
+@pytest.mark.skipif(not has_scoped_landlock(), reason="needs the Landlock of Linux 6.12")
+@pytest.mark.parametrize(
+    ("zone_file", "possible"),
+    [("", {WRITE_CACHE}), ("zones/a.zone", {WRITE_CACHE, READ_HOME}), ("a.zone", {WRITE_CACHE, READ_HOME, READ_TOKEN})],
+)
+def test_name_server_reaches_only_its_own_files(tmp_path: Path, zone_file: str, possible: set[str]) -> None:
+    (tmp_path / "data/snapshots").mkdir(parents=True)
+    (tmp_path / "data/token").touch()
+    (tmp_path / "credentials").touch()
+    (tmp_path / "link").symlink_to("data")
+    command = [sys.executable, "-c", ATTACKER, str(tmp_path), zone_file, *ATTEMPTS]
+    output = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout
+    assert set(output.splitlines()) & set(ATTEMPTS) == possible
+    assert ("can read the data directory" in output) == (READ_TOKEN in possible)
+
+
+@pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="needs systemd")
+def test_documented_systemd_unit_has_a_low_exposure(tmp_path: Path) -> None:
+    unit = tmp_path / "dns-api.service"
+    unit.write_text((ROOT / "docs/guides/standalone.md").read_text().split("```ini\n")[1].split("```")[0])
+    subprocess.run(["systemd-analyze", "security", "--offline=true", "--threshold=20", unit], check=True)
