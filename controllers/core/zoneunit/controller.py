@@ -361,6 +361,7 @@ class CoreReconciler:
         projections = list(self._projections(inputs, composition, cache))
         backlog = Counter(claim.meta.namespace for _, claim, _ in projections)
         backlog.update(key.namespace for key in composition.postponed)
+        bulk = cache.progress.bulk_namespaces | _namespaces_above_share(backlog)
         for ref, claim, projected in projections:
             object_id = (ref.kind, claim.key)
             if projected.provisional:
@@ -376,9 +377,11 @@ class CoreReconciler:
                 continue
             if isinstance(projected.status, RecordSetStatus) and _is_final(projected.status):
                 cache.progress.sent_statuses[claim.key] = projected.status
-            is_bulk = backlog[claim.meta.namespace] > SHARE_OBJECTS
+            is_bulk = claim.meta.namespace in bulk
             writes.append(self._write_status(ref, claim, projected, inputs, is_bulk=is_bulk))
             written.append(object_id)
+        unwritten = backlog - Counter(key.namespace for _, key in written)
+        cache.progress.bulk_namespaces = bulk.intersection(unwritten)  # The last few are still part of the load.
         if pending:
             self._provisional[inputs.key] = pending
         else:
@@ -540,6 +543,10 @@ class CoreReconciler:
         if (withdrawal_informers := self._informers.withdrawals) is not None:
             claims = (claim for key, claim in withdrawal_informers.claims.items() if key.namespace == namespace)
             yield from {withdrawal_zone_key(claim) for claim in claims}
+
+
+def _namespaces_above_share(backlog: Counter[str]) -> set[str]:
+    return {namespace for namespace, size in backlog.items() if size > SHARE_OBJECTS}
 
 
 def provisional_delay_s(backlog: int) -> float:

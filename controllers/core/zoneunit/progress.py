@@ -75,6 +75,7 @@ class WriteProgress:
         stale_results: The items whose results describe a previous RecordSet. A new leader rebuilds them.
         sent_statuses: The final statuses that the latest reconcile has written, until their events arrive.
         sent_specs: Likewise, the parts that need no further step.
+        bulk_namespaces: The namespaces with a bulk load whose statuses are not all written yet.
     """
 
     confirmed: frozenset[GuardedChange] = frozenset()
@@ -83,6 +84,7 @@ class WriteProgress:
     stale_results: dict[ObjectKey, StaleResult] = field(default_factory=dict)
     sent_statuses: dict[ObjectKey, RecordSetStatus] = field(default_factory=dict)
     sent_specs: dict[int, ZoneUnitSpec] = field(default_factory=dict)
+    bulk_namespaces: frozenset[str] = frozenset()
     _is_recovered: bool = False
 
     @classmethod
