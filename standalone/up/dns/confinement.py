@@ -18,7 +18,6 @@ from standalone.up.dns.groups import DnsSettings
 from standalone.up.dns.linux import Access
 
 _LIBRARIES: Final = ("/lib", "/lib64", "/usr/lib", "/usr/lib64", "/etc/ld.so.cache")
-_DEVICES: Final = ("/dev/null", "/dev/urandom")
 _RESOLVER_FILES: Final = ("/etc/hosts", "/etc/nsswitch.conf", "/etc/resolv.conf")
 """The API's address can be a hostname."""
 
@@ -48,7 +47,7 @@ def _file_rules(settings: DnsSettings) -> Iterator[tuple[Path, Access]]:
     data_dir, config = _real_path(settings.data_dir), settings.default
     for cache in settings.caches.values():
         yield cache, Access.READ | Access.WRITE
-    trees = [*sys.path, f"{sys.base_prefix}/lib", *_LIBRARIES, *_DEVICES, *_RESOLVER_FILES]
+    trees = [*sys.path, f"{sys.base_prefix}/lib", *_LIBRARIES, os.devnull, *_RESOLVER_FILES]
     if config.zone_files or config.zone_dirs:
         trees.append("/")  # $INCLUDE can name any file.
     for tree in trees:
