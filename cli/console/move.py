@@ -5,11 +5,14 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Sequence
 
+from aiohttp import web
+
 from cli.console.changes import collect_errors
 from cli.console.cluster import zone_path
 from cli.console.review import LIFE_CYCLE_WAIT_S, WAIT_S
 from cli.console.server import Page, Redirect, Request
 from cli.console.settings import read_own_zone
+from operations.diagnose.observer import is_confined
 from operations.read.manifests import Manifest
 from operations.read.values import InputError
 from operations.zones.lifecycle import ZoneRequest, parse_provider
@@ -22,6 +25,9 @@ async def move(request: Request) -> Page | Redirect:
 
     client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
     found = await moves.find_move(client, zone)
+    # The checks of a move query the addresses in the zone's own records, and do not go through the observer.
+    if (request.is_post or found) and await is_confined(request.cluster):
+        raise web.HTTPForbidden(text="A move queries name servers, so run `dns-api zone move` on your own machine.")
     action, erase = request.field("action"), "erase" in request.form
     if request.is_post:
         with collect_errors(errors):

@@ -284,3 +284,12 @@ async def test_import_of_a_user_is_bounded_and_reads_no_files(site: Site, namesp
 async def test_token_that_the_api_server_ignores_signs_nobody_in(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sessions, "read_identity", AsyncMock(return_value=Identity("kubernetes-admin", (), {})))
     assert (await site.browse("?token=dns-api.anything.0"))[0] == 401
+
+
+@pytest.mark.slow
+async def test_confined_user_cannot_make_a_move_send_queries(site: Site, namespace: str) -> None:
+    tenant = await site.with_token(TokenRequest("mover", Role.ADMIN, namespace))
+    _, owner = await site.browse("?token=t")
+    for session in (tenant, owner):
+        _, page = await session.send(f"/zones/{namespace}/zone/move", {"zone-class": "other"})
+        assert ("on your own machine" in page) == (session is tenant)
