@@ -10,6 +10,9 @@ from standalone.resource import JsonObject, Resource
 from standalone.schema.errors import FieldError, deduplicate
 from standalone.schema.errors import invalid as invalid_value
 
+MAX_REPORTED = 100
+"""The most errors, conflicts or warnings in a response. Each can be far longer than the input that causes it."""
+
 
 class ApiError(Exception):
     """A failed API request. `status` is the response body and `code` is the HTTP status code."""
@@ -117,8 +120,11 @@ def forbidden(resource: Resource, name: str, detail: str, causes: Sequence[JsonO
 
 def invalid_object(resource: Resource, name: str, errors: Sequence[FieldError]) -> ApiError:
     """Build a 422 error with one cause per distinct field error."""
-    errors = deduplicate(errors)
+    omitted = len(errors) - MAX_REPORTED
+    errors = deduplicate(errors[:MAX_REPORTED])
     messages = list(dict.fromkeys(error.message for error in errors))
+    if omitted > 0:
+        messages.append(f"and {omitted} more")
     text = messages[0] if len(messages) == 1 else f"[{', '.join(messages)}]"
     details = _build_details(replace(resource, plural=resource.kind), name)
     details |= {"causes": [error.cause for error in errors]}

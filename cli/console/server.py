@@ -26,6 +26,7 @@ from cli.console.sessions import COOKIE, PROXY_ROOT, Session, Sessions, matches
 from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError, Unauthorized
 from kube.http_server import HttpLimits, is_trusted_host
 from kube.text import pluralize
+from kube.untrusted import DocumentError, decode_form
 from operations.diagnose.doctor.storage import find_storage_problem
 from operations.output.errors import CommandError, format_api_error
 from operations.read.conditions import find_condition
@@ -273,13 +274,15 @@ async def _read_checked_form(request: web.Request) -> dict[str, str]:
 
 
 async def _read_form(request: web.Request) -> dict[str, str]:
-    if request.content_type.startswith("multipart/"):  # Parsing it would create temporary files before sign-in.
+    if request.content_type.startswith("multipart/"):
         raise web.HTTPUnsupportedMediaType(text="The form must be URL-encoded.")
+    is_post = request.method == "POST"
+    content = await request.read() if is_post else request.rel_url.raw_query_string.encode(errors="surrogateescape")
     try:
-        fields = await request.post() if request.method == "POST" else request.query
-    except (ValueError, LookupError) as error:
-        raise web.HTTPBadRequest(text="The form is malformed.") from error
-    return {name: value.replace("\r\n", "\n") for name, value in fields.items() if isinstance(value, str)}
+        fields = decode_form(content)
+    except DocumentError as error:
+        raise web.HTTPBadRequest(text=f"The form {error}.") from error
+    return {name: value.replace("\r\n", "\n") for name, value in fields.items()}
 
 
 async def _add_headers(_: web.Request, response: web.StreamResponse) -> None:

@@ -101,11 +101,11 @@ def edit_routing(kind: RecordType, old: Spec | None, body: Spec, edit: RoutingEd
 
 
 def _parse_replacement(text: str) -> dict[str, Any]:
-    import yaml  # It is slow to import, and few commands need it.
+    from kube.untrusted.yaml import decode_yaml  # It is slow to import, and few commands need it.
 
     try:
-        parsed = {} if text.strip() in ("", OFF) else yaml.safe_load(text)
-    except (yaml.YAMLError, RecursionError):
+        parsed = {} if text.strip() in ("", OFF) else decode_yaml(text.encode())
+    except ValueError:
         parsed = None
     if not isinstance(parsed, dict) or not all(_is_member_list(parsed.get(policy, [])) for policy in POLICIES):
         raise ValueError("the routing policy must be a YAML mapping, such as {latency: [{id: eu, region: eu-west-1}]}")

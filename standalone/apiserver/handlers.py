@@ -32,7 +32,7 @@ from standalone.apiserver.request import (
 )
 from standalone.apiserver.response import Response, Stream
 from standalone.apiserver.reviews import review_access
-from standalone.apiserver.scheduling import MAX_BATCH_BYTES, MAX_BATCH_ITEMS
+from standalone.apiserver.scheduling import MAX_BATCH_BYTES, MAX_BATCH_ITEMS, SerialExecutor
 from standalone.apiserver.virtual import VirtualResources
 from standalone.resource import PatchType, Resource
 from standalone.status import ApiError, method_not_allowed
@@ -56,6 +56,7 @@ def build_write_response(resource: Resource, result: WriteResult, response_forma
 class RequestContext:
     """A request with its target resource and negotiated response format."""
 
+    api: ApiContext
     request: ApiRequest
     target: RequestTarget
     response_format: ResponseFormat
@@ -75,6 +76,8 @@ class ResourceHandlers:
 
     def __init__(self, api: ApiContext, virtual_resources: VirtualResources) -> None:
         self._api = api
+        # A second queue for large requests, so that the owner and the controllers do not wait behind other users.
+        self._untrusted_api = replace(api, executor=SerialExecutor())
         self._virtual_resources = virtual_resources
         self._watches: set[watch.Watch] = set()
         self._object_handlers: dict[str, tuple[str, VerbHandler]] = {
@@ -117,7 +120,8 @@ class ResourceHandlers:
         if verb is None or name not in allowed or (across_namespaces and name != "list"):
             raise method_not_allowed()
         response_format = negotiate(request.accept, parse_include_object(request.query))
-        return await verb(RequestContext(request, target, response_format, view))
+        api = self._api if request.user.is_trusted else self._untrusted_api
+        return await verb(RequestContext(api, request, target, response_format, view))
 
     async def _get(self, context: RequestContext) -> Response:
         target, options = context.target, parse_list_options(context.request.query)
@@ -160,36 +164,38 @@ class ResourceHandlers:
     async def _create(self, context: RequestContext) -> Response:
         obj, options = await self._read_object(context), await self._read_write_options(context)
         if virtual := self._virtual_resources.get((context.target.resource.api_version, context.target.resource.kind)):
-            result = virtual.create(self._api, context.target, obj, options)
+            result = await context.api.executor.run(
+                options.body_bytes, lambda: virtual.create(context.api, context.target, obj, options)
+            )
             if context.request.user.is_limited:
                 result.obj["status"] = review_access(self._api, context.request.user, result.obj)
         else:
-            result = await write.create_object(self._api, context.target, obj, options, context.request.user)
+            result = await write.create_object(context.api, context.target, obj, options, context.request.user)
         return build_write_response(context.target.resource, result, context.response_format)
 
     async def _update(self, context: RequestContext) -> Response:
         obj, options = await self._read_object(context), await self._read_write_options(context)
-        result = await write.replace_object(self._api, context.target, obj, options, context.request.user)
+        result = await write.replace_object(context.api, context.target, obj, options, context.request.user)
         return build_write_response(context.target.resource, result, context.response_format)
 
     async def _patch(self, context: RequestContext) -> Response:
         kind = patch.parse_patch_type(context.target.resource, context.request.content_type)
         content = context.request.body
         decode = decode_yaml if kind is PatchType.APPLY else decode_json
-        decoded = await self._api.executor.run(len(content), lambda: decode(content))
+        decoded = await context.api.executor.run(len(content), lambda: decode(content, context.request.user))
         options = await self._read_write_options(context)
-        result = await patch.patch(self._api, context.target, kind, decoded, options, context.request.user)
+        result = await patch.patch(context.api, context.target, kind, decoded, options, context.request.user)
         return build_write_response(context.target.resource, result, context.response_format)
 
     async def _delete(self, context: RequestContext) -> Response:
-        options = _read_delete_options(context.request)
+        options = await _read_delete_options(context)
         result = await delete.delete(self._api, context.target, options, context.request.user)
         return build_write_response(context.target.resource, result, context.response_format)
 
     async def _read_object(self, context: RequestContext) -> dict[str, object]:
         request, content = context.request, context.request.body
-        return await self._api.executor.run(
-            len(content), lambda: decode_object(content, request.content_type, context.target.resource)
+        return await context.api.executor.run(
+            len(content), lambda: decode_object(content, request.content_type, context.target.resource, request.user)
         )
 
     async def _read_write_options(self, context: RequestContext) -> WriteOptions:
@@ -202,11 +208,11 @@ class ResourceHandlers:
         )
         if not validation_requested or request.content_type != JSON:
             return options
-        duplicates = await self._api.executor.run(len(content), lambda: tuple(find_duplicate_fields(content)))
+        duplicates = await context.api.executor.run(len(content), lambda: tuple(find_duplicate_fields(content)))
         return replace(options, duplicate_fields=duplicates)
 
     async def _delete_collection(self, context: RequestContext) -> Response | Stream:
-        target, options = context.target, _read_delete_options(context.request)
+        target, options = context.target, await _read_delete_options(context)
         page = await read.list_page(self._api, target, self._read_list_options(context, "deletecollection"))
         await delete.delete_collection(self._api, target, page.records, options, context.request.user)
         return _build_page_response(context, page)
@@ -225,6 +231,11 @@ async def _to_async(chunks: Iterable[bytes]) -> AsyncGenerator[bytes]:
         yield chunk
 
 
-def _read_delete_options(request: ApiRequest) -> delete.DeleteOptions:
-    body = decode_object(request.body, request.content_type, None) if request.body else None
-    return delete.parse_delete_options(body, request.query)
+async def _read_delete_options(context: RequestContext) -> delete.DeleteOptions:
+    request = context.request
+
+    def parse() -> delete.DeleteOptions:
+        body = decode_object(request.body, request.content_type, None, request.user) if request.body else None
+        return delete.parse_delete_options(body, request.query)
+
+    return await context.api.executor.run(len(request.body), parse)

@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Any, Final
 
-import orjson
 from aiohttp import web
 
+from kube.untrusted import decode_json
 from server.credential import DIGEST_ENTRY, SECRET_TYPE, digest_entry, generate_token, server_of_token
 from server.registration import (
     ENDPOINT_SLICES,
@@ -107,7 +107,7 @@ async def _may_register(server: ServerIdentity, request: web.BaseRequest, target
 def is_own_registration(server: ServerIdentity, body: bytes) -> bool:
     """Return whether an EndpointSlice lists just this server, so that it cannot hold up other servers or groups."""
     try:
-        found: Mapping[str, Any] = orjson.loads(body)
+        found: Mapping[str, Any] = decode_json(body)
         address, port = str(ip_address(found["endpoints"][0]["addresses"][0])), found["ports"][0]["port"]
         renewed_at = found["metadata"]["annotations"][RENEWED_AT]
     except (ValueError, LookupError, TypeError):

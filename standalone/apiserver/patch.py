@@ -6,9 +6,11 @@ from typing import Any
 
 from standalone.apiserver.context import ApiContext, WriteResult
 from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
+from standalone.apiserver.scheduling import MAX_INLINE_BYTES
 from standalone.apiserver.write import UpdateFunction, create_object, update_object
 from standalone.fields.apply import server_side_apply
 from standalone.patch import json_patch, merge_patch, strategic_merge_patch
+from standalone.patch.json_patch import MAX_COPIED_BYTES
 from standalone.resource import JsonObject, PatchType, Resource
 from standalone.schema.errors import forbidden, required
 from standalone.status import (
@@ -34,12 +36,14 @@ async def patch(
     _check_options(kind, options)
     if kind is PatchType.APPLY:
         return await _apply(api, target, content, options, user)
-    return await update_object(api, target, _build_update_function(target.resource, kind, content), options, user)
+    return await update_object(api, target, _build_update_function(target.resource, kind, content, user), options, user)
 
 
-def _build_update_function(resource: Resource, kind: PatchType, content: Any) -> UpdateFunction:
+def _build_update_function(resource: Resource, kind: PatchType, content: Any, user: UserInfo) -> UpdateFunction:
     if kind is PatchType.JSON:
-        return lambda live: json_patch(live, content)
+        # Each copy can double the object, and a short patch runs on the event loop.
+        max_copied_bytes = MAX_COPIED_BYTES if user.is_trusted else MAX_INLINE_BYTES
+        return lambda live: json_patch(live, content, max_copied_bytes)
     if kind is PatchType.MERGE:
         return lambda live: merge_patch(live, content)
     return lambda live: strategic_merge_patch(live, content, resource)

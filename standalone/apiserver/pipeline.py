@@ -2,19 +2,30 @@
 
 from __future__ import annotations
 
+from kube.untrusted import USER_LIMITS, check_shape
 from standalone.apiserver.context import ApiContext
+from standalone.apiserver.decoding import translate_document_errors
 from standalone.apiserver.kinds.resources import coerce_value
 from standalone.apiserver.metadata.object_meta import normalize_metadata
 from standalone.apiserver.metadata.validation import (
     collect_metadata_warnings,
     validate_object_meta,
 )
-from standalone.apiserver.request import FieldValidation, RequestTarget, WriteOptions
-from standalone.fields.managed_fields import track_update
+from standalone.apiserver.request import FieldValidation, RequestTarget, UserInfo, WriteOptions
+from standalone.fields.managed_fields import MAX_MANAGERS, count_managers, track_update
 from standalone.resource import JsonObject
 from standalone.schema.errors import FieldError, FieldErrorType
 from standalone.schema.structural import StructuralSchema
-from standalone.status import invalid_object, undecodable
+from standalone.status import invalid_object, too_large, undecodable
+
+
+def check_bounds(obj: JsonObject, live: JsonObject | None, user: UserInfo) -> None:
+    """Raise ApiError 400 or 413 if an object is too expensive to process. Small patches can add up to one."""
+    if user.is_limited:
+        with translate_document_errors("the resulting object"):
+            check_shape(obj, USER_LIMITS)
+    if user.is_client and count_managers(obj) > max(MAX_MANAGERS, count_managers(live)):
+        raise too_large(f"metadata.managedFields can have at most {MAX_MANAGERS} entries; reuse a field manager")
 
 
 def normalize_object(
@@ -22,7 +33,7 @@ def normalize_object(
 ) -> list[str]:
     """Prune and default `obj` in place and return warnings.
 
-    Subtrees shared with `live` are not modified. Raises ApiError 400 for unknown or duplicate fields when
+    `obj` must share no list or map with `live`. Raises ApiError 400 for unknown or duplicate fields when
     fieldValidation is Strict.
     """
     unknown = normalize_metadata(target, obj)

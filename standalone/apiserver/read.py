@@ -9,6 +9,7 @@ from dataclasses import dataclass
 import orjson
 
 from kube.client import FILTERED_FIELD
+from kube.untrusted import decode_json
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.request import ListOptions, RequestTarget
 from standalone.apiserver.scheduling import TimeSlice
@@ -69,7 +70,7 @@ class _ContinueToken:
     @classmethod
     def decode(cls, token: str) -> _ContinueToken:
         try:
-            content = orjson.loads(base64.urlsafe_b64decode(token))
+            content = decode_json(base64.urlsafe_b64decode(token))
             namespace, name = content["start"]
             return cls(int(content["rv"]), (str(namespace), str(name)))
         except (binascii.Error, ValueError, KeyError, TypeError) as error:

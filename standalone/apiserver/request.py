@@ -44,6 +44,11 @@ class UserInfo:
         return self.bindings is not None
 
     @property
+    def is_trusted(self) -> bool:
+        """Whether this is the owner or a controller, as opposed to a user with a role or a name server."""
+        return self is OWNER or self is ADMIN
+
+    @property
     def info(self) -> dict[str, object]:
         return {"username": self.name, "groups": list(self.groups)}
 
@@ -56,6 +61,7 @@ CRD_CONTROLLER = UserInfo("system:serviceaccount:kube-system:customresourcedefin
 
 
 MAX_MANAGER_BYTES = 128
+_MAX_INTEGER_DIGITS = 20
 
 
 class Query(Protocol):
@@ -202,6 +208,6 @@ def _parse_int(query: Query, name: str) -> int | None:
     value = query.get(name, "")
     if not value:
         return None
-    if not value.isascii() or not value.isdigit():
+    if not value.isascii() or not value.isdigit() or len(value) > _MAX_INTEGER_DIGITS:
         raise bad_request(f'{name}: Invalid value: "{value}": must be a non-negative integer')
     return int(value)

@@ -11,7 +11,9 @@ from aiohttp import web
 
 from standalone.apiserver.encoding import JSON
 from standalone.apiserver.scheduling import TimeSlice
-from standalone.status import ApiError
+from standalone.status import MAX_REPORTED, ApiError
+
+_MAX_WARNING_CHARS = 4096
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,7 +29,10 @@ class Response:
     @property
     def warning_headers(self) -> list[str]:
         """The values of the `Warning` headers, with code 299 (RFC 7234 section 5.5)."""
-        return [f'299 - "{_escape_header_text(warning)}"' for warning in self.warnings]
+        shown = [warning[:_MAX_WARNING_CHARS] for warning in self.warnings[:MAX_REPORTED]]
+        if omitted := len(self.warnings) - len(shown):
+            shown.append(f"{omitted} more warnings are not shown")
+        return [f'299 - "{_escape_header_text(warning)}"' for warning in shown]
 
 
 @dataclass(frozen=True, slots=True)

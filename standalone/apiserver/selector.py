@@ -17,8 +17,10 @@ from standalone.status import bad_request
 from standalone.store.record import Record
 
 _SET = re.compile(r"(?P<key>\S+)\s+(?P<operator>in|notin)\s*\((?P<values>[^()]*)\)")
-_EQUALITY = re.compile(r"(?P<key>[^=!]+?)\s*(?P<operator>==|!=|=)\s*(?P<value>[^=!]*)")
-_COMMA_OUTSIDE_PARENTHESES = re.compile(r",(?![^(]*\))")
+_EQUALITY = re.compile(r"(?P<key>[^=!]++)(?P<operator>==|!=|=)\s*+(?P<value>[^=!]*+)")
+_TERM = re.compile(r"((?:\([^()]*+\)|[^,])*+),")
+MAX_TERMS = 64
+"""Each term is evaluated for every object of a list, and for every event of a watch."""
 
 
 class Operator(Enum):
@@ -64,7 +66,7 @@ def parse_field_selector(text: str) -> Selector:
             raise bad_request(f"invalid selector: '{text}'; can't understand '{term}'")
         value = re.sub(r"\\(.)", r"\1", match["value"])
         operator = Operator.NOT_IN if match["operator"] == "!=" else Operator.IN
-        requirements.append(Requirement(match["key"], operator, frozenset({value})))
+        requirements.append(Requirement(match["key"].rstrip(), operator, frozenset({value})))
     return tuple(requirements)
 
 
@@ -72,6 +74,8 @@ def build_matcher(resource: Resource, label_selector: str, field_selector: str) 
     """Combine both selectors into a predicate, or return None if both are empty. Raises ApiError 400."""
     labels = parse_label_selector(label_selector)
     fields = parse_field_selector(field_selector)
+    if len(labels) + len(fields) > MAX_TERMS:
+        raise bad_request(f"the selectors of a request can have at most {MAX_TERMS} terms")
     selectable = {
         "metadata.name",
         *(("metadata.namespace",) if resource.namespaced else ()),
@@ -131,7 +135,7 @@ def _get_field(obj: Mapping[str, Any], path: str) -> str:
 
 
 def _split_terms(text: str) -> list[str]:
-    return _COMMA_OUTSIDE_PARENTHESES.split(text) if text.strip() else []
+    return _TERM.findall(f"{text},") if text.strip() else []
 
 
 def _parse_label_requirement(term: str) -> Requirement:

@@ -16,7 +16,7 @@ from standalone.apiserver.metadata.object_meta import (
     prepare_create,
     update_generation,
 )
-from standalone.apiserver.pipeline import normalize_object, update_managed_fields, validate_object
+from standalone.apiserver.pipeline import check_bounds, normalize_object, update_managed_fields, validate_object
 from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
 from standalone.apiserver.roles import check_change, check_stored
 from standalone.resource import JsonObject
@@ -46,7 +46,7 @@ async def create_object(
     Set `applied` if server-side apply has already computed managedFields.
     """
     target, warnings = await api.run_validation(
-        target, options.body_bytes, lambda: _prepare_new_object(api, target, obj, options, applied=applied)
+        target, options.body_bytes, lambda: _prepare_new_object(api, target, obj, options, user, applied=applied)
     )
     with attach_warnings(warnings):
         check_change(api.store, user, target, obj, None)
@@ -65,9 +65,10 @@ async def create_object(
 
 
 def _prepare_new_object(
-    api: ApiContext, target: RequestTarget, obj: JsonObject, options: WriteOptions, *, applied: bool
+    api: ApiContext, target: RequestTarget, obj: JsonObject, options: WriteOptions, user: UserInfo, *, applied: bool
 ) -> tuple[RequestTarget, list[str]]:
     """Default and validate the object in place. Return the target with its final name, and any warnings."""
+    check_bounds(obj, None, user)
     now = api.now()
     warnings = normalize_object(api, target, obj, None, options)
     with attach_warnings(warnings):
@@ -119,7 +120,7 @@ async def update_object(
 ) -> WriteResult:
     """Apply `edit` to the stored object, then validate, admit and store the result.
 
-    `edit` returns a new object, which may share subtrees with its input. Set `applied` if it also updates
+    `edit` gets a private copy of the stored object and returns the new one. Set `applied` if it also updates
     managedFields. Raises ApiError 404, 409 or 422.
     """
     async with api.store.locked(target.key) as record:
@@ -130,9 +131,7 @@ async def update_object(
         live, obj, warnings = await api.run_validation(
             target,
             size_bytes,
-            lambda: _prepare_update(
-                api, target, decode_record(target.resource, record), edit, options, applied=applied
-            ),
+            lambda: _prepare_update(api, target, record, edit, options, user, applied=applied),
         )
         with attach_warnings(warnings):
             if obj is not live:
@@ -152,14 +151,19 @@ async def update_object(
 def _prepare_update(
     api: ApiContext,
     target: RequestTarget,
-    live: JsonObject,
+    record: Record,
     edit: UpdateFunction,
     options: WriteOptions,
+    user: UserInfo,
     *,
     applied: bool,
 ) -> tuple[JsonObject, JsonObject, list[str]]:
     """Apply `edit`, then default and validate. Return `live`, the result (`live` itself if unchanged) and warnings."""
-    proposed = dict(edit(live))
+    # Roles, validation and admission judge a change by comparing it with `live`. The edit and the in-place pruning of
+    # its result work on a second copy, so nothing that a request says can alter what it is compared with.
+    proposed = dict(edit(decode_record(target.resource, record)))
+    live = decode_record(target.resource, record)
+    check_bounds(proposed, live, user)
     warnings = normalize_object(api, target, proposed, live, options)
     with attach_warnings(warnings):
         proposed = _apply_update_strategy(api, target, live, proposed)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from itertools import islice
 from typing import Any, Final
 
 import orjson
 
+from kube.untrusted import DocumentError, decode_json
 from standalone.fields.compare import compare
 from standalone.fields.fieldset import (
     FieldSet,
@@ -42,7 +44,7 @@ from standalone.schema.equality import json_equal
 from standalone.schema.go_format import quote
 from standalone.schema.node import ListType
 from standalone.schema.structural import StructuralSchema
-from standalone.status import ApiError, bad_request
+from standalone.status import MAX_REPORTED, ApiError, bad_request
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +66,7 @@ class ApplyConflictError(ApiError):
         self.conflicts = tuple(conflicts)
         self.causes = [
             {"reason": "FieldManagerConflict", "message": f"conflict with {conflict.manager}", "field": conflict.field}
-            for conflict in self.conflicts
+            for conflict in self.conflicts[:MAX_REPORTED]
         ]
         super().__init__(409, "Conflict", _format_conflicts(self.conflicts), {"causes": self.causes})
 
@@ -92,9 +94,10 @@ def _format_conflicts(conflicts: tuple[FieldConflict, ...]) -> str:
         only = conflicts[0]
         return f"Apply failed with 1 conflict: conflict with {only.manager}: {only.field}"
     lines = []
-    for manager in sorted({conflict.manager for conflict in conflicts}):
+    shown = conflicts[:MAX_REPORTED]
+    for manager in sorted({conflict.manager for conflict in shown}):
         lines.append(f"conflicts with {manager}:")
-        lines.extend(f"- {conflict.field}" for conflict in conflicts if conflict.manager == manager)
+        lines.extend(f"- {conflict.field}" for conflict in shown if conflict.manager == manager)
     return f"Apply failed with {len(conflicts)} conflicts: " + "\n".join(lines)
 
 
@@ -107,52 +110,46 @@ _SCALAR_NAMES: Final = {
 }
 
 
-def validate_types(merge_schema: MergeSchema, value: Any, path: tuple[str, ...] = ()) -> list[str]:
-    """Return error messages for undeclared fields, wrong types and invalid list keys, in document order."""
-    if value is None:
-        return []
-    if isinstance(value, dict) and merge_schema.allows_map:
-        return _validate_map(merge_schema, value, path)
-    if isinstance(value, list) and merge_schema.allows_list:
-        return _validate_list(merge_schema, value, path)
+def validate_types(merge_schema: MergeSchema, value: Any, path: tuple[str, ...] = ()) -> Iterator[str]:
+    """Yield error messages for undeclared fields, wrong types and invalid list keys, in document order."""
     found = _TYPE_NAMES.get(type(value), "numeric")
-    if not isinstance(value, dict | list) and merge_schema.scalar in ("untyped", found):
-        return []
-    expected = _SCALAR_NAMES.get(merge_schema.scalar) or ("map" if merge_schema.allows_map else "list")
-    return [f"{format_path(path)}: expected {expected}, got {found}"]
+    is_expected_scalar = not isinstance(value, dict | list) and merge_schema.scalar in ("untyped", found)
+    if value is None or is_expected_scalar:
+        return
+    if isinstance(value, dict) and merge_schema.allows_map:
+        yield from _validate_map(merge_schema, value, path)
+    elif isinstance(value, list) and merge_schema.allows_list:
+        yield from _validate_list(merge_schema, value, path)
+    else:
+        expected = _SCALAR_NAMES.get(merge_schema.scalar) or ("map" if merge_schema.allows_map else "list")
+        yield f"{format_path(path)}: expected {expected}, got {found}"
 
 
-def _validate_map(merge_schema: MergeSchema, value: dict[str, Any], path: tuple[str, ...]) -> list[str]:
-    errors: list[str] = []
+def _validate_map(merge_schema: MergeSchema, value: dict[str, Any], path: tuple[str, ...]) -> Iterator[str]:
     for name, member in value.items():
         subtree = merge_schema.member(name)
         current_path = (*path, "f:" + name)
         if subtree is None:
-            errors.append(f"{format_path(current_path)}: field not declared in schema")
+            yield f"{format_path(current_path)}: field not declared in schema"
         else:
-            errors += validate_types(subtree, member, current_path)
-    return errors
+            yield from validate_types(subtree, member, current_path)
 
 
-def _validate_list(merge_schema: MergeSchema, value: list[Any], path: tuple[str, ...]) -> list[str]:
+def _validate_list(merge_schema: MergeSchema, value: list[Any], path: tuple[str, ...]) -> Iterator[str]:
     if merge_schema.list_type is ListType.ATOMIC:
-        return [
-            error
-            for index, item in enumerate(value)
-            for error in validate_types(merge_schema.item, item, (*path, f"i:{index}"))
-        ]
-    errors: list[str] = []
+        for index, item in enumerate(value):
+            yield from validate_types(merge_schema.item, item, (*path, f"i:{index}"))
+        return
     seen: set[str] = set()
     for index, item in enumerate(value):
         element = item_element(merge_schema, item)
         if element is None:
-            errors.append(f"{format_path(path)}: element {index}: {_describe_invalid_item(merge_schema, item)}")
+            yield f"{format_path(path)}: element {index}: {_describe_invalid_item(merge_schema, item)}"
             continue
         if element in seen:
-            errors.append(f"{format_path(path)}: duplicate entries for key {format_path((element,))}")
+            yield f"{format_path(path)}: duplicate entries for key {format_path((element,))}"
         seen.add(element)
-        errors += validate_types(merge_schema.item, item, (*path, element))
-    return errors
+        yield from validate_types(merge_schema.item, item, (*path, element))
 
 
 def _describe_invalid_item(merge_schema: MergeSchema, item: Any) -> str:
@@ -252,7 +249,7 @@ def _check_apply_patch(applied: dict[str, Any], api_version: str, kind: str) -> 
 
 
 def _check_patch_types(merge_schema: MergeSchema, applied: dict[str, Any]) -> None:
-    if errors := validate_types(merge_schema, applied):
+    if errors := list(islice(validate_types(merge_schema, applied), MAX_REPORTED)):
         joined = errors[0] if len(errors) == 1 else "errors:" + "".join(f"\n  {error}" for error in errors)
         raise ApiError(500, "", f"failed to create typed patch object ({_describe_object(applied)}): {joined}")
 
@@ -339,8 +336,8 @@ def _parse_last_applied(live: dict[str, Any]) -> dict[str, Any] | None:
     if not isinstance(text, str):
         return None
     try:
-        decoded = orjson.loads(text)
-    except orjson.JSONDecodeError:
+        decoded = decode_json(text.encode())
+    except DocumentError:
         return None
     return decoded if isinstance(decoded, dict) else None
 

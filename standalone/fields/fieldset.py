@@ -17,6 +17,7 @@ from standalone.schema.node import ListType
 
 FieldSet = dict[str, "FieldSet"]
 
+_MAX_SHOWN_CHARS: Final = 512
 SELF: Final = "."
 MEMBER: Final[FieldSet] = {}
 """The shared subtree of a leaf member. Do not mutate it."""
@@ -49,13 +50,13 @@ def _union_subtrees(left: FieldSet, right: FieldSet) -> FieldSet:
 def difference(left: FieldSet, right: FieldSet, *, recursive: bool = False) -> FieldSet:
     """Return `left` without the members of `right`. With `recursive`, their descendants are removed too."""
     result: FieldSet | None = None
-    for element, right_value in right.items():
-        left_value = left.get(element)
-        if left_value is None or element == SELF:
+    for element in left if len(left) < len(right) else right:
+        left_value, right_value = left.get(element), right.get(element)
+        if left_value is None or right_value is None or element == SELF:
             continue
         retained = None
         if not (recursive and is_member(right_value)):
-            descendants = difference(_children(left_value), _children(right_value), recursive=recursive)
+            descendants = difference(_children(left_value), right_value, recursive=recursive)
             retained = _node_or_none(is_member(left_value) and not is_member(right_value), descendants)
         if retained == left_value:
             continue
@@ -73,7 +74,7 @@ def intersection(left: FieldSet, right: FieldSet) -> FieldSet:
         if right_value is None or element == SELF:
             continue
         both = is_member(left_value) and is_member(right_value)
-        shared = _node_or_none(both, intersection(_children(left_value), _children(right_value)))
+        shared = _node_or_none(both, intersection(left_value, right_value))
         if shared is not None:
             result[element] = shared
     return result
@@ -162,6 +163,8 @@ def format_path(path: tuple[str, ...]) -> str:
 
 
 def _format_element(element: str) -> str:
+    if len(element) > _MAX_SHOWN_CHARS:  # The key of a list item is repeated in the path of each of its fields.
+        return f"[{element[:_MAX_SHOWN_CHARS]}...]"
     kind, _, rest = element.partition(":")
     if kind == "f":
         return f".{rest}"

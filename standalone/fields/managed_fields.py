@@ -12,6 +12,9 @@ from standalone.fields.merge_schema import MergeSchema, derive_merge_schema
 from standalone.schema.structural import StructuralSchema
 
 MAX_UPDATE_MANAGERS: Final = 10
+MAX_MANAGERS: Final = 64
+"""The entries that clients can give an object. Every change is compared with each of them."""
+_MAX_IDENTITY_CHARS: Final = 512
 _FIELDS_TYPE: Final = "FieldsV1"
 _ANCIENT_CHANGES_MANAGER: Final = "ancient-changes"
 APPLY: Final = "Apply"
@@ -205,6 +208,11 @@ def get_managed_fields(obj: dict[str, Any] | None) -> Any:
     return metadata.get("managedFields") if isinstance(metadata, dict) else None
 
 
+def count_managers(obj: dict[str, Any] | None) -> int:
+    entries = get_managed_fields(obj)
+    return len(entries) if isinstance(entries, list) else 0
+
+
 _RESET_REQUEST: Final[list[Any]] = [{}]
 """The value that a client sends to clear managedFields. An empty list leaves them unchanged."""
 
@@ -270,9 +278,20 @@ def _load_managers(old: dict[str, Any] | None, new: dict[str, Any], *, is_subres
         requested = get_managed_fields(new)
         if requested == _RESET_REQUEST:
             return {}
-        if managers := _decode_or_empty(requested):
+        managers = _decode_or_empty(requested)
+        if managers and (requested == get_managed_fields(old) or _are_well_formed(managers)):
             return managers
     return _decode_or_empty(get_managed_fields(old))
+
+
+def _are_well_formed(managers: Managers) -> bool:
+    """Return whether later writes can use a client's entries. Each conflict repeats the identity of its manager."""
+    has_short_names = all(len("".join(manager_id)) <= _MAX_IDENTITY_CHARS for manager_id in managers)
+    return has_short_names and all(_is_field_set(entry.fields) for entry in managers.values())
+
+
+def _is_field_set(value: Any) -> bool:
+    return isinstance(value, dict) and all(map(_is_field_set, value.values()))
 
 
 def _decode_or_empty(entries: Any) -> Managers:

@@ -6,7 +6,6 @@ negative.
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -17,6 +16,7 @@ from standalone.status import bad_request, patch_failed, too_large
 
 MAX_OPERATIONS: Final = 10_000
 MAX_COPIED_BYTES: Final = 3 * 1024 * 1024
+_MAX_INDEX_DIGITS: Final = 19
 _OPERATIONS: Final = ("add", "remove", "replace", "move", "copy", "test")
 _WITH_VALUE: Final = ("add", "replace", "test")
 _WITH_FROM: Final = ("move", "copy")
@@ -24,13 +24,13 @@ _WITH_FROM: Final = ("move", "copy")
 Container = dict[str, Any] | list[Any]
 
 
-def json_patch(document: dict[str, Any], operations: Any) -> dict[str, Any]:
+def json_patch(document: dict[str, Any], operations: Any, max_copied_bytes: int = MAX_COPIED_BYTES) -> dict[str, Any]:
     """Apply all operations atomically and return the new document.
 
     Raises ApiError: 400 if the patch is malformed, 413 if it is too large, or 422 if an operation fails.
     """
     steps = _parse(operations)
-    editor = _Patcher(document)
+    editor = _Patcher(document, max_copied_bytes)
     for step in steps:
         editor.run(step)
     if not isinstance(editor.root, dict):
@@ -68,7 +68,8 @@ def _validate_operation(index: int, operation: Any) -> None:
 class _Patcher:
     """A copy-on-write editor for one document."""
 
-    def __init__(self, document: dict[str, Any]) -> None:
+    def __init__(self, document: dict[str, Any], max_copied_bytes: int) -> None:
+        self._max_copied_bytes = max_copied_bytes
         self.root: Any = document
         self._copies: dict[int, Container] = {}
         self._copied_bytes = 0
@@ -94,14 +95,14 @@ class _Patcher:
             raise patch_failed(f"testing value {path} failed: test failed")
 
     def _copy(self, path: str) -> Any:
-        value = self._resolve(path, "copy")
-        self._copied_bytes += len(orjson.dumps(value))
-        if self._copied_bytes > MAX_COPIED_BYTES:
+        encoded = orjson.dumps(self._resolve(path, "copy"))
+        self._copied_bytes += len(encoded)
+        if self._copied_bytes > self._max_copied_bytes:
             raise patch_failed(
                 f"Unable to complete the copy, the accumulated size increase of copy is {self._copied_bytes}, "
-                f"exceeding the limit {MAX_COPIED_BYTES}"
+                f"exceeding the limit {self._max_copied_bytes}"
             )
-        return copy.deepcopy(value)
+        return orjson.loads(encoded)
 
     def _resolve(self, path: str, operation: str) -> Any:
         value = self.root
@@ -182,7 +183,7 @@ def _get_child(container: Any, key: str, path: str, operation: str) -> Any:
 
 def _parse_index(key: str, size: int, path: str, operation: str) -> int:
     digits = key.removeprefix("-")
-    if not (digits.isascii() and digits.isdigit()):
+    if not (digits.isascii() and digits.isdigit() and len(digits) <= _MAX_INDEX_DIGITS):
         raise patch_failed(f"error in {operation} for path: '{path}': value was not a proper array index: '{key}'")
     index = int(key)
     if not -size <= index < size:

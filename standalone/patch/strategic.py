@@ -5,6 +5,7 @@ Supports the `$patch`, `$retainKeys`, `$setElementOrder` and `$deleteFromPrimiti
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -15,6 +16,8 @@ from standalone.status import bad_request, patch_failed, unsupported_media_type
 _DIRECTIVE: Final = "$patch"
 
 _MERGE_KEY: Final = "x-kubernetes-patch-merge-key"
+_MAX_REPEATS: Final = 16
+"""Each patch item with the same merge key copies the result of the earlier ones."""
 
 Schema = Mapping[str, Any]
 
@@ -48,10 +51,14 @@ def _merge_maps_by_key(original: list[Any], patch: list[Any], schema: Schema) ->
         raise patch_failed("cannot merge lists without merge key")
     retained, patch_items = _apply_list_directives(original, patch, key)
     merged = list(retained)
+    positions = {_item_key(item, key): position for position, item in reversed(list(enumerate(merged)))}
+    repeats: Counter[int] = Counter()
     for item in patch_items:
-        value = _get_merge_key(item, key)
-        position = next((index for index, existing in enumerate(merged) if existing.get(key) == value), None)
-        if position is None:
+        position = positions.setdefault(_get_merge_key(item, key), len(merged))
+        repeats[position] += 1
+        if repeats[position] > _MAX_REPEATS:
+            raise patch_failed(f"more than {_MAX_REPEATS} items of a list have the same {key}; combine them")
+        if position == len(merged):
             merged.append(item)
         else:
             merged[position] = _merge_maps(merged[position], item, schema["items"])
@@ -60,25 +67,25 @@ def _merge_maps_by_key(original: list[Any], patch: list[Any], schema: Schema) ->
 
 def _apply_list_directives(original: list[Any], patch: list[Any], key: str) -> tuple[list[Any], list[Any]]:
     """Apply `$patch: delete` and `$patch: replace` items, and return the remaining original and patch items."""
-    retained = original
+    deleted = set()
     patch_items = [item for item in patch if _DIRECTIVE not in item]
     replaces = False
     for item in patch:
         directive = item.get(_DIRECTIVE)
         if directive == "delete":
-            value = _get_merge_key(item, key)
-            retained = [existing for existing in retained if existing.get(key) != value]
+            deleted.add(_get_merge_key(item, key))
         elif directive == "replace":
             replaces = True
         elif _DIRECTIVE in item:
             raise bad_request(f"unknown patch type: {directive}; $patch must be replace or delete")
+    retained = [item for item in original if _item_key(item, key) not in deleted]
     return (patch_items, []) if replaces else (retained, patch_items)
 
 
 def _get_merge_key(item: JsonObject, key: str) -> Any:
     if key not in item:
         raise patch_failed(f"map: {item} does not contain declared merge key: {key}")
-    return item[key]
+    return _item_key(item, key)
 
 
 def order_items(merged: list[Any], order: Sequence[Any], server_order: Sequence[Any], key: str) -> list[Any]:
@@ -165,9 +172,9 @@ def _apply_map_directive(patch: JsonObject) -> JsonObject:
 def _apply_retain_keys(original: JsonObject, patch: JsonObject) -> JsonObject:
     if _RETAIN_KEYS not in patch:
         return dict(original)
-    retained = patch[_RETAIN_KEYS]
-    if not isinstance(retained, list):
+    if not isinstance(patch[_RETAIN_KEYS], list):
         raise bad_request("invalid patch format of retainKeys")
+    retained = {name for name in patch[_RETAIN_KEYS] if isinstance(name, str)}
     for name, value in patch.items():
         if value is not None and not name.startswith("$") and name not in retained:
             raise bad_request("invalid patch format of retainKeys")

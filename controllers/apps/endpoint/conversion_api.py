@@ -31,6 +31,7 @@ from kube.client import Client
 from kube.informer import Informer
 from kube.objects import ObjectKey, ResourceRef
 from kube.timestamp import format_now
+from kube.untrusted import OWNER_LIMITS, DocumentError, decode_json
 
 _log = structlog.get_logger(__name__)
 
@@ -312,9 +313,9 @@ def _create_handler(api: ConversionApi) -> Handler:
             message = f"Content-Type must be application/json, got {request.content_type}"
             return _status_response(415, "UnsupportedMediaType", message)
         try:
-            body = orjson.loads(await request.read())
-        except orjson.JSONDecodeError as error:
-            return _status_response(400, "BadRequest", f"the request body is not valid JSON: {error}")
+            body = decode_json(await request.read(), OWNER_LIMITS)
+        except DocumentError as error:
+            return _status_response(400, "BadRequest", f"the request body {error}")
         if not isinstance(body, dict) or not isinstance(body.get("metadata") or {}, dict):
             return _status_response(
                 400, "BadRequest", f"the request body must be an object of kind {api.conversion.resource.kind}"

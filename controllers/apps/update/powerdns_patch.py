@@ -17,6 +17,7 @@ from controllers.apps.update.message import Record, RejectedError, relative_name
 from controllers.apps.update.notes import Comment, Comments
 from controllers.apps.update.plan import RRsetKey
 from controllers.apps.update.powerdns_content import format_content, parse_content
+from kube.untrusted import DocumentError, DocumentTooLargeError, decode_json
 from zonemodel.field import truncate
 from zonemodel.records import MAX_TTL_S, RecordType
 from zonemodel.records.rdata import MAX_WIRE_OCTETS, canonical_rdata, is_too_large
@@ -25,8 +26,6 @@ MAX_RRSETS: Final = 1000
 MAX_PATCH_RECORDS: Final = 2500
 MAX_COMMENTS: Final = 100
 MAX_COMMENT_CHARS: Final = 1024
-_MAX_CONTAINERS: Final = 20_000
-"""Several times as many JSON objects and arrays as the largest valid body has. A mebibyte could hold 350,000."""
 _MAX_NAME_CHARS: Final = 4 * 255
 _MAX_QUOTED_CHARS: Final = 100
 _TOO_LARGE: Final = "The request has too many records. Send it in smaller parts."
@@ -130,14 +129,14 @@ def parse_type(text: str) -> int:
 
 
 def _read_rrsets(body: bytes) -> list[_RRset]:
-    if body.count(b"{") + body.count(b"[") > _MAX_CONTAINERS:
-        raise RejectedError(_TOO_LARGE)
     try:
-        return _Patch.model_validate_json(body).rrsets
+        return _Patch.model_validate(decode_json(body)).rrsets
+    except DocumentTooLargeError:
+        raise RejectedError(_TOO_LARGE) from None
+    except DocumentError as error:
+        raise RejectedError(f"The body {error}.", Rcode.FORMERR) from None
     except ValidationError as error:
         first = error.errors(include_input=False)[0]
-        if first["type"] == "json_invalid":
-            raise RejectedError(f"{first['msg']}.", Rcode.FORMERR) from None
         raise RejectedError(f"{'.'.join(map(str, first['loc'])) or 'The body'}: {first['msg']}.") from None
 
 

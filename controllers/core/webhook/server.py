@@ -21,6 +21,7 @@ from kube.decoding import decode_document
 from kube.fairness import FairScheduler
 from kube.http_server import HttpLimits, HttpListener
 from kube.tls import file_stamp
+from kube.untrusted import count_encoded_values
 
 _log = structlog.get_logger(__name__)
 
@@ -131,7 +132,6 @@ _MAX_JSON_VALUES: Final = 750_000
 """A decoded JSON value takes about 100 bytes, however short its text is."""
 MAX_OBJECT_VALUES: Final = 350_000
 """Less than half of the review limit, because an UPDATE carries both the old and the new object."""
-_SCAN_CHUNK_BYTES: Final = 64 * 1024
 _LARGE_JSON_VALUES: Final = 20_000
 """Only one review with more values than this is held in decoded form at a time."""
 _REVIEW_HEADER_BYTES: Final = 4096
@@ -267,7 +267,7 @@ class WebhookServer:
             return await self._validate(hook, body)
 
     async def _validate(self, hook: AdmissionHook, body: bytes) -> web.Response:
-        values = _count_encoded_values(body)
+        values = count_encoded_values(body)
         if values > _MAX_JSON_VALUES:
             return _text_response(413, f"The review has more than {_MAX_JSON_VALUES} JSON values. Split the object.")
         async with self._large_review if values > _LARGE_JSON_VALUES else nullcontext(), self._semaphore:
@@ -294,21 +294,8 @@ def _identify_requester(body: bytes) -> tuple[bytes, bytes]:
     return namespace[1] if namespace else b"", user[1] if user else b""
 
 
-def _count_encoded_values(body: bytes) -> int:
-    """Estimate the number of JSON values without decoding them, by counting `{`, `[` and `,` outside strings."""
-    unescaped = body.replace(b"\\\\", b"").replace(b'\\"', b"")
-    values = quotes = 0
-    # Splitting the whole body at once could use as much memory as decoding it.
-    for start in range(0, len(unescaped), _SCAN_CHUNK_BYTES):
-        parts = unescaped[start : start + _SCAN_CHUNK_BYTES].split(b'"')
-        outside = b"".join(parts[quotes % 2 :: 2])
-        values += len(outside) - len(outside.translate(None, b"{[,"))
-        quotes += len(parts) - 1
-    return values
-
-
 def _count_decoded_values(root: object) -> int:
-    """Count the values nested in decoded JSON. An empty object or array adds one, to match `_count_encoded_values`."""
+    """Count the values nested in decoded JSON. An empty object or array adds one, to match `count_encoded_values`."""
     values, stack = 0, [root]
     while stack:
         item = stack.pop()

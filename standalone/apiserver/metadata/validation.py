@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import Any
+
+import orjson
 
 from standalone.apiserver.metadata.names import (
     is_qualified_finalizer,
@@ -86,9 +89,9 @@ def _validate_owners(owners: list[Mapping[str, Any]]) -> Iterator[FieldError]:
             yield invalid(field, owner, "/v1, Kind=Event is disallowed from being an owner")
         if owner.get("controller"):
             controllers.append(f"{owner.get('kind')}/{owner.get('name')}")
-    for other in controllers[1:]:
+    if len(controllers) > 1:
         detail = 'Only one reference can have Controller set to true. Found "true" in references for '
-        yield invalid("metadata.ownerReferences", owners, f"{detail}{controllers[0]} and {other}")
+        yield invalid("metadata.ownerReferences", owners, f"{detail}{controllers[0]} and {controllers[1]}")
 
 
 def _validate_finalizers(finalizers: list[str], *, core: bool) -> Iterator[FieldError]:
@@ -105,7 +108,7 @@ def collect_metadata_warnings(resource: Resource, metadata: JsonObject, stored: 
     """Remove duplicate ownerReferences in place, and return warnings about them and unqualified finalizers."""
     warnings = _deduplicate_owners(metadata)
     if resource.custom:
-        known = stored.get("finalizers", ())
+        known = set(stored.get("finalizers", ()))
         warnings += [
             f"metadata.finalizers: {quote(name)}: prefer a domain-qualified finalizer name to avoid accidental conflicts "
             "with other finalizer writers"
@@ -117,11 +120,12 @@ def collect_metadata_warnings(resource: Resource, metadata: JsonObject, stored: 
 
 def _deduplicate_owners(metadata: JsonObject) -> list[str]:
     owners = metadata.get("ownerReferences", ())
-    uids = [owner.get("uid") for owner in owners]
-    repeated = sorted({str(uid) for uid in uids if uids.count(uid) > 1})
+    uids = Counter(str(owner.get("uid")) for owner in owners)
+    repeated = sorted(uid for uid, count in uids.items() if count > 1)
     if not repeated:
         return []
-    metadata["ownerReferences"] = [owner for index, owner in enumerate(owners) if owner not in owners[:index]]
+    distinct = {orjson.dumps(owner, option=orjson.OPT_SORT_KEYS): owner for owner in owners}
+    metadata["ownerReferences"] = list(distinct.values())
     joined = ", ".join(repeated)
     prefix = (
         ".metadata.ownerReferences contains duplicate entries; API server dedups owner references in 1.20+, and may "

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from standalone.apiserver.decoding import MAX_EXPANDED_YAML_SIZE, decode_yaml
+from kube.untrusted.yaml import MAX_ALIASED_CHARS
+from standalone.apiserver.decoding import decode_yaml
+from standalone.apiserver.request import OWNER
 from standalone.status import ApiError
 
 
@@ -16,7 +18,7 @@ def bomb(depth: int) -> bytes:
 
 
 def test_yaml_aliases_are_expanded() -> None:
-    assert decode_yaml(b"a: &a {x: 1}\nb: *a\nc: '* & *'\n") == {"a": {"x": 1}, "b": {"x": 1}, "c": "* & *"}
+    assert decode_yaml(b"a: &a {x: 1}\nb: *a\nc: '* & *'\n", OWNER) == {"a": {"x": 1}, "b": {"x": 1}, "c": "* & *"}
 
 
 @pytest.mark.timeout(60)
@@ -24,17 +26,17 @@ def test_yaml_aliases_are_expanded() -> None:
     ("content", "why"),
     [
         (bomb(12), "expand to more than"),
-        (b"a: &a '" + b"x" * (MAX_EXPANDED_YAML_SIZE // 8) + b"'\nb: [" + b"*a, " * 9 + b"]", "expand to more than"),
+        (b"a: &a '" + b"x" * (MAX_ALIASED_CHARS // 8) + b"'\nb: [" + b"*a, " * 9 + b"]", "expand to more than"),
         (b"a: &a [*a]", "refers to itself"),
         (b"a: &a {b: {c: *a}}", "refers to itself"),
         (b"a: *b # &", "undefined alias"),
-        (b"[" * 100_000 + b"]" * 100_000, "nesting"),
+        (b"[" * 100_000 + b"]" * 100_000, "nest"),
     ],
     ids=["nested-aliases", "long-string", "recursive", "indirectly-recursive", "undefined-alias", "deep-nesting"],
 )
 def test_yaml_with_unsafe_aliases_or_nesting_is_rejected(content: bytes, why: str) -> None:
     with pytest.raises(ApiError, match=why) as exc_info:
-        decode_yaml(content)
+        decode_yaml(content, OWNER)
     assert exc_info.value.code == 400
 
 
@@ -58,12 +60,15 @@ def test_yaml_with_unsafe_aliases_or_nesting_is_rejected(content: bytes, why: st
     ],
 )
 def test_yaml_scalars_are_converted_to_json_values(text: str, value: object) -> None:
-    decoded = decode_yaml(f"v: {text}".encode())["v"]
+    decoded = decode_yaml(f"v: {text}".encode(), OWNER)["v"]
     assert (decoded, type(decoded)) == (value, type(value))
 
 
-@pytest.mark.parametrize("text", [".inf", ".nan", "!!binary aGk=", "!!set {a, b}", "{null: a}", "{[a]: b}"])
+@pytest.mark.parametrize(
+    "text",
+    [".inf", ".nan", "!!binary aGk=", "!!set {a, b}", "{null: a}", "{[a]: b}", "!!bool x", "!!int ''", "!!timestamp x"],
+)
 def test_yaml_without_json_equivalent_is_rejected(text: str) -> None:
     with pytest.raises(ApiError) as exc_info:
-        decode_yaml(f"v: {text}".encode())
+        decode_yaml(f"v: {text}".encode(), OWNER)
     assert exc_info.value.code == 400

@@ -11,13 +11,14 @@ from unittest.mock import Mock
 import pytest
 from multidict import MultiDict
 
+from kube.untrusted import to_json_value
 from standalone import discovery, status
 from standalone.apiserver import scheduling
-from standalone.apiserver.decoding import decode_json, decode_object, to_json_value
+from standalone.apiserver.decoding import decode_json, decode_object
 from standalone.apiserver.delete import parse_delete_options
 from standalone.apiserver.kinds.crd import build_condition
 from standalone.apiserver.kinds.resources import EVENT, NAMESPACE
-from standalone.apiserver.request import parse_list_options
+from standalone.apiserver.request import OWNER, parse_list_options
 from standalone.apiserver.router import ResourcePath, _check_path, _negotiate_media_type, parse_path
 from standalone.apiserver.security import server_names
 from standalone.apiserver.selector import _get_field, build_matcher, parse_field_selector
@@ -69,13 +70,13 @@ def test_unserved_groups_have_no_discovery_document() -> None:
 @pytest.mark.parametrize("resource", [None, EVENT])
 def test_unknown_media_type_lists_the_supported_ones(resource: None) -> None:
     with pytest.raises(ApiError, match=r"application/vnd\.kubernetes\.protobuf") as caught:
-        decode_object(b"{}", "text/plain", resource)
+        decode_object(b"{}", "text/plain", resource, OWNER)
     assert caught.value.code == 415
 
 
 def test_only_exact_floats_become_integers() -> None:
     assert [type(to_json_value(each)) for each in (1.0, 1.5, 1e300)] == [int, float, float]
-    assert type(decode_json(b"[1.0]")[0]) is int
+    assert type(decode_json(b"[1.0]", OWNER)[0]) is int
 
 
 def test_boolean_fields_are_selected_by_their_json_text() -> None:

@@ -10,7 +10,6 @@ from unittest.mock import AsyncMock, Mock
 
 import orjson
 import pytest
-import yaml
 from aiohttp import HttpVersion, HttpVersion10, HttpVersion11
 from multidict import MultiDict
 
@@ -21,7 +20,6 @@ from standalone.apiserver.cleanup.crd import CrdFinalizer
 from standalone.apiserver.cleanup.garbage_collector import GarbageCollector
 from standalone.apiserver.cleanup.namespace import NamespaceController
 from standalone.apiserver.context import ApiContext
-from standalone.apiserver.decoding import validate_yaml_aliases
 from standalone.apiserver.delete import DeleteOptions, delete
 from standalone.apiserver.encoding import JSON, ResponseFormat, encode_object
 from standalone.apiserver.kinds.resources import (
@@ -135,13 +133,6 @@ def test_built_in_values_are_decoded_by_their_type() -> None:
 async def test_changed_crd_spec_is_validated_again(api: ApiContext) -> None:
     with pytest.raises(ApiError, match=r"spec\.versions"):
         await edit(api, await create(api, crd()), {"spec": {"versions": [VERSION | {"name": "A_b"}, VERSION]}})
-
-
-@pytest.mark.parametrize("content", [b"a: &x 1", b"a: '*'"])
-def test_yaml_that_cannot_have_an_alias_is_not_parsed_twice(content: bytes) -> None:
-    with spy(yaml, "parse") as parse:
-        assert validate_yaml_aliases(content) is None
-    parse.assert_not_called()
 
 
 def test_path_with_an_empty_segment_names_no_resource() -> None:
