@@ -12,7 +12,6 @@ from ipaddress import ip_address, ip_network
 from typing import Any, Final
 
 import dns.exception
-import dns.ttl
 
 from controllers.api.zone_class import ChangeGuard
 from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
@@ -23,6 +22,7 @@ from operations.read.values import InputError, parse_name
 from ownership.errors import FormatError
 from ownership.naming import parse_writer_id
 from zonemodel.hosted_zone import SOATimers
+from zonemodel.zonefile.duration import parse_duration
 
 DEFAULT: Final = "default"
 NONE: Final = "none"
@@ -142,7 +142,7 @@ def _parse_mailbox(text: str) -> str:
 
 def parse_seconds(text: str) -> int:
     try:
-        return dns.ttl.from_text(text)
+        return parse_duration(text)
     except (dns.exception.DNSException, ValueError):
         raise ValueError("enter a duration such as 300, 5m, 1h or 2w") from None
 

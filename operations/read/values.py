@@ -10,7 +10,6 @@ from typing import Final
 
 import dns.exception
 import dns.name
-import dns.ttl
 import idna
 
 from operations.output.errors import CommandError
@@ -19,6 +18,7 @@ from zonemodel.name import APEX, label_octets, label_text, split_instance, valid
 from zonemodel.records import MAX_TTL_S, RecordType
 from zonemodel.records.rdata import parse_rdata
 from zonemodel.records.txt import encode_text
+from zonemodel.zonefile.duration import parse_duration
 
 REVERSE_SUFFIXES: Final = (".in-addr.arpa", ".ip6.arpa")
 ALIAS: Final = "ALIAS"
@@ -103,7 +103,7 @@ def parse_type(text: str) -> RecordType:
 
 def parse_ttl(text: str) -> int:
     with suppress(dns.exception.DNSException, ValueError):
-        if 1 <= (ttl_s := dns.ttl.from_text(text.strip())) <= MAX_TTL_S:
+        if 1 <= (ttl_s := parse_duration(text.strip())) <= MAX_TTL_S:
             return ttl_s
     raise InputError("ttl", f"the TTL must be 1 to {MAX_TTL_S} seconds, such as 300, 5m, 1h or 1d, got {text!r}")
 

@@ -9,14 +9,14 @@ from __future__ import annotations
 
 import ast
 import builtins
-import gc
+import inspect
+import sys
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
-from functools import cache
+from functools import cache, cached_property
 from pathlib import Path
-from types import CodeType, FunctionType
+from types import CodeType, FunctionType, ModuleType
 from typing import Any, Final
-
 
 Send = Callable[[int], Awaitable[int]]
 """Sends a request of the given size, and returns the length of the response."""
@@ -45,6 +45,8 @@ class _Instrument(ast.NodeTransformer):
                 args[:] = [each if isinstance(each, ast.Starred) else _report("_scan", each) for each in args]
             case ast.Subscript(slice=ast.Slice(), ctx=ast.Load()) | ast.BinOp() | ast.Dict() as built:
                 return _report("_scan", built)
+            case ast.Call(func=ast.Attribute(attr="split" | "splitlines")) as split:
+                return _report("_scan", split)
             case ast.Starred(ctx=ast.Load()) as unpacked:
                 unpacked.value = _report("_scan", unpacked.value)
         return node
@@ -63,6 +65,26 @@ def _recompile(filename: str) -> dict[tuple[str, int], CodeType]:
     return {(code.co_qualname, code.co_firstlineno): code for code in pending}
 
 
+def _find_functions(scope: ModuleType | type, module: ModuleType) -> Iterator[FunctionType]:
+    """Yield the functions and methods that a module defines. Their code contains that of their inner functions."""
+    for member in list(vars(scope).values()):
+        if isinstance(member, type):
+            if scope is module and member.__module__ == module.__name__:
+                yield from _find_functions(member, module)
+            continue
+        function = _unwrap(member)
+        if type(function) is FunctionType and function.__code__.co_filename == module.__file__:
+            yield function
+
+
+def _unwrap(member: Any) -> Any:
+    if isinstance(member, property):
+        return member.fget
+    if isinstance(member, cached_property):
+        return member.func
+    return inspect.unwrap(member) if inspect.isroutine(member) else member
+
+
 class StepCounter:
     """Counts the calls of instrumented functions, and the items that they visit."""
 
@@ -72,14 +94,8 @@ class StepCounter:
     @contextmanager
     def instrument(self, packages: tuple[str, ...] = _PACKAGES) -> Iterator[StepCounter]:
         """Replace the code of the functions that these packages have defined so far."""
-        gc.unfreeze()  # Frozen objects are not listed.
-        originals = {
-            each: each.__code__
-            for each in gc.get_objects()
-            if type(each) is FunctionType
-            and each.__globals__.get("__name__", "").startswith(packages)
-            and "<" not in each.__code__.co_filename + each.__code__.co_qualname
-        }
+        modules = [module for name, module in list(sys.modules.items()) if name.startswith(packages)]
+        originals = {each: each.__code__ for module in modules for each in _find_functions(module, module)}
         # The hooks stay, because a task or closure that starts here can outlive the test.
         vars(builtins).update(_scan_steps=self._scan, _search_steps=self._search)
         try:

@@ -12,13 +12,13 @@ import dns.name
 import dns.rdata
 import dns.rdataclass
 import dns.rdatatype
-import dns.tokenizer
 import dns.wire
 
 from zonemodel import rdtype
 from zonemodel.field import Field, FieldError, FieldErrorType, truncate, validate_unique
 from zonemodel.records.model import RecordModel, ToggleLookup, ToggleState, absolute_name, validate_list
 from zonemodel.zonefile import legacy_types
+from zonemodel.zonefile.duration import BoundedTokenizer
 
 MAX_WIRE_OCTETS: Final = 65535
 MAX_TEXT_CHARS: Final = 5 * MAX_WIRE_OCTETS
@@ -97,7 +97,7 @@ def _parse_rdata(code: int, text: str, origin: dns.name.Name | None) -> bytes:
     if not text.isascii() and code != rdtype.TXT:
         raise ValueError("non-ASCII octets must be escaped")
     try:
-        tokens = dns.tokenizer.Tokenizer(text)
+        tokens = BoundedTokenizer(text)
         wire = legacy_types.parse_rdata(code, tokens, origin)
         if wire is None:
             kind = dns.rdatatype.RdataType.make(code)

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import copy
+import io
 import re
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import astuple, dataclass, replace
 from difflib import get_close_matches
+from functools import cached_property
+from itertools import accumulate
 from pathlib import Path
 from typing import Final, cast
 
@@ -22,6 +25,7 @@ from dns.rdtypes.ANY.SOA import SOA
 
 from zonemodel.name import WireName
 from zonemodel.records import MAX_TTL_S
+from zonemodel.zonefile.duration import BoundedTokenizer, parse_duration
 from zonemodel.zonefile.generate import GENERATE_SYNTAX, GenerateError, GenerateRange, expand
 from zonemodel.zonefile.legacy_types import parse_rdata, type_number
 from zonemodel.zonefile.scope import NO_FILES, ReadScope
@@ -87,15 +91,30 @@ def describe_error(error: Exception) -> str:
     return text[0].lower() + text[1:] if text[1:2].islower() else text
 
 
-def get_line(text: str, line: int) -> str:
-    """Return the line with the given 1-based number, without its line ending."""
-    return _LINE_END.split(text, maxsplit=line)[line - 1]
+class _Lines:
+    """The lines of a file, numbered from 1. They are split only once, however many of them have errors."""
 
+    def __init__(self, text: str) -> None:
+        self._lines = _LINE_END.split(text)
+        self._ends = list(accumulate(len(line) + 1 for line in self._lines))
+        self._file = io.StringIO("\n".join(self._lines))
 
-def quote_line(text: str, line: int) -> str:
-    """Quote and truncate a line for an error message."""
-    stripped = get_line(text, line).strip()
-    return repr(stripped if len(stripped) <= _MAX_QUOTED_LENGTH else f"{stripped[:_MAX_QUOTED_LENGTH]}...")
+    def get(self, number: int) -> str:
+        return self._lines[number - 1] if number <= len(self._lines) else ""
+
+    def quote(self, number: int) -> str:
+        """Quote and truncate a line for an error message."""
+        stripped = self.get(number).strip()
+        return repr(stripped if len(stripped) <= _MAX_QUOTED_LENGTH else f"{stripped[:_MAX_QUOTED_LENGTH]}...")
+
+    def find_quoted_after(self, number: int) -> str:
+        """Return the next line that has a quotation mark, or an empty one."""
+        later = (self._lines[index] for index in range(number, len(self._lines)))
+        return next((line for line in later if '"' in line), "")
+
+    def seek_after(self, number: int) -> io.StringIO:
+        self._file.seek(self._ends[number - 1])
+        return self._file
 
 
 MAX_INCLUDE_DEPTH: Final = 8
@@ -130,7 +149,7 @@ class UnparsedRecord:
     comment: str = ""
 
 
-class _Tokenizer(dns.tokenizer.Tokenizer):
+class _Tokenizer(BoundedTokenizer):
     """A tokenizer that remembers the comment at the end of the last entry."""
 
     comment = ""
@@ -230,6 +249,10 @@ class ZoneReader:
         self._tokens = _Tokenizer(text, name, _ASCII_ONLY)
         self._owner: dns.name.Name | None = None
 
+    @cached_property
+    def _lines(self) -> _Lines:
+        return _Lines(self._text)
+
     def records(self) -> Iterator[ParsedRecord]:
         """Yield every record in file order; raises ZoneFileError."""
         while True:
@@ -249,7 +272,7 @@ class ZoneReader:
                 self._skip_entry(start, error)
             except Exception as error:  # noqa: BLE001 - dnspython also raises struct.error and others for bad input
                 allowed = f"NAME [TTL] [IN] TYPE DATA, {_DIRECTIVES}"
-                found = f"{quote_line(self._text, location.line)} ({describe_error(error)})"
+                found = f"{self._lines.quote(location.line)} ({describe_error(error)})"
                 self._skip_entry(start, location.error(f"cannot parse {found}; expected one of {allowed}"))
 
     def _skip_entry(self, start: tuple[_Tokenizer, int] | None, error: ZoneFileError) -> None:
@@ -260,7 +283,7 @@ class ZoneReader:
         self._tokens, offset = start
         self._tokens.file.seek(offset)
         number = self._tokens.line_number
-        line = get_line(self._text, number)
+        line = self._lines.get(number)
         first = "".join(line.upper().split()[:1])
         if first.startswith("$") and get_close_matches(first[:8], ("$ORIGIN", "$TTL", "$INCLUDE")):
             raise error
@@ -303,14 +326,15 @@ class ZoneReader:
 
     def _skip_line(self, number: int, error: ZoneFileError) -> None:
         """Resume after a line that cannot be tokenized. Raise `error` if its entry could continue on later lines."""
-        line, *rest = _LINE_END.split(self._text)[number - 1 :]
-        next_quoted = next((each for each in rest if '"' in each), "")
+        line = self._lines.get(number)
         continues = line.endswith("\\") or line.count("(") > line.count(")") or self._tokens.line_number > number + 1
-        if continues or not (_BALANCED_QUOTES.fullmatch(line) or _BALANCED_QUOTES.fullmatch(next_quoted)):
+        if continues or not (
+            _BALANCED_QUOTES.fullmatch(line) or _BALANCED_QUOTES.fullmatch(self._lines.find_quoted_after(number))
+        ):
             raise error
         if line[0] in '")':
             self._owner = None
-        self._tokens = _Tokenizer("\n".join(rest), self._name, _ASCII_ONLY)
+        self._tokens = _Tokenizer(self._lines.seek_after(number), self._name, _ASCII_ONLY)
         self._tokens.line_number = number + 1
 
     def _parse_directive(self, name: str, location: Location) -> Iterator[ParsedRecord]:
@@ -355,7 +379,7 @@ class ZoneReader:
     def _generate(self, location: Location) -> Iterator[ParsedRecord]:
         self._tokens.get_remaining()
         self._tokens.get_eol_as_token()
-        _, *parts = get_line(self._text, location.line).split(None, 2)
+        _, *parts = self._lines.get(location.line).split(None, 2)
         try:
             if len(parts) < 2:
                 raise GenerateError(f"incomplete $GENERATE directive; expected {GENERATE_SYNTAX}")
@@ -389,7 +413,7 @@ class ZoneReader:
         if ttl_s is None:
             ttl_s = self._ttl.implied_s
         if ttl_s is None:
-            found = quote_line(self._text, location.line)
+            found = self._lines.quote(location.line)
             raise location.error(f"no TTL in {found} and no default; add a TTL or a $TTL directive")
         wire = cast(bytes, rdata.to_wire())  # None only when a file to write to is given
         if len(wire) > MAX_RDATA_OCTETS:
@@ -410,7 +434,7 @@ class ZoneReader:
         while True:
             token = self._tokens.get()
             if not token.is_identifier():
-                found = quote_line(self._text, location.line)
+                found = self._lines.quote(location.line)
                 raise location.error(f"no record type in {found}; expected [TTL] [IN] TYPE DATA")
             text = token.value
             if ttl_s is None and text[0].isdigit():
@@ -431,7 +455,7 @@ class ZoneReader:
                 dns.rdataclass.IN, rdtype, self._tokens, self._origin, relativize=False, idna_codec=_ASCII_ONLY
             )
         except dns.exception.DNSException as error:
-            found = f"{quote_line(self._text, location.line)} ({describe_error(error)})"
+            found = f"{self._lines.quote(location.line)} ({describe_error(error)})"
             raise location.error(f"cannot parse {found}; expected {rdata_syntax(rdtype)}") from error
         if isinstance(rdata, SOA):
             self._ttl.soa_minimum_s = min(rdata.minimum, MAX_TTL_S)
@@ -449,7 +473,7 @@ def parse_entry(
 
 def _parse_ttl(text: str, location: Location) -> int:
     try:
-        ttl_s = dns.ttl.from_text(text)
+        ttl_s = parse_duration(text)
     except dns.ttl.BadTTL as error:
         raise location.error(
             f"invalid TTL {text!r}; expected 0 to {MAX_TTL_S} seconds, or a duration such as 1h30m"

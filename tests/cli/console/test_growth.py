@@ -25,7 +25,13 @@ from zonemodel.records import RecordBodies
 site = test_roles.site
 CRDS: Final = ResourceRef("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", False)
 LINES: Final = {
-    "text": ("n{number} 60 A {address}", "one 60 A {address}", "n{number} 60 NS ns.n{number}"),
+    "text": (
+        "n{number} 60 A {address}",
+        "one 60 A {address}",
+        "n{number} 60 NS ns.n{number}",
+        "n{number} 60 A bad",
+        "n{number} 60 A )",
+    ),
     "values": ("{address}",),
     "primaries": ("{address}",),
     "excludeNetworks": ("{address}/32",),
