@@ -107,8 +107,11 @@ class StepCounter:
                 function.__code__ = code
 
     async def is_superlinear(self, send: Send) -> bool:
-        """Return whether the cost of one more item keeps rising. It can rise once, where a request meets a limit."""
-        return await self._accelerates(send, 16) and await self._accelerates(send, 128)
+        """Return whether the cost of one more item keeps rising. It can rise once, as where a cache overflows."""
+        for size in (16, 80, 160):
+            if not await self._accelerates(send, size):
+                return False
+        return True
 
     async def _accelerates(self, send: Send, size: int) -> bool:
         small, medium, large = [await self._count(send, size * factor) for factor in (1, 2, 4)]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from standalone.apiserver.roles import RULES
 from collections.abc import Callable
 from functools import partial
 from itertools import count
@@ -11,6 +10,7 @@ from typing import Any, Final
 import pytest
 import yaml
 
+from standalone.apiserver.roles import RULES
 from standalone.openapi.builtin import OBJECT_META
 from standalone.resource import Resource
 from tests.effort import effort, vary_seed

@@ -38,6 +38,11 @@ LINES: Final = {
     "routing": ("k{number}: [a]",),
 }
 """The lines of the fields that do not take names."""
+BODIES: Final = {each.upper() for each in RecordBodies.model_fields} - {"RDATA"}
+VALID: Final = {
+    "aaaa": {"addresses": ["2001:db8::1"]},
+    "options": {"routing": {"weighted": [{"id": "a", "weight": 1, "values": ["10.0.0.1"]}]}},
+}
 
 
 @pytest.fixture
@@ -80,13 +85,6 @@ def list_claims(kind: str, sample: dict[str, Any], domain: str) -> Iterator[tupl
             spec = {name: each for name, each in base.items() if name != "a"} | {"type": field.upper()}
         valid = VALID.get(field, value)
         yield from list_growths({field: valid}, spec)
-
-
-BODIES: Final = {each.upper() for each in RecordBodies.model_fields} - {"RDATA"}
-VALID: Final = {
-    "aaaa": {"addresses": ["2001:db8::1"]},
-    "options": {"routing": {"weighted": [{"id": "a", "weight": 1, "values": ["10.0.0.1"]}]}},
-}
 
 
 @pytest.mark.slow
