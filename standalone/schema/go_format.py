@@ -19,12 +19,15 @@ _ESCAPES = {
     '"': r"\"",
 }
 _HTML = str.maketrans({"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\u2028", "\u2029": "\\u2029"})
+_MAX_QUOTED_CHARS = 1024
 _INT64_LIMIT = 1 << 63
 _MAX_DECIMAL_EXPONENT = 5
 
 
 def quote(text: str) -> str:
-    """Return `text` as Go's `%q` prints it: double quotes, unprintable characters escaped."""
+    """Return `text` as Go's `%q` prints it: double quotes, unprintable characters escaped. A long text is cut."""
+    if len(text) > _MAX_QUOTED_CHARS:
+        text = f"{text[:_MAX_QUOTED_CHARS]}..."
     if text.isprintable() and '"' not in text and "\\" not in text:
         return f'"{text}"'
     return '"' + "".join(_escape_char(char) for char in text) + '"'
