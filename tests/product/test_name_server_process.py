@@ -17,7 +17,7 @@ import pytest
 from server.process import raise_open_file_limit
 from tests.cli.command import Cli
 from tests.product.product import Product, Up
-from tests.server.certificate import NAME, client_context, write_certificate
+from tests.server.certificate import NAME, client_context, peer_serial, write_certificate
 from tests.server.client import DnsClient, framed
 from tools.polling import TIMEOUT_S, poll_until
 from tools.ports import free_port
@@ -119,14 +119,20 @@ def test_name_server_is_confined_and_inherits_no_credentials(site: Site) -> None
     process = Path(f"/proc/{site.name_server_pid}")
     assert "AWS_" not in (process / "environ").read_text()
     for status in process.glob("task/*/status"):
-        assert {"NoNewPrivs:\t1", "Seccomp:\t2"} <= set(status.read_text().splitlines())
+        with suppress(FileNotFoundError, ProcessLookupError):  # The thread has ended.
+            assert {"NoNewPrivs:\t1", "Seccomp:\t2"} <= set(status.read_text().splitlines())
 
 
-def test_sighup_reloads_a_replaced_include_file(site: Site) -> None:
+def test_sighup_reloads_replaced_files(site: Site) -> None:
+    site.certificate.unlink()
+    write_certificate(site.certificate.parent, 2)
     site.included.unlink()
     site.included.write_text("new 60 A 192.0.2.2\n")
     os.kill(site.pid, signal.SIGHUP)
     poll_until(lambda: resolves(site.dns, "new.file.test"), "the reload")
+    connection = DnsClient(site.dns.host, site.tls_port).connect()
+    with client_context(site.certificate).wrap_socket(connection, server_hostname=NAME) as encrypted:
+        assert peer_serial(encrypted) == 2
 
 
 def test_edits_and_other_clients_are_served_during_a_tcp_burst(site: Site) -> None:
