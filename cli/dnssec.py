@@ -15,7 +15,7 @@ from cli.connection import AllNamespacesOption, ConnectionFlags, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.zone.arguments import ZONE_HELP
 from cli.zone.lifecycle_command import disable_command, enable_command
-from controllers.api.group import DNSSEC_NAMESPACE, SECRETS, ZONES
+from controllers.api.group import DNSSEC_NAMESPACE, SECRETS
 from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
 from controllers.providers.hosted.dnssec.rollover import add_keys
 from controllers.providers.hosted.dnssec.secret import (
@@ -33,6 +33,8 @@ from kube.errors import AlreadyExists, NotFound
 from kube.objects import ObjectKey
 from operations.output.errors import CommandError
 from operations.output.table import TableWriter
+from operations.read.objects import StoredZone
+from operations.read.reader import fetch_zones
 from operations.read.store import dnssec_status, get_zone, short_name
 from operations.read.values import InputError
 from operations.read.views import server_group_of
@@ -74,15 +76,11 @@ def status_command(
 
     async def show(client: Client) -> int:
         scope = connection.namespace
-        zones = (
-            [await _get_signed(client, zone, scope, flags)]
-            if zone
-            else (await client.list(ZONES, namespace=scope)).items
-        )
+        zones = [await _get_signed(client, zone, scope, flags)] if zone else await fetch_zones(client, scope)
         found = [
-            {"zone": str(ObjectKey.parse(each)), "domainName": each["spec"]["domainName"], **status}
+            {"zone": str(each.key), "domainName": each.domain, **status}
             for each in zones
-            if (status := dnssec_status(each))
+            if (status := dnssec_status(each.manifest))
         ]
         if output is not OutputFormat.TABLE:
             print_data(found, output)
@@ -118,7 +116,7 @@ def rollover_command(
     connection = flags.connect()
 
     async def start(client: Client) -> int:
-        status = dnssec_status(await _get_signed(client, zone, connection.namespace, flags))
+        status = dnssec_status((await _get_signed(client, zone, connection.namespace, flags)).manifest)
         tag = await start_rollover(client, zone, status, role)
         typer.echo(f"requested a rollover of {role} {tag}; follow it with `dns-api dnssec status`")
         return 0
@@ -131,7 +129,7 @@ def reset_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags
     connection = flags.connect()
 
     async def reset(client: Client) -> int:
-        status = dnssec_status(await _get_signed(client, zone, connection.namespace, flags))
+        status = dnssec_status((await _get_signed(client, zone, connection.namespace, flags)).manifest)
         if RESTORE_HINT not in status["nextAction"] or not status["keys"] or "/" not in status["secret"]:
             raise CommandError(f"Zone {zone} has not lost its keys; to replace them, use `dns-api dnssec rollover`")
         await mark_keys(client, status["secret"], ABANDON_ANNOTATION, status["keys"])
@@ -149,7 +147,7 @@ def confirm_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFla
     connection = flags.connect()
 
     async def confirm(client: Client) -> int:
-        status = dnssec_status(await _get_signed(client, zone, connection.namespace, flags))
+        status = dnssec_status((await _get_signed(client, zone, connection.namespace, flags)).manifest)
         await confirm_no_ds(client, zone, status)
         typer.echo(
             "confirmed; the zone becomes unsigned after cached keys expire, unless the parent returns a DS record"
@@ -159,18 +157,18 @@ def confirm_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFla
     run_with_client(connection, confirm)
 
 
-async def _get_zone(client: Client, name: str, namespace: str, flags: ConnectionFlags) -> dict[str, Any]:
+async def _get_zone(client: Client, name: str, namespace: str, flags: ConnectionFlags) -> StoredZone:
     zone = await get_zone(client, name, namespace)
-    key = ObjectKey.parse(zone)
+    key = zone.key
     if flags.namespace not in (None, key.namespace) and not name.startswith(f"{key.namespace}/"):
         raise InputError("zone", f"no Zones match {name} in namespace {flags.namespace}; did you mean {key}?")
     return zone
 
 
-async def _get_signed(client: Client, name: str, namespace: str, flags: ConnectionFlags) -> dict[str, Any]:
+async def _get_signed(client: Client, name: str, namespace: str, flags: ConnectionFlags) -> StoredZone:
     zone = await _get_zone(client, name, namespace, flags)
-    key = ObjectKey.parse(zone)
-    if not dnssec_status(zone):
+    key = zone.key
+    if not dnssec_status(zone.manifest):
         raise CommandError(f"Zone {key} is not signed; run `dns-api dnssec enable {key}`")
     return zone
 
@@ -233,13 +231,13 @@ def generate_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFl
 
     async def generate(client: Client) -> int:
         obj = await _get_signed(client, zone, connection.namespace, flags)
-        status = dnssec_status(obj)
+        status = dnssec_status(obj.manifest)
         if status["keys"] or "/" not in status["secret"]:
             raise CommandError(f"Zone {zone} is not waiting for its first keys; see `dns-api dnssec status {zone}`")
         secret = ObjectKey(*status["secret"].split("/"))
         ring, pems = add_keys(KeyRing(()), (), int(system.time()))
         await store_first_keys(client, secret, ring, pems)
-        domain = obj["spec"]["domainName"]
+        domain = obj.domain
         typer.echo(f"generated {', '.join(key.id for key in ring.keys)}; the parent needs this record:")
         typer.echo(f"{domain}. IN DS {ds_record(domain, ring.select(Role.KSK)[0])}")
         return 0
@@ -283,10 +281,10 @@ async def _locate_keys(
     except (CommandError, NotFound):
         domain = name.lower().removesuffix(".")
         return domain, ObjectKey(key_namespace, secret_name(namespace, domain))
-    domain = zone["spec"]["domainName"]
-    reported_namespace, _, _ = dnssec_status(zone).get("secret", "").rpartition("/")
+    domain = zone.domain
+    reported_namespace, _, _ = dnssec_status(zone.manifest).get("secret", "").rpartition("/")
     return domain, ObjectKey(
-        reported_namespace or key_namespace, secret_name(zone["metadata"]["namespace"], domain, server_group_of(zone))
+        reported_namespace or key_namespace, secret_name(zone.meta.namespace, domain, server_group_of(zone))
     )
 
 

@@ -24,7 +24,7 @@ from operations.change.waiting import with_progress
 from operations.output.errors import CommandError
 from operations.output.notices import listen, warn
 from operations.output.table import TableWriter
-from operations.read.manifests import Manifest, class_key
+from operations.read.manifests import Manifest
 from operations.read.name_servers import list_name_servers
 from operations.read.published import is_generated
 from operations.read.reader import CachingReader, fetch_zones
@@ -235,7 +235,7 @@ async def _edit_classes(client: Client, edit: _NsEdit) -> list[EditClass]:
     steps = []
     for zone_class in (await client.list(ZONE_CLASSES)).items:
         key = ObjectKey.parse(zone_class)
-        members = [each for each in zones if class_key(each) == key and not is_generated(each)]
+        members = [each for each in zones if each.class_key == key and not is_generated(each)]
         if not members or not _is_affected(zone_class, edit):
             continue
         try:

@@ -53,7 +53,7 @@ def verify_command(
     connection = flags.connect()
 
     async def work(client: Client) -> int:
-        key = ObjectKey.parse(await get_zone(client, zone, connection.namespace))
+        key = ObjectKey.parse((await get_zone(client, zone, connection.namespace)).manifest)
         request = VerifyRequest(key.name, key.namespace, servers, addresses, timeout, system_namespace)
         with show_progress() as on_progress:
             comparison = await verify_zone(Reader(client, key.namespace), request, on_progress)

@@ -35,8 +35,8 @@ from operations.read.classless import reverse_zones
 from operations.read.connection import RFC2136
 from operations.read.glue import glue_of, read_glue, read_zone_class
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.objects import StoredZone
-from operations.read.reader import Reader, is_partial
+from operations.read.objects import StoredZone, parse_each
+from operations.read.reader import Reader
 from operations.read.routing import RoutingEdit
 from operations.read.store import Record, is_overridable, record_namespace, relative_name
 from operations.read.values import (
@@ -90,12 +90,12 @@ def collect_errors(errors: dict[str, str]) -> Iterator[None]:
 
 
 def record_version(record: Record | None) -> str:
-    return "{uid}/{generation}".format_map(record.manifest["metadata"]) if record else ""
+    return f"{record.meta.uid}/{record.meta.generation}" if record else ""
 
 
-def namespace_for_records(request: Request, zone: Manifest) -> str:
-    if zone["metadata"]["namespace"] in request.cluster.other_namespaces:
-        return str(zone["metadata"]["namespace"])
+def namespace_for_records(request: Request, zone: StoredZone) -> str:
+    if zone.meta.namespace in request.cluster.other_namespaces:
+        return str(zone.meta.namespace)
     return record_namespace(request.cluster.selected_namespace, request.cluster.namespace, zone)
 
 
@@ -125,7 +125,7 @@ async def _create_zones(request: Request, namespace: str) -> Page | Redirect:
     client, text = request.cluster.client, request.field("zone")
     reverse = reverse_zones(text)
     domains = reverse if len(reverse) > 1 else [parse_domain(text)]
-    zones = await Reader(client, namespace).list_visible(ZONES)
+    zones = parse_each(StoredZone.parse, await Reader(client, namespace).list_visible(ZONES))
     requests = [_zone_request(request, Fqdn(each), namespace) for each in domains]
     missing = [wanted for wanted in requests if not any(_stands_in_for(zone, wanted) for zone in zones)]
     if not missing:
@@ -187,9 +187,9 @@ def _read_provider(request: Request) -> ProviderRef | None:
     return RFC2136
 
 
-def _stands_in_for(zone: Manifest, wanted: lifecycle.ZoneRequest) -> bool:
+def _stands_in_for(zone: StoredZone, wanted: lifecycle.ZoneRequest) -> bool:
     """Return whether a Zone is the requested one, or holds its domain in another namespace."""
-    is_held = zone["spec"]["domainName"] == wanted.domain and zone["metadata"]["namespace"] != wanted.namespace
+    is_held = zone.domain == wanted.domain and zone.meta.namespace != wanted.namespace
     return is_held or lifecycle.is_requested_zone(zone, wanted)
 
 
@@ -209,7 +209,7 @@ async def edit_record(request: Request) -> Page | Redirect:
     records = await request.cluster.records(zone)
     old = await _read_selected(request, records)
     zone_class = await read_zone_class(request.cluster.client, zone)
-    glue, ttl_s = glue_of(zone_class, zone["spec"]["domainName"]), default_ttl_s(zone_class)
+    glue, ttl_s = glue_of(zone_class, zone.domain), default_ttl_s(zone_class)
     editable, namespace = ([old], old.key.namespace) if old else (records, namespace_for_records(request, zone))
     editor = ZoneEditor(zone, editable, namespace, glue=glue, force=True, default_ttl_s=ttl_s)
 
@@ -302,7 +302,7 @@ def _build_changes(
     return changes if is_untouched else [each.with_comment(comment) for each in changes]
 
 
-def _parse_record_form(form: Mapping[str, str], zone: Manifest, errors: dict[str, str]) -> _RecordFields | None:
+def _parse_record_form(form: Mapping[str, str], zone: StoredZone, errors: dict[str, str]) -> _RecordFields | None:
     """Parse the form, or return None after adding an error for each invalid field."""
     values = [line.strip() for line in form.get("values", "").split("\n") if line.strip()]
     with collect_errors(errors):
@@ -312,7 +312,7 @@ def _parse_record_form(form: Mapping[str, str], zone: Manifest, errors: dict[str
     with collect_errors(errors):
         kind = None if is_alias(form["type"]) else parse_type(form["type"])
         for value in values:
-            parse_value(kind or RecordType.CNAME, value, zone["spec"]["domainName"])
+            parse_value(kind or RecordType.CNAME, value, zone.domain)
     ptr = next((each for each in PtrChoice if each == form.get("ptr")), None)
     return None if errors else _RecordFields(name, kind, values, ttl, form.get("comment"), read_routing_form(form), ptr)
 
@@ -329,7 +329,7 @@ async def edit_selection(request: Request) -> Page | Redirect:
     if not editable:
         return Redirect(zone_path(zone), "Select at least one record that you can edit.")
     glue, changes = await read_glue(request.cluster.client, zone), list[Change]()
-    editor = ZoneEditor(zone, records, zone["metadata"]["namespace"], glue=glue, force=True)
+    editor = ZoneEditor(zone, records, zone.meta.namespace, glue=glue, force=True)
     for record in editable:
         if "delete" in request.form:
             changes.append(editor.remove(record))
@@ -372,10 +372,10 @@ async def import_records(request: Request) -> Page | Redirect:
     return Page("import", 422 if errors else 200, zone=zone, errors=errors)
 
 
-def _read_import(text: str, zone: Manifest, editor: ZoneEditor) -> tuple[list[Change], list[str]]:
-    domain, provider = zone["spec"]["domainName"], ProviderRef(**zone["spec"]["provider"])
+def _read_import(text: str, zone: StoredZone, editor: ZoneEditor) -> tuple[list[Change], list[str]]:
+    domain, provider = zone.domain, zone.spec.provider
     try:
-        target = ImportTarget(zone["metadata"]["name"], None, NamespacedRef(name="unused"), provider, zone=zone)
+        target = ImportTarget(zone.meta.name, None, NamespacedRef(name="unused"), provider, zone=zone)
         result = import_zone(read_pasted_text(text, domain, "zone file"), target)
     except (ZoneFileError, ZoneImportError) as error:
         raise InputError("text", str(error)) from error
@@ -407,7 +407,7 @@ async def approve(request: Request) -> Page | Redirect:
 
 async def evictions(request: Request) -> Page | Redirect:
     zone, errors = await request.cluster.zone(request.path), dict[str, str]()
-    if is_partial(zone):
+    if not zone.is_readable:
         raise CommandError("Only the owner of a Zone can evict records.")
     if request.is_post:
         with collect_errors(errors):
@@ -424,7 +424,7 @@ async def evictions(request: Request) -> Page | Redirect:
 async def withdrawals(request: Request) -> Page | Redirect:
     client, zone, errors = request.cluster.client, await request.cluster.zone(request.path), dict[str, str]()
     listed = await request.cluster.list_visible(RECORD_WITHDRAWALS, request.path["namespace"])
-    found = {str(ObjectKey.parse(each)): each for each in listed if zone_ref_key(each) == ObjectKey.parse(zone)}
+    found = {str(ObjectKey.parse(each)): each for each in listed if zone_ref_key(each) == zone.key}
     waived, path = found.get(request.field("waive")), f"{zone_path(zone)}/withdrawals"
     with collect_errors(errors):
         if request.is_post and waived:
@@ -439,7 +439,7 @@ async def withdrawals(request: Request) -> Page | Redirect:
     return Page("withdrawals", 422 if errors else 200, zone=zone, errors=errors, page=page, waived=waived)
 
 
-def _build_withdrawal(request: Request, zone: Manifest) -> Manifest:
+def _build_withdrawal(request: Request, zone: StoredZone) -> Manifest:
     try:
         address = format_address(request.field("address"))
     except ValueError as error:
@@ -454,8 +454,8 @@ def _build_withdrawal(request: Request, zone: Manifest) -> Manifest:
             "labels": labels,
         },
         "spec": {
-            "zoneRef": ObjectKey.parse(zone)._asdict(),
-            "provider": zone["spec"]["provider"],
+            "zoneRef": zone.key._asdict(),
+            "provider": zone.spec.provider.dump(),
             "name": relative_name(request.field("name") or "@", zone),
             "address": address,
         },

@@ -28,7 +28,7 @@ from operations.read.hostnames import RequestedHostname, list_endpoints, request
 from operations.read.identity import Identity, read_identity
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
-from operations.read.reader import Reader, is_partial
+from operations.read.reader import Reader
 from operations.read.store import DISABLED, LIVE, NEEDS_CONFIRMATION, Record, list_records, summarize_status
 from operations.read.switches import describe_denied_checks
 from operations.zones.secondary import secondary_status
@@ -87,9 +87,9 @@ class Cluster(Reader):
             self._zone_namespaces.add(path["namespace"])
         return zone
 
-    def note_zones(self, zones: Iterable[Manifest]) -> None:
+    def note_zones(self, zones: Iterable[StoredZone]) -> None:
         """Remember the namespaces of all visible Zones, so that other pages need not list them."""
-        self._zone_namespaces = {each["metadata"]["namespace"] for each in zones}
+        self._zone_namespaces = {each.meta.namespace for each in zones}
 
     async def has_several_namespaces(self) -> bool:
         if self._zone_namespaces is None:
@@ -107,12 +107,12 @@ class Cluster(Reader):
                 self._identity = await read_identity(self.client)
         return self._identity.highest_role if self._identity else None
 
-    async def apex_records(self, zone: Manifest, records: Sequence[Record]) -> list[ApexRecord]:
+    async def apex_records(self, zone: StoredZone, records: Sequence[Record]) -> list[ApexRecord]:
         """Read a secondary zone's copy once per serial, because the page that shows it refreshes every few seconds."""
         serial = secondary_status(zone).get("serial")
         if serial is None:
             return await read_apex_records(self.client, zone, records)
-        version = zone["metadata"]["uid"], zone["metadata"]["generation"], serial
+        version = zone.meta.uid, zone.meta.generation, serial
         if version not in self._copy:
             self._copy = {version: await read_apex_records(self.client, zone, records)}
         return self._copy[version]
@@ -129,10 +129,10 @@ class Cluster(Reader):
             self._health = version, await read_health(self, zones, await self.records(*zones))
         return self._health[1]
 
-    async def has_withdrawals(self, zone: Manifest) -> bool:
+    async def has_withdrawals(self, zone: StoredZone) -> bool:
         with suppress(KubeError):
-            listed = await self.list_visible(RECORD_WITHDRAWALS, zone["metadata"]["namespace"])
-            return any(zone_ref_key(each) == ObjectKey.parse(zone) for each in listed)
+            listed = await self.list_visible(RECORD_WITHDRAWALS, zone.meta.namespace)
+            return any(zone_ref_key(each) == zone.key for each in listed)
         return False
 
     async def hostname_problems(self, shown: Iterable[Problem], domain: str | None = None) -> list[Problem]:
@@ -147,8 +147,8 @@ class Cluster(Reader):
         found.sort(key=lambda each: (each.state == HostnameState.WAITING, each.hostname))
         return [_explain_hostname(each) for each in found if domain is None or is_at_or_below(each.hostname, domain)]
 
-    async def records(self, *zones: Manifest) -> list[Record]:
-        listed = await self.list_record_sets([ObjectKey.parse(each) for each in zones])
+    async def records(self, *zones: StoredZone) -> list[Record]:
+        listed = await self.list_record_sets([each.key for each in zones])
         records = await list_records(self.client, zones, self.namespace, listed)
         # Records cache their formatted values, which every search reads.
         self._decoded |= {each.key: each for each in records if self._decoded.get(each.key) != each}
@@ -178,12 +178,12 @@ class Problem:
     path: str
 
 
-def zone_path(zone: Manifest) -> str:
-    return f"/zones/{ObjectKey.parse(zone)}"
+def zone_path(zone: StoredZone) -> str:
+    return f"/zones/{zone.key}"
 
 
-def dnssec_status(zone: Manifest) -> dict[str, Any]:
-    return dict(zone.get("status", {}).get("provider", {}).get("data", {}).get("dnssec") or {})
+def dnssec_status(zone: StoredZone) -> dict[str, Any]:
+    return dict(zone.provider_data.get("dnssec") or {})
 
 
 def find_problems(zone: StoredZone, records: Sequence[Record], health: Health) -> list[Problem]:
@@ -217,7 +217,7 @@ def _find_zone_problems(zone: StoredZone) -> Iterator[Problem]:
         if blocked.cause is BlockCause.DELETION_PROTECTION:
             fix = "The records are still published. Review the deletion, and approve it if it is intended."
         yield report(Status.WARNING, "Approval required", blocked.message, fix, f"{path}/approve")
-    if not zone.status.conditions and not is_partial(zone):
+    if not zone.status.conditions and zone.is_readable:
         fix = "If this persists, check that the manager is running."
         yield report(Status.WARNING, "Pending", "The Zone has not been reconciled yet.", fix, "/doctor")
     if dnssec.get("phase") == "Error":

@@ -32,7 +32,7 @@ async def dnssec(request: Request) -> Page | Redirect | web.Response:
 
 
 async def _act(request: Request, zone: StoredZone, status: Mapping[str, Any]) -> Page | Redirect | web.Response:
-    client, domain, path = request.cluster.client, zone["spec"]["domainName"], f"{zone_path(zone)}/dnssec"
+    client, domain, path = request.cluster.client, zone.domain, f"{zone_path(zone)}/dnssec"
     if DNSSEC.name in request.form:
         return await review_settings(request, zone, {DNSSEC.name: [request.field(DNSSEC.name)]}, path)
     if not status.get("keys"):

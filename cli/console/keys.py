@@ -14,7 +14,8 @@ from kube.objects import ObjectKey
 from operations.access.key_formats import KeyFormat, format_key
 from operations.access.update_keys import KeyRequest, create_key, delete_key, find_server
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import zone_ref_key
+from operations.read.objects import StoredZone
 from operations.read.switches import find_key_warnings
 from operations.read.values import InputError
 
@@ -22,7 +23,7 @@ from operations.read.values import InputError
 async def keys(request: Request) -> Page | Redirect:
     zone, errors = await request.cluster.zone(request.path), dict[str, str]()
     listed = await request.cluster.list_visible(UPDATE_KEYS, request.path["namespace"])
-    found = {str(ObjectKey.parse(each)): each for each in listed if zone_ref_key(each) == ObjectKey.parse(zone)}
+    found = {str(ObjectKey.parse(each)): each for each in listed if zone_ref_key(each) == zone.key}
     revoked = found.get(request.field("revoke"))
     if request.is_post:
         with collect_errors(errors):
@@ -37,7 +38,7 @@ async def keys(request: Request) -> Page | Redirect:
     return Page("keys", 422 if errors else 200, zone=zone, errors=errors, **shown)
 
 
-async def _create(request: Request, zone: Manifest) -> Page:
+async def _create(request: Request, zone: StoredZone) -> Page:
     client, name = request.cluster.client, request.field("name")
     if not is_subdomain(name):
         raise InputError("name", "use lowercase letters, digits and hyphens, such as router")
@@ -49,7 +50,7 @@ async def _create(request: Request, zone: Manifest) -> Page:
         raise InputError("types", "a key for certificates can change only TXT records; leave this empty")
     wanted = KeyRequest(
         ObjectKey(namespace_for_records(request, zone), name),
-        [str(ObjectKey.parse(zone)), *_split(request.field("zones"))],
+        [str(zone.key), *_split(request.field("zones"))],
         names=_split(request.field("names")),
         types=_split(request.field("types")),
         acme="acme" in request.form,
@@ -61,7 +62,7 @@ async def _create(request: Request, zone: Manifest) -> Page:
     )
     server = None
     with suppress(CommandError):
-        server = await find_server(client, str(ObjectKey.parse(zone)))
+        server = await find_server(client, str(zone.key))
     if output.needs_server and server is None:
         raise InputError("client", "the address for updates is unknown; select nsupdate, and enter it in your client")
     try:

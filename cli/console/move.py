@@ -13,7 +13,7 @@ from cli.console.review import LIFE_CYCLE_WAIT_S, WAIT_S
 from cli.console.server import Page, Redirect, Request
 from cli.console.settings import read_own_zone
 from operations.diagnose.observer import is_confined
-from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.values import InputError
 from operations.zones.lifecycle import ZoneRequest, parse_provider
 from zonemodel.hosted_zone import validate_server_group
@@ -56,23 +56,23 @@ async def move(request: Request) -> Page | Redirect:
     return Page("move", 422 if errors else 200, zone=zone, errors=errors, move=found, report=report, review=None)
 
 
-def _review(request: Request, zone: Manifest, verb: str, lines: Sequence[str]) -> Page | None:
+def _review(request: Request, zone: StoredZone, verb: str, lines: Sequence[str]) -> Page | None:
     """Return the page that asks for confirmation, or None if the request confirms exactly these effects."""
-    token = hashlib.sha256(repr((zone["metadata"]["uid"], verb, lines)).encode()).hexdigest()
+    token = hashlib.sha256(repr((zone.meta.uid, verb, lines)).encode()).hexdigest()
     if request.field("confirm") == token:
         return None
     return Page("move", 409 if "confirm" in request.form else 200, zone=zone, review=lines, verb=verb, token=token)
 
 
-def _read_destination(request: Request, zone: Manifest) -> ZoneRequest:
+def _read_destination(request: Request, zone: StoredZone) -> ZoneRequest:
     zone_class, group, servers = (request.field(each) for each in ("zone-class", "server-group", "name-server"))
     if zone_class and (group or servers):
         raise InputError("zone-class", "a class has its own name servers; leave the other fields empty")
     if group and (error := validate_server_group(group)):
         raise InputError("server-group", error)
     return ZoneRequest(
-        Fqdn(zone["spec"]["domainName"]),
-        zone["metadata"]["namespace"],
+        Fqdn(zone.domain),
+        zone.meta.namespace,
         zone_class=zone_class or None,
         provider=parse_provider("" if zone_class else "hosted"),
         name_servers=servers.split(),

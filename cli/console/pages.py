@@ -15,7 +15,6 @@ from cli.console.server import Page, Redirect, Request
 from controllers.api.group import RECORD_SETS, ZONES
 from kube import system
 from kube.errors import Forbidden, NotFound
-from kube.objects import ObjectKey
 from operations.diagnose.doctor.checks import build_checks, run_check
 from operations.diagnose.doctor.report import RESULTS
 from operations.diagnose.trace.run import TraceRequest, trace_name
@@ -27,7 +26,6 @@ from operations.read.apex import ApexRecord
 from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone, parse_each
 from operations.read.published import is_generated
-from operations.read.reader import is_partial
 from operations.read.registrar import build_delegation
 from operations.read.search import has_value, parse_network
 from operations.read.store import Record, get_zone
@@ -139,10 +137,10 @@ async def export(request: Request) -> web.Response:
         notes = missing_settings(manifests)
     except Forbidden:
         zone = await request.cluster.zone(request.path)
-        if is_partial(zone):
+        if not zone.is_readable:
             raise
         kind = {"apiVersion": RECORD_SETS.api_version, "kind": RECORD_SETS.kind}
-        manifests = [zone, *(each.manifest | kind for each in await request.cluster.records(zone))]
+        manifests = [zone.manifest, *(each.manifest | kind for each in await request.cluster.records(zone))]
         notes = ["the SOA settings, and any records in namespaces that you cannot read"]
     try:
         result = export_zone(manifests, ExportOptions(), int(system.time()))
@@ -154,7 +152,7 @@ async def export(request: Request) -> web.Response:
 
 async def history(request: Request) -> Page:
     zone = await request.cluster.zone(request.path)
-    found = await read_history(request.cluster.client, ObjectKey.parse(zone))
+    found = await read_history(request.cluster.client, zone.key)
     revisions = select_revisions(found.revisions, manual="manual" in request.form)
     rows = [(revision, change) for revision in reversed(revisions) for change in revision.changes or [None]]
     return Page("history", zone=zone, history=found, page=paginate(request, rows), content=format_content)

@@ -6,11 +6,11 @@ from cli.console.changes import collect_errors
 from cli.console.pages import paginate, search_records
 from cli.console.review import Dialog, review_change
 from cli.console.server import Page, Redirect, Request
-from kube.objects import ObjectKey
 from operations.diagnose.health import Health
 from operations.output.ordering import zone_order
 from operations.read.apex import ApexRecord
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import zone_ref_key
+from operations.read.objects import StoredZone
 from operations.read.search import parse_network
 from operations.read.store import Record
 from operations.records.renumber import Renumbering, propose_renumbering
@@ -21,11 +21,11 @@ async def search(request: Request) -> Page | Redirect:
     if request.is_post and "back" not in request.form:
         with collect_errors(errors):
             return await _replace(request)
-    rows: list[tuple[Manifest, Record | ApexRecord]] = []
+    rows: list[tuple[StoredZone, Record | ApexRecord]] = []
     zones = await cluster.list_zones() if query else []
     records = await cluster.records(*zones) if zones else []
     for zone in sorted(zones, key=lambda each: zone_order(each.domain)):
-        own = [each for each in records if zone_ref_key(each.manifest) == ObjectKey.parse(zone)]
+        own = [each for each in records if zone_ref_key(each.manifest) == zone.key]
         rows += ((zone, each) for each in search_records(await cluster.apex_records(zone, own), query, ""))
         rows += ((zone, each) for each in search_records(own, query, ""))
     shown = {"page": paginate(request, rows), "is_network": parse_network(query) is not None}

@@ -17,7 +17,7 @@ from operations.zones.secondary import is_transferred, request_retransfer, set_p
 
 async def primaries(request: Request) -> Page | Redirect:
     client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
-    if "secondary" not in zone["spec"]:
+    if zone.spec.secondary is None:
         return Redirect(zone_path(zone), "This is a primary zone.")
     if request.is_post:
         with collect_errors(errors):
@@ -26,7 +26,7 @@ async def primaries(request: Request) -> Page | Redirect:
             )
             await wait_for(client, ZONES, [changed], is_transferred, WAIT_S)
             return Redirect(zone_path(zone), "Saved the primary servers.")
-    form = {"primaries": "\n".join(zone["spec"]["secondary"]["primaries"]), **request.form}
+    form = {"primaries": "\n".join(zone.primaries), **request.form}
     return Page("primaries", 422 if errors else 200, zone=zone, errors=errors, form=form)
 
 

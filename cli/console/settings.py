@@ -11,7 +11,6 @@ from cli.console.server import Page, Redirect, Request
 from kube.text import pluralize
 from operations.output.errors import CommandError
 from operations.read.objects import StoredZone
-from operations.read.reader import is_partial
 from operations.read.setting import DNSSEC, SETTINGS, Edits, normalize, settings_of
 from operations.read.store import describe_delegation, format_keys
 from operations.zones import sharing
@@ -30,8 +29,8 @@ from operations.zones.undelete import list_deleted_zones, propose_cancellation, 
 async def read_own_zone(request: Request) -> StoredZone:
     """Return the Zone of the page. Raises CommandError if it is only shared with the user."""
     zone = await request.cluster.zone(request.path)
-    if is_partial(zone):
-        raise CommandError(f"Only the owner of {zone['spec']['domainName']} can use this page.")
+    if not zone.is_readable:
+        raise CommandError(f"Only the owner of {zone.domain} can use this page.")
     return zone
 
 
@@ -86,7 +85,7 @@ async def delegation(request: Request) -> Page | Redirect:
             proposal = await propose_delegation(client, zone, enabled=enabled, ttl=ttl, force=False)
             done = Redirect(f"{zone_path(zone)}/delegation", "Saved. The parent zone follows within a few seconds.")
             return await review_change(request, proposal, Dialog(done, zone, always_asks=False, wait_s=0))
-    stored = zone["spec"].get("delegation")
+    stored = zone.manifest["spec"].get("delegation")
     current = {"delegation": "off" if stored is None else "on", TTL_FIELD: str((stored or {}).get("ttl", ""))}
     shown = {"form": request.form if errors else current, "state": describe_delegation(zone)}
     return Page("delegation", 422 if errors else 200, zone=zone, errors=errors, **shown)

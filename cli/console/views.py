@@ -8,12 +8,10 @@ from cli.console.review import Dialog, review_change
 from cli.console.server import Page, Redirect, Request
 from controllers.api.switches import source_switch
 from controllers.apps.registry import SOURCES
-from kube.objects import ObjectKey
 from operations.change.steps import PatchZone
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
-from operations.read.reader import is_partial
 from operations.read.store import find_owner
 from operations.read.switches import read_switches
 from operations.read.views import (
@@ -31,9 +29,9 @@ from zonemodel.reverse import is_reverse_domain
 async def sources(request: Request) -> Page | Redirect:
     client, errors = request.cluster.client, dict[str, str]()
     zone = await request.cluster.zone(request.path)
-    if is_partial(zone):
-        raise CommandError(f"you cannot read Zone {ObjectKey.parse(zone)}; ask its owner")
-    included = (zone["spec"].get("include") or {}).get("name", "")
+    if not zone.is_readable:
+        raise CommandError(f"you cannot read Zone {zone.key}; ask its owner")
+    included = zone.included_name
     if request.is_post:
         with collect_errors(errors):
             spec = await _read_patch(request, zone, included)
@@ -43,7 +41,7 @@ async def sources(request: Request) -> Page | Redirect:
     stored = {name: "\n".join(entries) for name, entries in format_sources(zone).items()} | {"include": included}
     stored[REVERSE_FIELD] = "\n".join(format_forward_zones(zone))
     values = request.form if errors else stored
-    others = [each["metadata"]["name"] for each in await list_other_views(client, zone)]
+    others = [each.meta.name for each in await list_other_views(client, zone)]
     choices = sorted({*others, included} - {""})
     switches = await read_switches(client, request.cluster.system_namespace)
     return Page(
@@ -53,8 +51,8 @@ async def sources(request: Request) -> Page | Redirect:
         errors=errors,
         form=values,
         others=choices,
-        is_reverse=is_reverse_domain(zone["spec"]["domainName"]),
-        owner=find_owner(zone),
+        is_reverse=is_reverse_domain(zone.domain),
+        owner=find_owner(zone.manifest),
         off=[text for each in SOURCES if (text := switches.explain(source_switch(each.name)))],
     )
 

@@ -19,7 +19,6 @@ from cli.write_flags import CommonFlags, ForceOption, WriteFlags
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
 from kube.client import Client
-from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
 from operations.change.checks import Severity
 from operations.change.plan import Plan
@@ -35,7 +34,7 @@ from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.glue import glue_of, read_zone_class
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
-from operations.read.reader import Reader, is_partial
+from operations.read.reader import Reader
 from operations.read.routing import NO_EDIT, RoutingEdit, routing_of
 from operations.read.search import has_value
 from operations.read.store import (
@@ -355,9 +354,9 @@ def list_command(
         health = Health() if objects else await read_health(Reader(client, own), zones, listed)
         records = [each for each in listed if is_selected(each, each.manifest)]
         apex = [] if objects else await _list_apex_records(client, zones, listed)
-        apex = [each for each in apex if is_selected(each, each.zone)]
-        for each in filter(is_partial, zones):
-            typer.echo(f"warning: you cannot see other teams' records in {each['spec']['domainName']}", err=True)
+        apex = [each for each in apex if is_selected(each, each.zone.manifest)]
+        for each in (zone for zone in zones if not zone.is_readable):
+            typer.echo(f"warning: you cannot see other teams' records in {each.domain}", err=True)
         if flags.output is not OutputFormat.TABLE and not objects:
             print_data([_plain_record(each, health) for each in _in_dns_order(records, apex)], flags.output)
             return 0
@@ -385,7 +384,7 @@ async def _select_scope(
     if not name:
         return await Reader(client, namespace).list_zones(), APEX
     visible = [] if "/" in name else await Reader(client, namespace).list_zones()
-    if sum(each["spec"]["domainName"] == name for each in visible) > 1:  # The table tells the views apart.
+    if sum(each.domain == name for each in visible) > 1:  # The table tells the views apart.
         return await infer_zones(client, name, namespace), APEX
     try:
         return [await get_zone(client, name, namespace, partial=True)], APEX
@@ -394,13 +393,15 @@ async def _select_scope(
         return zones, relative_name(name, zones[0])
 
 
-async def _list_apex_records(client: Client, zones: Sequence[Manifest], records: Sequence[Record]) -> list[ApexRecord]:
+async def _list_apex_records(
+    client: Client, zones: Sequence[StoredZone], records: Sequence[Record]
+) -> list[ApexRecord]:
     members: dict[tuple[str, str], list[Record]] = defaultdict(list)
     for each in records:
         members[zone_ref_key(each.manifest)].append(each)
 
-    async def read(zone: Manifest) -> list[ApexRecord]:
-        return await read_apex_records(client, zone, members[ObjectKey.parse(zone)])
+    async def read(zone: StoredZone) -> list[ApexRecord]:
+        return await read_apex_records(client, zone, members[zone.key])
 
     return [each for found in await map_concurrently(read, zones, MAX_CONCURRENT_READS) for each in found]
 
@@ -417,7 +418,7 @@ def _plain_record(record: Record | ApexRecord, health: Health) -> dict[str, obje
         return {
             **plain,
             "status": record.status,
-            "zone": str(ObjectKey.parse(record.zone)),
+            "zone": str(record.zone.key),
             "managedBy": record.manager,
         }
     optional = {
@@ -442,7 +443,7 @@ def _record_rows(
     yield "NAME", "TYPE", *(["ZONE"] if has_views else []), "TTL", "STATUS", "MANAGED BY", "VALUE"
     for record in _in_dns_order(records, apex):
         if isinstance(record, ApexRecord):
-            zone, status = ObjectKey.parse(record.zone), record.status
+            zone, status = record.zone.key, record.status
             manager, values = record.manager, record.values
         else:
             zone, status = record.zone_key, health.record_status(record)
@@ -483,7 +484,9 @@ def replace_command(
         mapping = renumber.Renumbering.parse(old, new)
         zones = [await get_zone(reader.client, each, reader.namespace, partial=True) for each in zone or ()]
         if flags.namespace and not zones:
-            zones = [each for each in await reader.list_zones() if is_partial(each) or flags.includes(each)]
+            zones = [
+                each for each in await reader.list_zones() if not each.is_readable or flags.includes(each.manifest)
+            ]
             if not zones:
                 raise CommandError(f"namespace {flags.namespace} has no zones; set --zone, or omit -n")
         return await renumber.propose_renumbering(reader, mapping, zones, force=force or flags.prints_manifests_only)

@@ -30,6 +30,7 @@ from controllers.registry import REGISTRATIONS
 from kube import system
 from kube.client import Client
 from kube.errors import KubeError
+from operations.read.objects import StoredZone
 from server.listening.sockets import ListenError as DnsListenError
 from standalone.apiserver.server import ListenError as ApiListenError
 from standalone.store.errors import DataDirError
@@ -238,7 +239,7 @@ def up_command(
 async def _save_zone(client: Client, zone: dict[str, Any]) -> None:
     from operations.zones.deletion import save_before_deletion  # Slow to import, and rarely needed.
 
-    await save_before_deletion(client, zone)
+    await save_before_deletion(client, StoredZone.parse(zone))
 
 
 def _run(settings: _Settings, reloader: _Reloader, early: EarlyStart | None) -> None:

@@ -19,7 +19,7 @@ def confirm_command(name: ZoneArgument, yes: YesOption = False, *, flags: WriteF
 
     async def propose(reader: Reader) -> Proposal:
         zone = await get_zone(reader.client, name, reader.namespace)
-        flags.require_namespace(zone, f"zone {zone.domain}")
+        flags.require_namespace(zone.manifest, f"zone {zone.domain}")
         return await propose_approval(reader.client, zone, await list_records(reader.client, [zone], reader.namespace))
 
     plan = run_change(flags, propose, ask=None if yes else lambda _: "Confirm this change?")

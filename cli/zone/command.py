@@ -39,7 +39,7 @@ def read_zone_objects(query: ZoneQuery) -> list[Manifest]:
     found: list[Manifest] = []
 
     async def read(client: Client) -> int:
-        key = ObjectKey.parse(await get_zone(client, query.name, query.namespace or connection.namespace))
+        key = ObjectKey.parse((await get_zone(client, query.name, query.namespace or connection.namespace)).manifest)
         found.extend(await gather(client, key.name, key.namespace))
         if found[0]["spec"]["provider"]["name"].partition(".")[0] != "hosted":
             typer.echo("warning: the SOA record is a placeholder, because the provider manages it", err=True)

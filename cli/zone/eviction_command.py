@@ -10,11 +10,10 @@ from cli.change import ask_always, run_change
 from cli.write_flags import WriteFlags
 from cli.zone.arguments import ZoneArgument
 from controllers.api.zone import Eviction
-from kube.objects import ObjectKey
 from operations.change.plan import Plan
 from operations.change.proposal import Proposal
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.store import get_zone
 from operations.zones.eviction import (
@@ -45,7 +44,7 @@ def evict_command(
 
     async def propose(reader: Reader) -> Proposal:
         found = await get_zone(reader.client, zone, reader.namespace, destructive=True)
-        flags.require_namespace(found, f"Zone {found.key}")
+        flags.require_namespace(found.manifest, f"Zone {found.key}")
         entry = parse_eviction(found, tenant, name, record_type)
         if lift:
             _require_listed(found, entry)
@@ -61,10 +60,8 @@ def _ask_if_records_go(plan: Plan) -> str:
     return ask_always(plan) if plan.proposal.changes else ""
 
 
-def _require_listed(zone: Manifest, entry: Eviction) -> None:
+def _require_listed(zone: StoredZone, entry: Eviction) -> None:
     entries = evictions_of(zone)
     if entry not in entries:
         listed = "; ".join(map(describe_eviction, entries)) or "nothing"
-        raise CommandError(
-            f"Zone {ObjectKey.parse(zone)} has no such eviction; repeat its --name and --type. It evicts {listed}"
-        )
+        raise CommandError(f"Zone {zone.key} has no such eviction; repeat its --name and --type. It evicts {listed}")

@@ -15,13 +15,12 @@ from cli.write_flags import CommonFlags, WriteFlags
 from cli.zone.arguments import YesOption, ZoneArgument
 from controllers.api.zone_history import RecordChange, Revision
 from kube.client import Client
-from kube.objects import ObjectKey
 from kube.timestamp import format_micro_time, utc_now
 from operations.change.diff import Row
 from operations.change.proposal import Proposal
 from operations.output.errors import CommandError
 from operations.output.table import TableWriter
-from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.store import get_zone, relative_name
 from operations.zones.history import History, RollBack, format_content, propose_rollback, read_history, select_revisions
@@ -42,7 +41,7 @@ def history_command(
 
     async def show(client: Client) -> int:
         manifest = await get_zone(client, zone, connection.namespace)
-        history = await read_history(client, ObjectKey.parse(manifest))
+        history = await read_history(client, manifest.key)
         owner = relative_name(name, manifest) if name else None
         matches = select_revisions(history.revisions, owner, manual=hide_automated)
         shown = matches[-limit:] if limit else matches
@@ -64,7 +63,7 @@ def history_command(
     run_with_client(connection, show)
 
 
-def _history_rows(revisions: Sequence[Revision], zone: Manifest) -> Iterator[tuple[str, ...]]:
+def _history_rows(revisions: Sequence[Revision], zone: StoredZone) -> Iterator[tuple[str, ...]]:
     yield "REVISION", "TIME", "BY", "CHANGE"
     for revision in revisions:
         number, time = str(revision.number), f"{revision.time[:19]}Z"
@@ -97,7 +96,7 @@ def rollback_command(
 
     async def propose(reader: Reader) -> Proposal:
         found = await get_zone(reader.client, zone, reader.namespace, destructive=True)
-        flags.require_namespace(found, f"Zone {found.key}")
+        flags.require_namespace(found.manifest, f"Zone {found.key}")
         number = (
             _revision_at(await read_history(reader.client, found.key), target) if isinstance(target, str) else target
         )
@@ -130,7 +129,7 @@ def _revision_at(history: History, time: str) -> int:
     return numbers[-1]
 
 
-def _diff(change: RecordChange, zone: Manifest) -> list[str]:
-    name = owner_fqdn(OwnerName(change.name), zone["spec"]["domainName"])
+def _diff(change: RecordChange, zone: StoredZone) -> list[str]:
+    name = owner_fqdn(OwnerName(change.name), zone.domain)
     row = Row(name, change.type, format_content(change.type, change.old), format_content(change.type, change.new))
     return row.format_lines() or [f"= {name} {change.type} (same records)"]

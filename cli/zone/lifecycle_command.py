@@ -18,7 +18,6 @@ from cli.zone.secondary_command import SecondaryFlags, describe_transfer
 from cli.zone.settings_command import require_allowed
 from controllers.api.group import ZONES
 from kube.client import Client
-from kube.objects import ObjectKey
 from kube.text import pluralize
 from kube.timestamp import format_time
 from operations.change.checks import Severity
@@ -31,16 +30,14 @@ from operations.output.errors import CommandError
 from operations.output.ordering import zone_order
 from operations.read.apex import is_hosted
 from operations.read.classless import is_classless_zone, reverse_zones
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_each
 from operations.read.published import is_generated
-from operations.read.reader import CachingReader, Reader, fetch_zone, is_partial
+from operations.read.reader import CachingReader, Reader, fetch_zone
 from operations.read.setting import DNSSEC
 from operations.read.store import (
     describe_delegation,
     dnssec_status,
     get_zone,
-    guard_message,
     list_records,
     short_name,
 )
@@ -178,12 +175,12 @@ def _require_same(zone: StoredZone, request: ZoneRequest, delegate: bool | None)
     if request.dnssec:
         raise CommandError(f"{exists}; to change it, run `dns-api dnssec enable {request.domain}`")
     is_same_kind = (bool(request.primaries), request.catalog) == (
-        "secondary" in zone["spec"],
-        "catalog" in zone["spec"],
+        zone.spec.secondary is not None,
+        bool(zone.spec.catalog),
     )
     if not is_same_kind:
         raise CommandError(f"{exists} as a {_describe_kind(zone)} zone; see `dns-api zone show {request.domain}`")
-    if request.provider and request.provider.name != zone["spec"]["provider"]["name"]:
+    if request.provider and request.provider.name != zone.spec.provider.name:
         raise CommandError(f"{exists} with another provider; to add another view, set --name")
     if request.zone_class or request.name_servers or request.primaries or request.connection:
         raise CommandError(f"{exists}; to change it, see `dns-api zone set --help`; to add another view, set --name")
@@ -194,18 +191,18 @@ def _require_same(zone: StoredZone, request: ZoneRequest, delegate: bool | None)
         raise CommandError(f"{exists}; to change it, run `dns-api zone set {request.domain} {flag}`")
 
 
-def _describe_kind(zone: Manifest) -> str:
-    if zone["spec"].get("catalog"):
+def _describe_kind(zone: StoredZone) -> str:
+    if zone.spec.catalog:
         return "catalog"
-    return "secondary" if "secondary" in zone["spec"] else "primary"
+    return "secondary" if zone.spec.secondary is not None else "primary"
 
 
 def _report_served(zone: StoredZone, flags: WriteFlags) -> None:
     if zone.spec.secondary:
         flags.report(describe_transfer(zone))
         return
-    domain, servers = zone["spec"]["domainName"], " ".join(zone["status"].get("nameServers", ()))
-    if zone["spec"].get("catalog"):
+    domain, servers = zone.domain, " ".join(zone.status.name_servers)
+    if zone.spec.catalog:
         flags.report(f"catalog {domain} lists the zones of its server group, including later ones")
         flags.report(
             f"let a secondary copy them all with `dns-api zone set {domain} --allow-transfer ADDRESS --notify ADDRESS`"
@@ -214,7 +211,7 @@ def _report_served(zone: StoredZone, flags: WriteFlags) -> None:
     flags.report(f"zone {domain} is served by {servers or 'its provider'}")
     if delegation := describe_delegation(zone):
         flags.report(delegation)
-    if "reverse" in zone["spec"]:
+    if zone.spec.reverse is not None:
         flags.report(f"it gets PTR records {describe_forward_zones(zone)}")
     if is_classless_zone(domain):
         parent = domain.partition(".")[2]
@@ -230,19 +227,23 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
     async def show(client: Client) -> int:
         reader = CachingReader(client, namespace)
         zones = [
-            each for each in await reader.list_zones() if all_namespaces or is_partial(each) or flags.includes(each)
+            each
+            for each in await reader.list_zones()
+            if all_namespaces or not each.is_readable or flags.includes(each.manifest)
         ]
         zones.sort(key=lambda each: (zone_order(each.domain), each.key))
         records = await list_records(client, zones, namespace)
         health = await read_health(reader, zones, records)
         counts = Counter(each.zone_key for each in records)
         rows = [_zone_row(each, counts[each.key], health) for each in zones]
-        table = _zone_table(rows, has_shared=any(map(is_partial, zones)))
-        flags.print_list(zones, table, "no zones found; create one with `dns-api zone create DOMAIN`")
+        table = _zone_table(rows, has_shared=not all(each.is_readable for each in zones))
+        flags.print_list(
+            [each.manifest for each in zones], table, "no zones found; create one with `dns-api zone create DOMAIN`"
+        )
         warn_about_faults(health, records)
-        for zone in filter(guard_message, zones):
-            command = f"dns-api zone confirm {ObjectKey.parse(zone)}"
-            typer.echo(f"a change to {zone['spec']['domainName']} needs confirmation; run `{command}`", err=True)
+        for zone in (each for each in zones if each.status.blocked_change):
+            command = f"dns-api zone confirm {zone.key}"
+            typer.echo(f"a change to {zone.domain} needs confirmation; run `{command}`", err=True)
         return 0
 
     run_with_client(connection, show)
@@ -256,9 +257,9 @@ def _zone_row(zone: StoredZone, record_count: int, health: Health) -> tuple[str,
         zone.domain,
         zone.key.namespace,
         provider,
-        "-" if is_partial(zone) else zone.class_key.name,
+        "-" if not zone.is_readable else zone.class_key.name,
         str(secondary_status(zone).get("recordSets", record_count)),
-        dnssec_status(zone).get("phase", "-"),
+        dnssec_status(zone.manifest).get("phase", "-"),
         health.zone_status(zone),
         zone.key.name,
         server_group_of(zone) or "-",
@@ -295,7 +296,7 @@ def delete_command(
 
     async def propose(reader: Reader) -> Proposal:
         zone = await get_zone(reader.client, name, reader.namespace, destructive=True)
-        flags.require_namespace(zone, f"zone {zone.domain}")
+        flags.require_namespace(zone.manifest, f"zone {zone.domain}")
         records = await list_records(reader.client, [zone], reader.namespace)
         return await propose_deletion(reader.client, zone, records, keep_records=keep_records, force=force)
 
@@ -333,7 +334,7 @@ def undelete_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
             proposal = await propose_restoration(client, found)
         else:
             proposal = await propose_cancellation(client, found, await list_records(client, [found], reader.namespace))
-        flags.require_namespace(proposal.effects[0].zone, f"zone {found.domain}")
+        flags.require_namespace(proposal.effects[0].zone.manifest, f"zone {found.domain}")
         return proposal
 
     proposal = run_change(flags, propose).proposal
@@ -362,7 +363,7 @@ def disable_command(
 def _set_dnssec(name: str, flags: WriteFlags, *, enabled: bool, whole_class: bool, force: bool) -> None:
     async def propose(reader: Reader) -> Proposal:
         zone = await get_zone(reader.client, name, reader.namespace, destructive=not enabled)
-        flags.require_namespace(zone, f"zone {name}")
+        flags.require_namespace(zone.manifest, f"zone {name}")
         (step,) = await edit_classes(reader.client, [zone], {DNSSEC.name: ["on" if enabled else "off"]})
         require_allowed(step, whole_class=whole_class, force=force or flags.dry_run)
         return join_proposals(
@@ -384,7 +385,7 @@ def _set_dnssec(name: str, flags: WriteFlags, *, enabled: bool, whole_class: boo
         report_setting(plan, "would be")
 
 
-def _report_dnssec(zone: Manifest, flags: WriteFlags) -> None:
-    if status := dnssec_status(zone):
+def _report_dnssec(zone: StoredZone, flags: WriteFlags) -> None:
+    if status := dnssec_status(zone.manifest):
         flags.report(f"DNSSEC phase {status['phase']}: {status['nextAction']}")
-        flags.report(f"follow it with `dns-api dnssec status {zone['spec']['domainName']}`")
+        flags.report(f"follow it with `dns-api dnssec status {zone.domain}`")

@@ -14,7 +14,6 @@ from cli.zone.arguments import YesOption, ZoneArgument
 from cli.zone.secondary_command import SecondaryFlags
 from cli.zone.settings_command import format_delegation
 from kube.client import Client
-from kube.objects import ObjectKey
 from kube.text import format_list
 from operations.move.steps import (
     MAX_LISTED,
@@ -30,7 +29,7 @@ from operations.move.steps import (
     start_move,
 )
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.store import format_keys
 from operations.zones.lifecycle import ZoneRequest, parse_provider
 from operations.zones.parent import removal_wait_s
@@ -80,8 +79,8 @@ def move_command(
     zone, move = steps.run(lambda client: steps.find(client, name, must_exist=not has_target))
     if has_target:
         request = ZoneRequest(
-            Fqdn(zone["spec"]["domainName"]),
-            zone["metadata"]["namespace"],
+            Fqdn(zone.domain),
+            zone.meta.namespace,
             zone_class=zone_class,
             provider=parse_provider(provider or ("" if zone_class else "hosted")),
             name_servers=name_server or (),
@@ -134,8 +133,8 @@ class _Steps:
         run_with_client(self._connection, call)
         return results[0]
 
-    def name(self, zone: Manifest) -> str:
-        return format_keys([ObjectKey.parse(zone)], self._connection.namespace)[0]
+    def name(self, zone: StoredZone) -> str:
+        return format_keys([zone.key], self._connection.namespace)[0]
 
     def _confirm(self, lines: Iterable[str], question: str) -> bool:
         for line in lines:
@@ -144,15 +143,15 @@ class _Steps:
             require_confirmation(question)
         return not self._flags.dry_run
 
-    async def find(self, client: Client, name: str, *, must_exist: bool) -> tuple[Manifest, Move | None]:
+    async def find(self, client: Client, name: str, *, must_exist: bool) -> tuple[StoredZone, Move | None]:
         zone = await get_moving_zone(client, name, self._connection.namespace)
-        self._flags.require_namespace(zone, f"zone {name}")
+        self._flags.require_namespace(zone.manifest, f"zone {name}")
         move = await find_move(client, zone)
         if move is None and must_exist:
             raise CommandError(f"zone {name} is not being moved; start with --provider, --zone-class or --server-group")
         return zone, move
 
-    def start(self, zone: Manifest, request: ZoneRequest) -> Move | None:
+    def start(self, zone: StoredZone, request: ZoneRequest) -> Move | None:
         plan = self.run(lambda client: plan_move(client, zone, request))
         self._flags.print_manifests(plan.manifests)
         if not self._confirm([plan.summary, *(f"  - {each}" for each in plan.notes)], "Start the move?"):
@@ -196,7 +195,7 @@ class _Steps:
         timeout_s = self._flags.timeout_s + removal_wait_s(move.old)
         if self._confirm(self.run(plan), f"Retire Zone {self.name(move.old)}?"):
             self.run(lambda client: finish_move(client, move, timeout_s, erase=erase, force=force))
-            self._flags.report(f"moved {move.new['spec']['domainName']} to Zone {self.name(move.new)}")
+            self._flags.report(f"moved {move.new.domain} to Zone {self.name(move.new)}")
 
     def cancel(self, move: Move, *, erase: bool, force: bool) -> None:
         deletion, lines = self.run(lambda client: plan_cancel(client, move, erase=erase, force=force))
@@ -204,4 +203,4 @@ class _Steps:
             self.run(
                 lambda client: cancel_move(client, move, deletion, self._flags.timeout_s + removal_wait_s(move.new))
             )
-            self._flags.report(f"cancelled the move of {move.new['spec']['domainName']}")
+            self._flags.report(f"cancelled the move of {move.new.domain}")

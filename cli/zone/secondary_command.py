@@ -14,7 +14,6 @@ from cli.connection import run_with_client
 from cli.write_flags import ForceOption, WriteFlags
 from cli.zone.arguments import ZoneArgument
 from kube.client import Client
-from kube.objects import ObjectKey
 from kube.text import pluralize
 from operations.change.proposal import Proposal
 from operations.change.waiting import with_progress
@@ -61,10 +60,10 @@ class SecondaryFlags:
         return None if self.tsig_keys is None else self.tsig_keys.read_text(encoding="utf-8", errors="replace")
 
 
-async def report_transfer(client: Client, zone: Manifest, flags: WriteFlags) -> None:
+async def report_transfer(client: Client, zone: StoredZone, flags: WriteFlags) -> None:
     """Wait until a secondary zone is served, and say what is served. Raises CommandError if the transfer fails."""
-    await with_progress(wait_for_transfer(client, StoredZone.parse(zone), flags.timeout_s))
-    flags.report(describe_transfer(await fetch_zone(client, ObjectKey.parse(zone))))
+    await with_progress(wait_for_transfer(client, zone, flags.timeout_s))
+    flags.report(describe_transfer(await fetch_zone(client, zone.key)))
 
 
 def describe_transfer(zone: StoredZone) -> str:
@@ -77,10 +76,10 @@ def change_source(names: Sequence[str], source: SecondaryFlags, flags: WriteFlag
     """Carry out `zone set --primary` and `--tsig-keys`. No answer changes until a transfer succeeds, so it does not ask."""
     connection, key_text = flags.connect(), source.read_key()
 
-    async def set_source(client: Client, zone: Manifest, *, dry_run: bool) -> Manifest:
+    async def set_source(client: Client, zone: StoredZone, *, dry_run: bool) -> Manifest:
         return await set_primaries(client, zone, source.primary or (), key_text, dry_run=dry_run)
 
-    async def reconnect(client: Client, zone: Manifest, *, dry_run: bool) -> str:
+    async def reconnect(client: Client, zone: StoredZone, *, dry_run: bool) -> str:
         address = only_primary(source.primary) if source.primary else None
         key = None if key_text is None else parse_primary_key(key_text)
         return await change_connection(client, zone, address, key, dry_run=dry_run)
@@ -88,20 +87,18 @@ def change_source(names: Sequence[str], source: SecondaryFlags, flags: WriteFlag
     async def change(client: Client) -> int:
         zones = [await get_zone(client, each, connection.namespace) for each in names]
         for zone in zones:
-            flags.require_namespace(zone, f"zone {zone['spec']['domainName']}")
-            if owner := find_owner(zone):
-                owner.require_editable(f"zone {zone['spec']['domainName']}", force or flags.dry_run)
+            flags.require_namespace(zone.manifest, f"zone {zone.domain}")
+            if owner := find_owner(zone.manifest):
+                owner.require_editable(f"zone {zone.domain}", force or flags.dry_run)
             await (reconnect if uses_own_server(zone) else set_source)(client, zone, dry_run=True)
         for zone in filter(uses_own_server, zones):
             server = await reconnect(client, zone, dry_run=flags.dry_run)
-            flags.report(
-                f"changes to {zone['spec']['domainName']} {'would be' if flags.dry_run else 'are'} sent to {server}"
-            )
+            flags.report(f"changes to {zone.domain} {'would be' if flags.dry_run else 'are'} sent to {server}")
         changed = [await set_source(client, each, dry_run=flags.dry_run) for each in zones if not uses_own_server(each)]
         for zone in map(StoredZone.parse, changed):
             verb = "would be" if flags.dry_run else "is"
-            primaries = ", ".join(zone["spec"]["secondary"]["primaries"])
-            flags.report(f"zone {zone['spec']['domainName']} {verb} transferred from {primaries}")
+            primaries = ", ".join(zone.primaries)
+            flags.report(f"zone {zone.domain} {verb} transferred from {primaries}")
             if flags.wait and not flags.dry_run:
                 await report_transfer(client, zone, flags)
         flags.print_manifests(changed)
@@ -119,12 +116,12 @@ def retransfer_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
 
     async def retransfer(client: Client) -> int:
         zone = await get_zone(client, name, connection.namespace)
-        domain = zone["spec"]["domainName"]
-        flags.require_namespace(zone, f"zone {domain}")
+        domain = zone.domain
+        flags.require_namespace(zone.manifest, f"zone {domain}")
         changed = await request_retransfer(client, zone, dry_run=flags.dry_run)
         flags.report(f"{'would request' if flags.dry_run else 'requested'} a full transfer of {domain}")
         if flags.wait and not flags.dry_run:
-            await report_transfer(client, changed, flags)
+            await report_transfer(client, StoredZone.parse(changed), flags)
         flags.print_manifests([changed])
         return 0
 
@@ -151,7 +148,7 @@ def convert_command(
 
     async def propose(reader: Reader) -> Proposal:
         zone = await get_zone(reader.client, name, reader.namespace)
-        flags.require_namespace(zone, f"zone {zone.domain}")
+        flags.require_namespace(zone.manifest, f"zone {zone.domain}")
         proposal = await propose_conversion(reader.client, zone, force=force or flags.dry_run)
         if proposal.skipped and not accept_losses and not flags.dry_run:
             summary = "nothing was changed; to convert the zone without these, add --accept-losses"

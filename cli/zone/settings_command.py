@@ -17,7 +17,6 @@ from cli.zone.arguments import ZONE_HELP, WholeClassOption, YesOption, ZoneArgum
 from cli.zone.secondary_command import SecondaryFlags, change_source
 from cli.zone.views_command import source_rows
 from kube.client import Client
-from kube.objects import ObjectKey
 from operations.change.plan import Plan
 from operations.change.proposal import Proposal, join_proposals
 from operations.change.steps import PatchZone
@@ -25,7 +24,6 @@ from operations.output.errors import CommandError
 from operations.output.table import TableWriter
 from operations.read.apex import read_apex_records
 from operations.read.conditions import pending_reasons
-from operations.read.manifests import Manifest, class_key
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, fetch_zone
 from operations.read.registrar import Delegation, build_delegation
@@ -81,16 +79,16 @@ def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
         apex = await read_apex_records(client, zone, records)
         delegation = build_delegation(zone, apex, records)
         summary = {
-            "zone": str(ObjectKey.parse(zone)),
-            "domainName": zone["spec"]["domainName"],
-            "status": summarize_status(zone),
-            "provider": zone["spec"]["provider"]["name"],
-            "zoneClass": str(class_key(zone)),
+            "zone": str(zone.key),
+            "domainName": zone.domain,
+            "status": summarize_status(zone.manifest),
+            "provider": zone.spec.provider.name,
+            "zoneClass": str(zone.class_key),
             "recordSets": len(records),
             "soa": next((each.values[0] for each in apex if each.type == "SOA"), None),
             **await _read_settings(client, zone),
-            "dnssec": dnssec_status(zone) or None,
-            **({"reverseFrom": format_forward_zones(zone)} if "reverse" in zone["spec"] else {}),
+            "dnssec": dnssec_status(zone.manifest) or None,
+            **({"reverseFrom": format_forward_zones(zone)} if zone.spec.reverse is not None else {}),
             **({"allowAllNamespaces": True} if allows_all_namespaces(zone) else {}),
             **_describe_source(zone),
         }
@@ -112,12 +110,12 @@ def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
     run_with_client(connection, show)
 
 
-def _describe_source(zone: Manifest) -> dict[str, Any]:
+def _describe_source(zone: StoredZone) -> dict[str, Any]:
     """Return the entries of the summary that only a secondary zone has, or that differ for it."""
-    if "secondary" not in zone["spec"]:
+    if zone.spec.secondary is None:
         return {}
     status = secondary_status(zone)
-    secondary = {"primaries": zone["spec"]["secondary"]["primaries"], **status}
+    secondary = {"primaries": list(zone.primaries), **status}
     return {"secondary": secondary, "recordSets": status.get("recordSets", 0)}
 
 
@@ -131,7 +129,7 @@ def _format_source(secondary: dict[str, Any]) -> list[tuple[str, str | None]]:
     ]
 
 
-async def _read_settings(client: Client, zone: Manifest) -> dict[str, Any]:
+async def _read_settings(client: Client, zone: StoredZone) -> dict[str, Any]:
     try:
         zone_class = await read_class(client, zone)
     except CommandError as error:
@@ -144,22 +142,22 @@ async def _read_settings(client: Client, zone: Manifest) -> dict[str, Any]:
     return {"settings": settings, "sharedWith": others, "fromCatalogs": await read_inherited_settings(client, zone)}
 
 
-def _format_summary(summary: dict[str, Any], zone: Manifest) -> list[str]:
+def _format_summary(summary: dict[str, Any], zone: StoredZone) -> list[str]:
     shared = f" (shared with {', '.join(summary['sharedWith'])})" if summary["sharedWith"] else ""
     domain = summary["domainName"]
-    name, class_name = format_keys([ObjectKey.parse(zone), class_key(zone)])
+    name, class_name = format_keys([zone.key, zone.class_key])
     rows = [
         ("Zone", domain if name == domain else f"{domain} ({name})"),
         ("Status", summary["status"]),
-        ("Problem", guard_message(zone) or next(iter(pending_reasons(zone, plain=True)), "")),
+        ("Problem", guard_message(zone.manifest) or next(iter(pending_reasons(zone.manifest, plain=True)), "")),
         ("Provider", summary["provider"].partition(".")[0]),
         ("ZoneClass", class_name + shared),
         ("Server group", server_group_of(zone)),
         ("Delegation", describe_delegation(zone)),
         ("Open to", describe_sharing(zone)),
-        ("Includes", zone["spec"].get("include", {}).get("name")),
-        *((label.removesuffix(":"), text) for label, text in source_rows(zone) if "sources" in zone["spec"]),
-        (_POINTERS, describe_forward_zones(zone) if "secondary" not in zone["spec"] else ""),
+        ("Includes", zone.included_name),
+        *((label.removesuffix(":"), text) for label, text in source_rows(zone) if zone.spec.sources is not None),
+        (_POINTERS, describe_forward_zones(zone) if zone.spec.secondary is None else ""),
         ("Record sets", f"{summary['recordSets']:,}"),
         ("SOA", summary["soa"]),
     ]
@@ -347,7 +345,7 @@ async def _find_zones(reader: Reader, names: Sequence[str], flags: WriteFlags) -
     zones = {}
     for name in names:
         zone = await get_zone(reader.client, name, reader.namespace)
-        flags.require_namespace(zone, f"zone {zone.domain}")
+        flags.require_namespace(zone.manifest, f"zone {zone.domain}")
         zones[zone.key] = zone
     return list(zones.values())
 
@@ -388,7 +386,7 @@ async def _report_class(edits: Edits, flags: WriteFlags, client: Client, plan: P
     headers = (each for step in plan.proposal.steps_of(EditClass) for each in step.zones)
     for zone in (each.zone for each in headers if each.is_requested and each.rows):
         if has_automatic_delegation(zone):
-            flags.report(f"the delegation of {zone['spec']['domainName']} follows automatically")
+            flags.report(f"the delegation of {zone.domain} follows automatically")
             continue
         records = await list_records(client, [zone], zone.key.namespace)
         for line in format_delegation(build_delegation(zone, await read_apex_records(client, zone, records), records)):

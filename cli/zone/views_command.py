@@ -82,7 +82,7 @@ def sources_command(
         run_with_client(connection, show)
 
 
-def source_rows(zone: Manifest) -> list[tuple[str, str]]:
+def source_rows(zone: StoredZone) -> list[tuple[str, str]]:
     """Return a label and a text for each entry of a Zone's `spec.sources`."""
     texts = format_sources(zone)
     if not texts["select"] and not texts["fallback"]:
@@ -120,5 +120,5 @@ async def _wait_for_copies(client: Client, zone: StoredZone, timeout_s: float) -
 
 
 async def _patch(client: Client, zone: StoredZone, spec: Manifest, force: bool, flags: WriteFlags) -> PatchZone:
-    flags.require_namespace(zone, f"Zone {zone.key}")
+    flags.require_namespace(zone.manifest, f"Zone {zone.key}")
     return await PatchZone.build(client, zone, spec, force=force or flags.prints_manifests_only)

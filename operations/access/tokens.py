@@ -3,23 +3,22 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
-from typing import Any, Final
+from typing import Final
 from urllib.parse import urlsplit
 
 from controllers.api.group import NAMESPACES, SECRETS
 from kube.client import Client
 from kube.errors import AlreadyExists, Forbidden, KubeError, NotFound, Unauthorized
 from kube.http_server import is_loopback
-from kube.objects import ObjectKey
 from kube.timestamp import format_time, utc_now
 from kube.tls import client_context
 from kube.transport import config_with_token
 from operations.output.errors import CommandError
 from operations.read.installation import is_embedded_api, trusted_authorities
+from operations.read.objects import StoredZone
 from operations.read.store import get_zone
 from operations.read.values import InputError
 from server.credential import digest_entry
@@ -132,23 +131,22 @@ async def _find_binding(client: Client, request: TokenRequest, notes: list[str])
     binding = Binding(request.role, request.namespace or "default")
     if request.zone:
         zone = await get_zone(client, request.zone, binding.namespace, destructive=True)
-        key = ObjectKey.parse(zone)
+        key = zone.key
         binding = Binding(request.role, request.namespace or key.namespace, key)
         if binding.namespace != key.namespace and not await _has_grant(client, zone, binding.namespace):
-            problem = f"the zone {zone['spec']['domainName']} grants no names to namespace {binding.namespace} yet"
+            problem = f"the zone {zone.domain} grants no names to namespace {binding.namespace} yet"
             notes.append(f"{problem}; add a grant to its spec.allowedRecordSets")
     if binding.namespace in RESERVED_NAMESPACES:
         raise InputError("namespace", f"the namespace {binding.namespace} is reserved for dns-api", "choose another")
     return binding
 
 
-async def _has_grant(client: Client, zone: Mapping[str, Any], namespace: str) -> bool:
-    from controllers.api.zone import parse_zone  # Slow to import.
+async def _has_grant(client: Client, zone: StoredZone, namespace: str) -> bool:
 
     labels = {"kubernetes.io/metadata.name": namespace}
     with suppress(NotFound):
         labels |= (await client.get(NAMESPACES, name=namespace))["metadata"].get("labels", {})
-    return any(each.namespaces.matches(labels) for each in parse_zone(zone).spec.allowed_record_sets)
+    return any(each.namespaces.matches(labels) for each in zone.spec.allowed_record_sets)
 
 
 async def _find_api_url(client: Client, api: str, ca_pem: str, notes: list[str]) -> str:

@@ -198,11 +198,11 @@ async def _find_zone(client: Client, text: str, namespace: str, warnings: list[s
         key = ObjectKey(zone_namespace or namespace, name)
         warnings.append(f"no permission to check that a Zone is named {key}; see `dns-api key list`")
         return key, name
-    key = ObjectKey.parse(zone)
+    key = zone.key
     if key.namespace not in (namespace, text.partition("/")[0]):
         raise CommandError(f"no Zones match {text} in namespace {namespace}; did you mean {key}?")
     require_writable(zone)
-    return key, zone["spec"]["domainName"]
+    return key, zone.domain
 
 
 async def list_covered_records(client: Client, key: UpdateKey) -> list[Record]:
@@ -218,7 +218,7 @@ async def list_covered_records(client: Client, key: UpdateKey) -> list[Record]:
 
 def is_dynamic(record: Record, key: UpdateKey) -> bool:
     """Return whether the keys of this key's namespace already manage a record."""
-    labels = record.manifest["metadata"].get("labels") or {}
+    labels = record.meta.labels
     return record.key.namespace == key.meta.namespace and DYNAMIC_LABEL in labels
 
 

@@ -44,7 +44,7 @@ def find_saved_zone(backup: Objects, text: str, *, destructive: bool = False) ->
     if zone is None:
         choices = ", ".join(map(str, sorted(backup[ZONES]))) or "none"
         raise CommandError(f"no Zone in the backup matches {text}; choose one of: {choices}")
-    return ObjectKey.parse(zone)
+    return zone.key
 
 
 @dataclass(frozen=True, slots=True)

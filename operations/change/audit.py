@@ -21,6 +21,7 @@ from operations.diagnose.audit import (
     read_audited_zones_as_tenant,
 )
 from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
 from operations.read.store import is_for_child_zone
 
@@ -122,7 +123,8 @@ def _restore_overridden(
 
 async def _read_all(reader: Reader) -> tuple[dict[ObjectKey, AuditedZone], list[Manifest]]:
     with suppress(Forbidden):
-        return read_audited_zones(await reader.list_objects(ZONES)), await reader.list_objects(RECORD_SETS)
+        listed = parse_each(StoredZone.parse, await reader.list_objects(ZONES))
+        return read_audited_zones(listed), await reader.list_objects(RECORD_SETS)
     zones = await read_audited_zones_as_tenant(reader, await reader.list_zones())
     return zones, await reader.list_record_sets(list(zones))
 

@@ -18,6 +18,7 @@ from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.core.providercontract.field import is_subdomain
 from controllers.providers.hosted.config import CONTROLLER_NAME, PROVIDER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader, build_header, parse_parameters
+from operations.read.objects import StoredZone
 from zonemodel.name import APEX, MAX_LABEL_OCTETS, Fqdn, OwnerName, WireName
 from zonemodel.records import CORE_TYPES, RecordType
 from zonemodel.records.address import format_address
@@ -201,7 +202,7 @@ class ImportTarget:
     with_class: bool = False
     name_servers: Sequence[Manifest] = ()
     adopted_id: str | None = None
-    zone: Manifest | None = None
+    zone: StoredZone | None = None
 
 
 def build_zone_manifests(domain: Fqdn, apex: Apex, target: ImportTarget) -> Iterator[Manifest]:

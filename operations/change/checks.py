@@ -24,7 +24,7 @@ from operations.read.apex import is_hosted
 from operations.read.classless import is_private_reverse_zone
 from operations.read.glue import read_zone_class, retains_records
 from operations.read.objects import StoredZone
-from operations.read.reader import Reader, is_partial
+from operations.read.reader import Reader
 from operations.read.store import Owner, Record, derivation_in, is_refused, is_unpublished, list_records, short_name
 from operations.read.switches import find_health_warnings
 from zonemodel.name import is_at_or_below
@@ -155,7 +155,7 @@ def _find_parents(child: Effect, zones: Sequence[StoredZone]) -> list[StoredZone
     """Return the Zones that answer for a new zone's names until it exists."""
     domain = child.zone.domain
     # The view of another team's Zone is unknown, so it may be the same.
-    in_view = [each for each in zones if is_partial(each) or group_in(each.provider_data) == child.server_group]
+    in_view = [each for each in zones if not each.is_readable or group_in(each.provider_data) == child.server_group]
     enclosing = [each for each in in_view if is_at_or_below(domain, each.domain) and not is_refused(each)]
     nearest = max((each.domain for each in enclosing), key=len, default=domain)
     if nearest == domain:
@@ -204,7 +204,7 @@ async def public_reverse_zones(evidence: Evidence) -> AsyncIterator[Concern]:
     """Report that the default server group still answers for private addresses when an internal view is added."""
     for group in sorted({each.server_group for each in evidence.having(Fate.CREATED)} - {""}):
         for zone in await evidence.read_zones():
-            is_public = is_hosted(zone) and not is_partial(zone) and not group_in(zone.provider_data)
+            is_public = is_hosted(zone) and zone.is_readable and not group_in(zone.provider_data)
             if is_public and is_private_reverse_zone(zone.domain):
                 fix = f"if those are public, move it to the server group {group}"
                 yield Concern(f"the private reverse zone {zone.domain} stays on the default name servers; {fix}")

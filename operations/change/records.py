@@ -33,8 +33,7 @@ from operations.read.conditions import (
 )
 from operations.read.glue import Glue
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.objects import parse_meta
-from operations.read.reader import is_partial
+from operations.read.objects import StoredZone, parse_meta
 from operations.read.routing import NO_EDIT, RoutingEdit, edit_routing
 from operations.read.store import (
     DISABLED,
@@ -108,7 +107,7 @@ class ZoneEditor:
 
     def __init__(
         self,
-        zone: Manifest,
+        zone: StoredZone,
         records: Sequence[Record],
         namespace: str,
         *,
@@ -118,7 +117,7 @@ class ZoneEditor:
     ) -> None:
         self.default_ttl_s = default_ttl_s
         self._zone, self._namespace, self._force = zone, namespace, force
-        self._domain, self._glue = zone["spec"]["domainName"], glue or {}
+        self._domain, self._glue = zone.domain, glue or {}
         self._keys = {each.key for each in records}
         self._by_name: dict[str, list[Record]] = {}
         # A new RecordSet overrides an included or automatic one, so those are not in the way.
@@ -140,7 +139,7 @@ class ZoneEditor:
 
     def derives(self, record: Record) -> bool:
         """Return whether the manager maintains a record in this zone, or would if its source existed."""
-        served, spec = self.find_served(record.name, record.type), self._zone["spec"]
+        served, spec = self.find_served(record.name, record.type), self._zone.manifest["spec"]
         if served is not None and derivation_in(served.manifest) is not None:
             return True
         return "include" in spec or ("reverse" in spec and record.type is RecordType.PTR)
@@ -282,10 +281,10 @@ class ZoneEditor:
         old = self.find(name, kind)
         settings = {}
         if old and old.alias.removesuffix(".") == target:
-            settings = old.manifest["spec"]["options"]["alias"]
-        style = record_style(self._zone["spec"]["provider"]["name"])
+            settings = old.options["alias"]
+        style = record_style(self._zone.spec.provider.name)
         try:
-            return style.build_alias(AliasRequest(kind, target, ttl, self._zone, settings))
+            return style.build_alias(AliasRequest(kind, target, ttl, self._zone.manifest, settings))
         except UnsupportedAliasError as error:
             raise InputError("values", str(error)) from error
 
@@ -363,7 +362,7 @@ class ZoneEditor:
         """Delete some values, or the whole record set."""
         self._refuse_setting(name, kind)
         if (old := self.find_served(name, kind)) is None:
-            scope = " that you can read" if is_partial(self._zone) else ""
+            scope = " that you can read" if not self._zone.is_readable else ""
             raise InputError(
                 "name", f"{self._domain} has no {kind} record at {name}{scope}", cli_fix="see `dns-api record list`"
             )
@@ -380,7 +379,7 @@ class ZoneEditor:
             spec = {**old.manifest["spec"], **dict.fromkeys(("ttl", *BODY_FIELDS)), **fields}
             manifest = {**old.manifest, "spec": {key: value for key, value in spec.items() if value is not None}}
             return self._change(old, replace(old, manifest=manifest))
-        zone, spec = ObjectKey.parse(self._zone), self._zone["spec"]
+        zone, spec = self._zone.key, self._zone.manifest["spec"]
         manifest = build_record_set(name, kind, fields, zone.name, self._namespace, ProviderRef(**spec["provider"]))
         if zone.namespace != self._namespace:
             manifest["spec"]["zoneRef"]["namespace"] = zone.namespace
@@ -425,7 +424,7 @@ def _inherited_ttl(predecessors: Sequence[Record | None]) -> int | None:
 
 def options_without_alias(record: Record | None) -> dict[str, Any]:
     """Return the provider options that still apply when a record gets new values."""
-    options = record.manifest["spec"].get("options", {}) if record else {}
+    options = record.options if record else {}
     return {name: value for name, value in options.items() if name != "alias"}
 
 

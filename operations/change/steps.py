@@ -132,7 +132,7 @@ class PatchZone(Step):
         """Prepare a merge patch of the spec. Raises CommandError if a tool manages the Zone, or KubeError."""
         result = await client.patch_merge(ZONES, {"spec": patch}, **zone.key._asdict(), dry_run=True)
         step = cls(zone, StoredZone.parse(result), patch)
-        if not step.is_empty and (owner := find_owner(zone)):
+        if not step.is_empty and (owner := find_owner(zone.manifest)):
             owner.require_editable(f"Zone {zone.key}", force)
         return step
 

@@ -10,7 +10,6 @@ from typing import Final, TypeVar
 from controllers.api.group import ZONES
 from kube.client import Client
 from kube.errors import Forbidden
-from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
 from operations.change.proposal import Wait
 from operations.change.records import MAX_CONCURRENT_WRITES, Change, discard_rejected, wait_for_changes
@@ -19,7 +18,7 @@ from operations.output.notices import inform
 from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.conditions import WaitState
 from operations.read.manifests import Manifest
-from operations.read.reader import is_partial
+from operations.read.objects import StoredZone
 from operations.read.store import (
     guard_message,
 )
@@ -73,7 +72,7 @@ async def wait_for_all(waits: Sequence[Callable[[], Awaitable[None]]]) -> None:
 
 async def wait_unless_blocked(
     client: Client,
-    zone: Manifest,
+    zone: StoredZone,
     written: Sequence[Change],
     timeout_s: float,
     *,
@@ -86,14 +85,14 @@ async def wait_unless_blocked(
     """
 
     def is_blocked(obj: Manifest | None) -> WaitState:
-        return WaitState(obj is not None and guard_message(obj) not in ("", guard_message(zone)))
+        return WaitState(obj is not None and guard_message(obj) not in ("", guard_message(zone.manifest)))
 
     async def find_block() -> str:
         """Return the guard's message, or an empty string if there is none or the user cannot watch the Zone."""
         with suppress(Forbidden):
-            if not is_partial(zone):
-                await wait_for(client, ZONES, [zone], is_blocked, timeout_s)
-                return guard_message(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()))
+            if zone.is_readable:
+                await wait_for(client, ZONES, [zone.manifest], is_blocked, timeout_s)
+                return guard_message(await client.get(ZONES, **zone.key._asdict()))
         return ""
 
     served = asyncio.create_task(wait_for_changes(client, written, timeout_s, on_progress))
@@ -101,7 +100,7 @@ async def wait_unless_blocked(
     try:
         await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)
         if not served.done() and (message := blocked.result()):
-            command = f"dns-api zone confirm {ObjectKey.parse(zone)}"
+            command = f"dns-api zone confirm {zone.key}"
             raise NotInEffectError(f"the change is saved but needs confirmation; run `{command}`\n  {message}")
         if problems := await served:
             discarded = await discard_rejected(client, written) if discard else []

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABEL
 from controllers.api.group import RECORD_SETS, ZONES
-from controllers.api.zone import parse_zone
 from controllers.audit.findings import (
     AuditedRecord,
     AuditedZone,
@@ -31,8 +30,8 @@ from kube.ratelimit import map_concurrently
 from operations.output.notices import warn
 from operations.output.ordering import name_order
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.objects import StoredZone
-from operations.read.reader import Reader, is_partial
+from operations.read.objects import StoredZone, parse_each
+from operations.read.reader import Reader
 from operations.read.scan import scan
 from operations.read.store import find_owner, is_unpublished
 from operations.read.values import InputError
@@ -61,9 +60,10 @@ async def list_findings(reader: Reader) -> list[AuditFinding]:
 
 async def read_all_zones(reader: Reader) -> list[AuditedZone]:
     """Read the user's Zones with their records, one page at a time."""
-    sees_all = await _can_list_everything(reader)
-    listed = [each async for each in scan(reader, ZONES)] if sees_all else await reader.list_zones()
-    zones = read_audited_zones(listed) if sees_all else await read_audited_zones_as_tenant(reader, listed)
+    if await _can_list_everything(reader):
+        zones = read_audited_zones(parse_each(StoredZone.parse, [dict(each) async for each in scan(reader, ZONES)]))
+    else:
+        zones = await read_audited_zones_as_tenant(reader, await reader.list_zones())
     records: RecordsByZone = {key: [] for key in zones}
     async for obj in scan(reader, RECORD_SETS):
         if (record := read_audited_record(obj, zones)) is not None:
@@ -131,26 +131,22 @@ async def _audit_with_resolver(zones: Sequence[AuditedZone], config: AuditConfig
     return findings
 
 
-def read_audited_zones(listed: Iterable[Mapping[str, Any]]) -> dict[ObjectKey, AuditedZone]:
+def read_audited_zones(listed: Iterable[StoredZone]) -> dict[ObjectKey, AuditedZone]:
     """Read Zones for a user who can read all RecordSets."""
     zones = {}
-    for obj in listed:
-        key = ObjectKey.parse(obj)
-        if is_partial(obj):  # Its view is unknown, so it has one of its own.
-            known = AuditedZone(key, obj["spec"]["domainName"], view=f"of {key}")
+    for zone in listed:
+        key = zone.key
+        if not zone.is_readable:  # Its view is unknown, so it has one of its own.
+            known = AuditedZone(key, zone.domain, view=f"of {key}")
             zones[key] = replace(known, is_hosted=False, is_complete=False, uses_resolver=False)
-            continue
-        with suppress(ValueError):
-            if is_audited(parsed := parse_zone(obj)):
-                zones[key] = read_zone(parsed)
+        elif is_audited(zone):
+            zones[key] = read_zone(zone)
     return zones
 
 
-async def read_audited_zones_as_tenant(
-    reader: Reader, listed: Sequence[Mapping[str, Any]]
-) -> dict[ObjectKey, AuditedZone]:
+async def read_audited_zones_as_tenant(reader: Reader, listed: Sequence[StoredZone]) -> dict[ObjectKey, AuditedZone]:
     """Read Zones for a user who can perhaps read only the RecordSets of their own namespace."""
-    shared = {ObjectKey.parse(each) for each in listed if each["spec"].get("allowedRecordSets")}
+    shared = {each.key for each in listed if each.spec.allowed_record_sets}
     has_distant_records = await _are_source_records_elsewhere(reader)
     zones = read_audited_zones(listed)
     for key, zone in zones.items():

@@ -31,7 +31,7 @@ class ZoneRecords:
     @property
     def is_complete(self) -> bool:
         """Whether these are all records. At other providers, a zone can have records without a RecordSet."""
-        return is_hosted(self.zone) and not is_partial(self.zone)
+        return is_hosted(self.zone) and self.zone.is_readable
 
     @property
     def has_all_delegations(self) -> bool:

@@ -204,7 +204,7 @@ class Observer:
         if parent.records is None:
             return is_denied and await self._is_signed(parent)
         is_missing = is_denied or parent.records.has_all_delegations
-        return is_missing and (bool(dnssec_status(parent.records.zone)) or await self._is_signed(parent))
+        return is_missing and (bool(dnssec_status(parent.records.zone.manifest)) or await self._is_signed(parent))
 
     async def _is_forwarded(self, domain: str) -> bool | None:
         if self.client.is_confined:
@@ -292,7 +292,7 @@ class Observer:
 
     async def _validate_own_signatures(self, seen: ZoneObservation) -> dict[Target, str]:
         """Validate a Zone that the installation signs by this machine's clock, which the manager cannot do."""
-        status = dnssec_status(seen.zone) if seen.zone is not None else {}
+        status = dnssec_status(seen.zone.manifest) if seen.zone is not None else {}
         if seen.is_pending or not status.get("keys"):
             return {}
         # Only in this phase is the parent known to have the DS records in the status.

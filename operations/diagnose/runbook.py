@@ -36,7 +36,7 @@ def explain_reason(obj: Mapping[str, Any], reason: str) -> tuple[str, str]:
 
 def explain_status(obj: StoredZone | Record, zone: StoredZone) -> tuple[str, str]:
     """Return why a Zone or RecordSet is not live, and the fix, as clauses."""
-    if guard_message(zone):
+    if guard_message(zone.manifest):
         return (
             "a change to the zone needs confirmation",
             f"review it with `dns-api zone confirm {short_name(zone.key)}`",

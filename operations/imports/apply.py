@@ -40,7 +40,7 @@ from operations.output.progress import ProgressCallback
 from operations.read.apex import is_hosted
 from operations.read.connection import RFC2136
 from operations.read.glue import Glue, build_glue, glue_of, header_of, read_zone_class
-from operations.read.manifests import Manifest, class_key
+from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.providers import find_registration
 from operations.read.reader import Reader, fetch_zone
@@ -193,7 +193,7 @@ async def propose_import(
         header = await _plan_header(client, zone, zone_class, request)
         old_glue = glue_of(zone_class, request.domain)
 
-    listed = await reader.list_record_sets([ObjectKey.parse(zone)])
+    listed = await reader.list_record_sets([zone.key])
     records = await list_records(client, [zone], request.namespace, listed)
     new_glue = old_glue if header.glue is None else header.glue
     editor = ZoneEditor(zone, records, request.namespace, glue=new_glue)
@@ -307,10 +307,10 @@ def _complete_apex(apex: Apex, zone_class: ZoneClass | None) -> Apex:
     return Apex(apex.serial, parameters)
 
 
-def _require_same_settings(zone: Manifest, request: ZoneRequest) -> None:
+def _require_same_settings(zone: StoredZone, request: ZoneRequest) -> None:
     """Refuse flags that only a new Zone could follow."""
-    key, zone_class, provider = ObjectKey.parse(zone), class_key(zone), zone["spec"]["provider"]["name"]
-    if "deletionTimestamp" in zone["metadata"]:
+    key, zone_class, provider = zone.key, zone.class_key, zone.spec.provider.name
+    if zone.deleting:
         raise CommandError(f"Zone {key} is being deleted; import again when it is gone")
     require_writable(zone)
     if request.zone_class not in (None, zone_class.name, str(zone_class)):
@@ -320,7 +320,7 @@ def _require_same_settings(zone: Manifest, request: ZoneRequest) -> None:
     if request.server_group and request.server_group != server_group_of(zone):
         raise CommandError(f"Zone {key} exists in another server group; omit --server-group, or choose another --name")
     if request.provider and request.provider.name != provider:
-        fix = f"set --provider {provider}/{zone['spec']['provider']['version']}, or choose another --name"
+        fix = f"set --provider {provider}/{zone.spec.provider.version}, or choose another --name"
         raise CommandError(f"Zone {key} exists with the provider {provider}; {fix}")
 
 
@@ -337,8 +337,8 @@ def _adopt(destination: _Destination, adoption: Manifest) -> _Destination:
     return destination
 
 
-def import_target(zone: Manifest) -> ImportTarget:
-    key, spec = ObjectKey.parse(zone), zone["spec"]
+def import_target(zone: StoredZone) -> ImportTarget:
+    key, spec = zone.key, zone.manifest["spec"]
     return ImportTarget(key.name, key.namespace, NamespacedRef(**spec["zoneClassRef"]), ProviderRef(**spec["provider"]))
 
 
@@ -357,13 +357,13 @@ class _HeaderPlan:
 
 
 async def _plan_header(
-    client: Client, zone: Manifest, zone_class: ZoneClass | None, request: ZoneRequest
+    client: Client, zone: StoredZone, zone_class: ZoneClass | None, request: ZoneRequest
 ) -> _HeaderPlan:
     """Plan the changes to the class of an existing Zone. Transfer rules and DNSSEC settings are never touched."""
     old = header_of(zone_class, request.domain)
     if zone_class is None or old is None:
         if request.with_class:
-            raise CommandError(f"--with-zone-class needs ZoneClass {class_key(zone)} to be a readable hosted class")
+            raise CommandError(f"--with-zone-class needs ZoneClass {zone.class_key} to be a readable hosted class")
         return _HeaderPlan({}, [], [], None)
 
     plan = _HeaderPlan({}, [], [], None)
@@ -390,25 +390,25 @@ async def _plan_header(
     return plan
 
 
-async def _is_source_ahead(client: Client, zone: Manifest, source_serial: int | None) -> bool:
+async def _is_source_ahead(client: Client, zone: StoredZone, source_serial: int | None) -> bool:
     """Return whether the source's secondaries would ignore the serial that we publish (RFC 1982)."""
     if source_serial is None:
         return False
     with suppress(Forbidden, NotFound):
-        published = await client.get(HOSTED_ZONES, **ObjectKey.parse(zone)._asdict())
+        published = await client.get(HOSTED_ZONES, **zone.key._asdict())
         return bool(0 < (source_serial - published["spec"].get("serial", 0)) % _SERIAL_RANGE < _SERIAL_RANGE // 2)
     return True
 
 
-async def _find_class_obstacle(client: Client, zone: Manifest) -> str | None:
+async def _find_class_obstacle(client: Client, zone: StoredZone) -> str | None:
     """Return the reason why an import must not change a Zone's class."""
-    key = class_key(zone)
+    key = zone.class_key
     zone_class = await client.get(ZONE_CLASSES, **key._asdict())
     if owner := find_owner(zone_class):
         return f"ZoneClass {key} is managed by {owner.name}"
     for other in await zones_of_class(client, zone_class):
-        if ObjectKey.parse(other) != ObjectKey.parse(zone):
-            return f"ZoneClass {key} is also used by Zone {ObjectKey.parse(other)}"
+        if other.key != zone.key:
+            return f"ZoneClass {key} is also used by Zone {other.key}"
     return None
 
 
@@ -472,7 +472,7 @@ async def verify_import(
         except Forbidden:  # The delegation may still point to the previous provider.
             warn("the records are live, but their answers were not compared, because you cannot list the name servers")
             return None
-    if not request.servers and not uses_own_server(zone) and relies_on_delegation(zone["spec"]["provider"]["name"]):
+    if not request.servers and not uses_own_server(zone) and relies_on_delegation(zone.spec.provider.name):
         # During a migration, the delegation still points to the previous provider.
-        request = replace(request, servers=tuple(map(parse_server, zone["status"].get("nameServers", ()))))
+        request = replace(request, servers=tuple(map(parse_server, zone.status.name_servers)))
     return await verify_zone(Reader(client, request.namespace), replace(request, is_import=True), on_progress)

@@ -121,7 +121,7 @@ def _is_equal(old: Record, new: Record) -> bool:
 
 
 def _alias(record: Record) -> dict[str, object]:
-    alias = record.manifest["spec"].get("options", {}).get("alias", {})
+    alias = record.options.get("alias", {})
     return {**alias, "dnsName": record.alias.removesuffix(".")}
 
 

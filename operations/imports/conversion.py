@@ -14,7 +14,6 @@ from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.zone_class import ZoneClass
 from controllers.providers.hosted.parameters import ZoneHeader
 from kube.client import Client
-from kube.objects import ObjectKey
 from operations.change.builder import Apex, ZoneImportError, source_header
 from operations.change.checks import describe_override
 from operations.change.diff import Row, compare_changes, compare_lines
@@ -28,7 +27,7 @@ from operations.imports.importer import ZoneImport, import_zone
 from operations.output.errors import CommandError
 from operations.read.conditions import WaitState, find_condition, is_current
 from operations.read.glue import build_glue, header_of, read_zone_class
-from operations.read.manifests import Manifest, class_key
+from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.published import read_published_zone
 from operations.read.store import Record, find_owner, list_records
@@ -97,10 +96,10 @@ async def propose_conversion(client: Client, zone: StoredZone, *, force: bool = 
 
     `force` allows it for a Zone that a GitOps tool manages.
     """
-    key, spec = ObjectKey.parse(zone), zone["spec"]
+    key, spec = zone.key, zone.manifest["spec"]
     if "secondary" not in spec and not secondary_status(zone):
         raise CommandError(f"{spec['domainName']} is not a secondary zone")
-    if owner := find_owner(zone):
+    if owner := find_owner(zone.manifest):
         owner.require_editable(f"zone {spec['domainName']}", force)
 
     copy = await read_published_zone(client, zone)
@@ -136,13 +135,13 @@ def _list_losses(imported: ZoneImport, records: Convergence, *, is_signed: bool)
 
 
 async def _plan_header(
-    client: Client, zone: Manifest, apex: Apex, records: Sequence[Record]
+    client: Client, zone: StoredZone, apex: Apex, records: Sequence[Record]
 ) -> tuple[Manifest, list[Row]]:
     """Return the patch for the ZoneClass's parameters, and the changes to the SOA, NS and glue records."""
-    domain, zone_class = zone["spec"]["domainName"], await read_zone_class(client, zone)
+    domain, zone_class = zone.domain, await read_zone_class(client, zone)
     old, new = _header_of_copy(apex, zone), header_of(zone_class, domain)
     if zone_class is None or new is None:
-        remark = f"SOA and NS become those of ZoneClass {class_key(zone)}, which you cannot read"
+        remark = f"SOA and NS become those of ZoneClass {zone.class_key}, which you cannot read"
         return {}, [Row(domain, "", (), (), [remark])]
     if old is not None and await _is_own_class(client, zone_class, domain):
         # None removes a setting. The provider continues from the copy's serial, so it needs no minimum.
@@ -152,10 +151,10 @@ async def _plan_header(
     return {}, compare_lines(format_header(old) if old is not None else [], after)
 
 
-def _header_of_copy(apex: Apex, zone: Manifest) -> ZoneHeader | None:
+def _header_of_copy(apex: Apex, zone: StoredZone) -> ZoneHeader | None:
     """Return None if a ZoneClass cannot express the copy's SOA and NS records."""
     try:
-        return source_header(apex, zone["spec"]["domainName"])
+        return source_header(apex, zone.domain)
     except ZoneImportError:
         return None
 
@@ -181,6 +180,6 @@ def _is_staged(record_set: Manifest | None) -> WaitState:
 
 def _is_converted(zone: Manifest | None) -> WaitState:
     state = is_served(zone)
-    if state.reached and secondary_status(zone or {}):
+    if state.reached and zone is not None and secondary_status(StoredZone.parse(zone)):
         return WaitState(False, "the copy is still served")
     return replace(state, terminal=True) if _has_reason(zone, Reason.EXTERNAL_RESOURCE_MISMATCH) else state

@@ -12,7 +12,7 @@ from controllers.api.group import DESCRIPTION, GROUP, HOSTED_ZONES, RECORD_SETS,
 from controllers.providers.hosted.config import CONTROLLER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader
 from operations.change.builder import ApexError, head_from_parameters, head_from_server_names
-from operations.read.published import assemble_zone, is_generated
+from operations.read.published import assemble_zone
 from zonemodel.field import Field, FieldError, require_integer, require_string
 from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec, Transfer
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, to_wire, validate_domain_name, validate_name_length
@@ -67,7 +67,8 @@ def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: in
     domain = Fqdn(_text(zone, "spec.domainName"))
     if problem := validate_domain_name(domain):
         raise ZoneExportError(f"{_label(zone)}: spec.domainName {domain!r} {problem}")
-    if is_generated(zone):
+    # A manifest from a file can lack what an export does not need, so it is not parsed as a Zone.
+    if "secondary" in zone["spec"] or zone["spec"].get("catalog"):
         return _export_published(manifests, zone, options)
     header = _find_header(manifests, zone, domain, options)
     skipped = []

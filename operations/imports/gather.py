@@ -10,6 +10,7 @@ from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.published import is_generated, read_pages
 from operations.read.reader import Reader
 
@@ -24,7 +25,7 @@ async def gather(client: Client, name: str, namespace: str) -> list[Manifest]:
     found = [(ZONES, zone), (ZONE_CLASSES, zone_class), (HOSTED_ZONES, hosted)] + [
         (RECORD_SETS, each) for each in members
     ]
-    if hosted is not None and is_generated(zone):
+    if hosted is not None and is_generated(StoredZone.parse(zone)):
         found += [(HOSTED_ZONES, page) for page in await read_pages(client, hosted)]
     return [{**manifest, **_type_meta(ref)} for ref, manifest in found if manifest is not None]
 

@@ -251,7 +251,8 @@ class _Importer:
     def _convert_alias(self, alias: Alias) -> Manifest | None:
         if alias.type not in ADDRESS_TYPES:
             return self._copy_target(alias)
-        owner, zone = self._source.relative(alias.owner), self._target.zone or self._zone_manifests[-1]
+        owner = self._source.relative(alias.owner)
+        zone = self._target.zone.manifest if self._target.zone else self._zone_manifests[-1]
         if self._adopted_id:
             zone = {**zone, "spec": {**zone["spec"], **self._zone_manifests[-1]["spec"]}}
         try:

@@ -35,7 +35,7 @@ from operations.read.apex import is_hosted, read_apex_records
 from operations.read.glue import read_zone_class
 from operations.read.installation import find_up_address
 from operations.read.location import describe_location, read_server_identity
-from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.providers import record_style
 from operations.read.registrar import Delegation, build_delegation
 from operations.read.store import Record, dnssec_status
@@ -52,7 +52,7 @@ _MAINTAINED_APEX_TYPES: Final = frozenset({"NS", "DNSKEY", "CDS", "CDNSKEY", "ZO
 class Side:
     """One of the two places of a zone. `listing` is all that its server has, or None if that cannot be read."""
 
-    zone: Manifest
+    zone: StoredZone
     zone_class: ZoneClass | None
     location: str
     records: Sequence[Record]
@@ -62,11 +62,11 @@ class Side:
 
     @property
     def domain(self) -> Fqdn:
-        return Fqdn(self.zone["spec"]["domainName"])
+        return Fqdn(self.zone.domain)
 
     @property
     def name_servers(self) -> set[str]:
-        return set(self.zone.get("status", {}).get("nameServers", ()))
+        return set(self.zone.status.name_servers)
 
     @property
     def addresses(self) -> set[Address]:
@@ -86,7 +86,7 @@ class Side:
         return found
 
 
-async def read_side(client: Client, zone: Manifest, records: Sequence[Record]) -> Side:
+async def read_side(client: Client, zone: StoredZone, records: Sequence[Record]) -> Side:
     zone_class = await read_zone_class(client, zone)
     listing = await _transfer(client, zone, zone_class)
     delegation = build_delegation(zone, await read_apex_records(client, zone, records), records)
@@ -99,19 +99,19 @@ async def read_side(client: Client, zone: Manifest, records: Sequence[Record]) -
     return Side(zone, zone_class, location, records, delegation, servers, listing)
 
 
-async def _transfer(client: Client, zone: Manifest, zone_class: ZoneClass | None) -> list[RRset] | None:
+async def _transfer(client: Client, zone: StoredZone, zone_class: ZoneClass | None) -> list[RRset] | None:
     identity = await read_server_identity(client, zone_class)
     if identity is None:
         return None
     primary = await load_primary(client, parse_identity(identity))
     if not isinstance(primary, MissingKey):
         with suppress(ProviderError):
-            return await PrimaryClient(primary, zone["spec"]["domainName"]).transfer()
+            return await PrimaryClient(primary, zone.domain).transfer()
     return None
 
 
 async def _find_servers(
-    client: Client, zone: Manifest, zone_class: ZoneClass | None, delegation: Delegation | None
+    client: Client, zone: StoredZone, zone_class: ZoneClass | None, delegation: Delegation | None
 ) -> tuple[Server, ...]:
     """Return the servers of one side. The parent cannot tell, because it delegates to only one of the two."""
     resolver = DelegationResolver(NetworkDnsClient(), system_resolvers())
@@ -206,7 +206,7 @@ async def read_signing_keys(side: Side) -> frozenset[dns.rdata.Rdata] | None:
 async def needs_signing(old: Side) -> bool:
     """Return whether validators may require signatures: the parent has a DS record, or may have one of a signed zone."""
     if is_hosted(old.zone):
-        is_signed = bool(dnssec_status(old.zone))
+        is_signed = bool(dnssec_status(old.zone.manifest))
         if not is_signed:
             return False
     else:

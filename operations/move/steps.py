@@ -35,7 +35,6 @@ from controllers.api.provider import parse_provider as parse_provider_object
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.server_group import group_of_class
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, UPDATE_KEYS
-from controllers.api.zone import parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.apps.include.plan import translate
 from controllers.core.providercontract.contract import Contract, ContractCache
@@ -55,10 +54,10 @@ from operations.read.apex import is_hosted
 from operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
 from operations.read.glue import glue_of, read_zone_class
 from operations.read.location import describe_location, provider_of
-from operations.read.manifests import Manifest, class_key, zone_ref_key
+from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
 from operations.read.providers import find_registration, record_style
-from operations.read.reader import Reader
+from operations.read.reader import Reader, fetch_zone
 from operations.read.registrar import Delegation
 from operations.read.store import (
     Record,
@@ -99,8 +98,8 @@ _DNSSEC_FIX: Final = (
 class Move:
     """A move in progress. Once it is finishing, `old` may be only what the new Zone has recorded about it."""
 
-    old: Manifest
-    new: Manifest
+    old: StoredZone
+    new: StoredZone
     is_finishing: bool = False
     erases_old: bool = False
 
@@ -152,15 +151,11 @@ class MoveReport:
         return f"{self.old.domain} has the same answers at {self.old.location} and at {self.new.location}."
 
 
-def _annotations(zone: Manifest) -> dict[str, str]:
-    return dict(zone["metadata"].get("annotations") or {})
-
-
-async def get_moving_zone(client: Client, text: str, namespace: str) -> Manifest:
+async def get_moving_zone(client: Client, text: str, namespace: str) -> StoredZone:
     """Find a Zone as `get_zone` does. A domain with several Zones is enough if just one move of it is in progress."""
-    destinations = [each for each in await Reader(client, namespace).list_zones() if MOVE_FROM in _annotations(each)]
+    destinations = [each for each in await Reader(client, namespace).list_zones() if MOVE_FROM in each.meta.annotations]
     for each in destinations:
-        if ObjectKey.parse(each) == ObjectKey(namespace, text):  # Both sides mean the same move, so no view is chosen.
+        if each.key == ObjectKey(namespace, text):  # Both sides mean the same move, so no view is chosen.
             return each
     try:
         return await get_zone(client, text, namespace)
@@ -171,14 +166,14 @@ async def get_moving_zone(client: Client, text: str, namespace: str) -> Manifest
         return moving
 
 
-async def find_move(client: Client, zone: Manifest) -> Move | None:
+async def find_move(client: Client, zone: StoredZone) -> Move | None:
     """Return the move that a Zone is either side of. Raises CommandError if its objects were changed by hand."""
-    zones = {each["metadata"]["name"]: each for each in (zone, *await list_other_views(client, zone))}
+    zones = {each.meta.name: each for each in (zone, *await list_other_views(client, zone))}
     for name, new in zones.items():
-        old_name = _annotations(new).get(MOVE_FROM)
-        if old_name is None or zone["metadata"]["name"] not in (name, old_name):
+        old_name = new.meta.annotations.get(MOVE_FROM)
+        if old_name is None or zone.meta.name not in (name, old_name):
             continue
-        if MOVE_FINISH in _annotations(new):
+        if MOVE_FINISH in new.meta.annotations:
             return _read_finishing(new, old_name)
         if old_name not in zones:
             raise CommandError(f"Zone {old_name}, which was moving to Zone {name}, no longer exists; restore it first")
@@ -186,20 +181,23 @@ async def find_move(client: Client, zone: Manifest) -> Move | None:
     return None
 
 
-def _read_finishing(new: Manifest, old_name: str) -> Move:
+def _read_finishing(new: StoredZone, old_name: str) -> Move:
     try:
-        saved = orjson.loads(_annotations(new)[MOVE_FINISH])
-        metadata = {"namespace": new["metadata"]["namespace"], "name": old_name, "uid": saved["uid"]}
-        spec = saved["spec"] | {"domainName": new["spec"]["domainName"]}
-        return Move({"metadata": metadata, "spec": spec}, new, is_finishing=True, erases_old=saved["erase"] is True)
+        saved = orjson.loads(new.meta.annotations[MOVE_FINISH])
+        metadata = {"namespace": new.meta.namespace, "name": old_name, "uid": saved["uid"]}
+        spec = saved["spec"] | {"domainName": new.domain}
+        return Move(
+            StoredZone.parse({"metadata": metadata, "spec": spec}),
+            new,
+            is_finishing=True,
+            erases_old=saved["erase"] is True,
+        )
     except (ValueError, KeyError, TypeError):
-        raise CommandError(
-            f"the annotation {MOVE_FINISH} of Zone {ObjectKey.parse(new)} is invalid; remove it"
-        ) from None
+        raise CommandError(f"the annotation {MOVE_FINISH} of Zone {new.key} is invalid; remove it") from None
 
 
-async def _list_records(client: Client, zone: Manifest) -> list[Record]:
-    key = ObjectKey.parse(zone)
+async def _list_records(client: Client, zone: StoredZone) -> list[Record]:
+    key = zone.key
     listed = await Reader(client, key.namespace).list_record_sets([key], complete=True)
     return await list_records(client, [zone], key.namespace, listed)
 
@@ -213,34 +211,40 @@ def _published(records: Sequence[Record]) -> list[Record]:
 # Starting
 
 
-async def plan_move(client: Client, old: Manifest, request: ZoneRequest) -> MovePlan:
+async def plan_move(client: Client, old: StoredZone, request: ZoneRequest) -> MovePlan:
     """Plan the new Zone for the class, provider or group in `request`. Raises CommandError if the zone cannot move."""
     require_writable(old)
     if request.primaries:
         raise CommandError(
             "a zone cannot become a secondary by moving; to publish it on that server, use the provider rfc2136"
         )
-    if old["metadata"].get("deletionTimestamp"):
+    if old.deleting:
         raise CommandError(f"zone {request.domain} is being deleted; run `dns-api zone undelete` first")
-    if "include" in old["spec"]:
-        raise CommandError(f"Zone {ObjectKey.parse(old)} includes another Zone, whose records cannot move with it")
+    if old.spec.include is not None:
+        raise CommandError(f"Zone {old.key} includes another Zone, whose records cannot move with it")
     side = await read_side(client, old, _published(await _list_records(client, old)))
     *classes, new = await build_zone(client, replace(request, name=await _choose_name(client, old, request)))
-    if class_key(new) == class_key(old):
-        raise CommandError(f"zone {request.domain} already uses ZoneClass {class_key(old)}; choose another")
+    destination = StoredZone.parse(new)
+    if destination.class_key == old.class_key:
+        raise CommandError(f"zone {request.domain} already uses ZoneClass {old.class_key}; choose another")
 
     must_sign = await needs_signing(side)
-    if classes and is_hosted(new):
+    if classes and is_hosted(destination):
         _adapt_class(classes[0], side, must_sign=must_sign, has_default_servers=not request.name_servers)
-    target = classes[0] if classes else await client.get(ZONE_CLASSES, **class_key(new)._asdict())
+    target = classes[0] if classes else await client.get(ZONE_CLASSES, **destination.class_key._asdict())
     zone_class = parse_zone_class(_as_stored(target))
-    _check_target(side, new, zone_class, must_sign=must_sign)
+    _check_target(side, destination, zone_class, must_sign=must_sign)
 
-    adoption = _adoption_of(new)
-    new["metadata"]["annotations"] = {MOVE_FROM: old["metadata"]["name"]}
-    new["spec"] |= {name: old["spec"][name] for name in ("allowedRecordSets", "evictions") if name in old["spec"]}
-    new["spec"] |= {"sources": _NO_SOURCES, "include": {"name": old["metadata"]["name"]}}
-    notes = [*_find_losses(side, new), *await _find_changes(client, side, new, side.records)]
+    adoption = _adoption_of(destination)
+    new["metadata"]["annotations"] = {MOVE_FROM: old.meta.name}
+    new["spec"] |= {
+        name: old.manifest["spec"][name] for name in ("allowedRecordSets", "evictions") if name in old.manifest["spec"]
+    }
+    new["spec"] |= {"sources": _NO_SOURCES, "include": {"name": old.meta.name}}
+    notes = [
+        *_find_losses(side, destination),
+        *await _find_changes(client, side, destination, side.records),
+    ]
     notes += await _move_pointers(client, side, new)
     if adoption is not None:
         new["spec"]["include"]["adoption"] = adoption
@@ -248,17 +252,17 @@ async def plan_move(client: Client, old: Manifest, request: ZoneRequest) -> Move
     if must_sign:
         notes.append(f"the zone is signed; before you change the delegation, {_DNSSEC_FIX}")
     await create_zone(client, [*classes, new], request.connection, dry_run=True)
-    location = await describe_location(client, new, zone_class)
+    location = await describe_location(client, destination, zone_class)
     summary = f"Publish {request.domain} at {location} too. It stays at {side.location} until you finish the move."
     return MovePlan([*classes, new], summary, notes, request.connection)
 
 
 async def _move_pointers(client: Client, old: Side, new: Manifest) -> list[str]:
     """Let a moved reverse zone keep its forward zones, which are not in its new view. Return notes for the user."""
-    if (reverse := old.zone["spec"].get("reverse")) is None:
+    if (reverse := old.zone.manifest["spec"].get("reverse")) is None:
         return [
             f"Zone {key} takes PTR records from this zone; afterwards, check that `dns-api zone show {key}` selects it"
-            for key in await find_reverse_zones(client, ObjectKey.parse(old.zone))
+            for key in await find_reverse_zones(client, old.zone.key)
         ]
     pointers = (each.manifest for each in old.records if derivation_in(each.manifest) is REVERSE)
     names = sorted({source.name for each in pointers if (source := source_in(each))})
@@ -273,7 +277,7 @@ def _as_stored(manifest: Manifest) -> Manifest:
     return manifest | {"metadata": {"uid": "", "resourceVersion": "", **manifest["metadata"]}}
 
 
-async def _choose_name(client: Client, old: Manifest, request: ZoneRequest) -> str:
+async def _choose_name(client: Client, old: StoredZone, request: ZoneRequest) -> str:
     """Return a name that no Zone or class has, and no RecordSet refers to, because those would come to life."""
     reader = Reader(client, request.namespace)
     taken = {ObjectKey.parse(each) for each in await reader.list_objects(ZONES, request.namespace)}
@@ -284,7 +288,7 @@ async def _choose_name(client: Client, old: Manifest, request: ZoneRequest) -> s
     label = request.class_key.name if request.zone_class else request.server_group or provider
     names = (request.domain if n == 0 else f"{request.domain}-{label}{n if n > 1 else ''}" for n in count())
     candidates = (zone_object_name(Fqdn(each)) for each in names)
-    return next(each for each in candidates if ObjectKey(old["metadata"]["namespace"], each) not in taken)
+    return next(each for each in candidates if ObjectKey(old.meta.namespace, each) not in taken)
 
 
 def _adapt_class(zone_class: Manifest, old: Side, *, must_sign: bool, has_default_servers: bool) -> None:
@@ -301,7 +305,7 @@ def _adapt_class(zone_class: Manifest, old: Side, *, must_sign: bool, has_defaul
         first["name"] = next(name for n in count(1) if (name := f"ns{n}.{old.domain}") not in used)
 
 
-def _check_target(old: Side, new: Manifest, zone_class: ZoneClass, *, must_sign: bool) -> None:
+def _check_target(old: Side, new: StoredZone, zone_class: ZoneClass, *, must_sign: bool) -> None:
     if must_sign and is_hosted(new) and not (zone_class.spec.parameters or {}).get("dnssec", {}).get("enabled"):
         problem = f"the move would break DNSSEC, because ZoneClass {zone_class.key} does not sign zones"
         raise CommandError(f"{problem}; choose one that does, or remove the DS records from the parent first")
@@ -326,17 +330,17 @@ def _is_same_place(old: ZoneClass | None, new: ZoneClass | None) -> bool:
     return group_of_class(old) == group_of_class(new)
 
 
-def _adoption_of(new: Manifest) -> Manifest | None:
+def _adoption_of(new: StoredZone) -> Manifest | None:
     """Return the adoption of the copies. An existing zone may have outdated records, for example from before a move."""
-    registration = find_registration(new["spec"]["provider"]["name"])
+    registration = find_registration(new.spec.provider.name)
     if registration is None or not registration.finds_zones_by_domain:
         return None
     return {"enabled": True, "match": AdoptionMatch.ANY.value}
 
 
-def _find_losses(old: Side, new: Manifest) -> list[str]:
+def _find_losses(old: Side, new: StoredZone) -> list[str]:
     """Return what the new place cannot express, and what would stay behind."""
-    zone, contract = parse_zone(_as_stored(new)), None
+    zone, contract = new, None
     if registration := find_registration(zone.spec.provider.name):
         contract = ContractCache().resolve(parse_provider_object(registration.provider_manifest()), zone.spec.provider)
     losses = []
@@ -370,7 +374,7 @@ def _find_unimported(old: Side) -> list[str]:
 
 
 def _is_from_source(record: Record) -> bool:
-    return (record.manifest["metadata"].get("labels") or {}).get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
+    return (record.meta.labels).get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
 
 
 def _is_derived_again(record: Record) -> bool:
@@ -379,13 +383,13 @@ def _is_derived_again(record: Record) -> bool:
 
 
 def _is_dynamic(record: Record) -> bool:
-    return DYNAMIC_LABEL in (record.manifest["metadata"].get("labels") or {})
+    return DYNAMIC_LABEL in (record.meta.labels)
 
 
-async def _find_changes(client: Client, old: Side, new: Manifest, copied: Sequence[Record]) -> list[str]:
+async def _find_changes(client: Client, old: Side, new: StoredZone, copied: Sequence[Record]) -> list[str]:
     """Return what other people and tools must change. `copied` are the records that the new Zone does not declare."""
-    key, target = ObjectKey.parse(old.zone), ObjectKey.parse(new)
-    fields = f"zoneRef {target} and provider {new['spec']['provider']['name']}"
+    key, target = old.zone.key, new.key
+    fields = f"zoneRef {target} and provider {new.spec.provider.name}"
     by_author: dict[str, list[str]] = {}
     for record in copied:
         if _is_from_source(record) or _is_derived_again(record):
@@ -398,7 +402,7 @@ async def _find_changes(client: Client, old: Side, new: Manifest, copied: Sequen
         f"{author} must add a copy of RecordSet {format_list(names, MAX_LISTED)} with {fields}"
         for author, names in by_author.items()
     ]
-    if owner := find_owner(old.zone):
+    if owner := find_owner(old.zone.manifest):
         changes.append(f"{owner.name} would create Zone {key} again; replace its manifest with one for Zone {target}")
     with suppress(Forbidden, ResourceNotServed):
         for each in await Reader(client, key.namespace).list_visible(UPDATE_KEYS):
@@ -407,7 +411,7 @@ async def _find_changes(client: Client, old: Side, new: Manifest, copied: Sequen
     return changes
 
 
-async def start_move(client: Client, old: Manifest, plan: MovePlan) -> Move:
+async def start_move(client: Client, old: StoredZone, plan: MovePlan) -> Move:
     return Move(old, await create_zone(client, plan.manifests, plan.connection))
 
 
@@ -423,11 +427,11 @@ async def _poll(is_done: Callable[[], Awaitable[bool]], timeout_s: float) -> boo
     return False
 
 
-def _find_unpublished(new: Manifest, old: Sequence[Record], copies: Sequence[Record], *, in_place: bool) -> list[str]:
+def _find_unpublished(new: StoredZone, old: Sequence[Record], copies: Sequence[Record], *, in_place: bool) -> list[str]:
     """Return the records that the new Zone lacks. In place, it can only accept them until the old Zone is gone."""
     by_key = {(each.name, each.type): each for each in _published(copies)}
     goal = ConditionGoal("Accepted" if in_place else "Programmed")
-    problems = [] if in_place else [f"Zone {ObjectKey.parse(new)}: {each}" for each in pending_reasons(new)]
+    problems = [] if in_place else [f"Zone {new.key}: {each}" for each in pending_reasons(new.manifest)]
     for record in old:
         copy = by_key.get((record.name, record.type))
         if copy is None:
@@ -437,9 +441,9 @@ def _find_unpublished(new: Manifest, old: Sequence[Record], copies: Sequence[Rec
     return problems
 
 
-def _find_portable(records: Sequence[Record], new_zone: Manifest) -> list[Record]:
+def _find_portable(records: Sequence[Record], new_zone: StoredZone) -> list[Record]:
     """Return the records that the new Zone will publish, as a copy or because it derives them too."""
-    target = parse_zone(new_zone)
+    target = new_zone
     written = [each for each in records if not derivation_in(each.manifest)]
     copied = [each for each in written if translate(RecordSetSpec.model_validate(each.manifest["spec"]), target)]
     return [*copied, *filter(_is_derived_again, records)]
@@ -455,22 +459,22 @@ def _signs(zone_class: ZoneClass | None) -> bool:
 async def check_move(client: Client, move: Move, timeout_s: float = 0.0) -> MoveReport:
     """Wait up to `timeout_s` for the new Zone to publish what it can, and then compare both places."""
     old = await read_side(client, move.old, _published(await _list_records(client, move.old)))
-    key = ObjectKey.parse(move.new)
+    key = move.new.key
     in_place = _is_same_place(old.zone_class, await read_zone_class(client, move.new))
     portable = _find_portable(old.records, move.new)
 
     async def is_published() -> bool:
-        zone = await client.get(ZONES, **key._asdict())
-        return is_rejected(zone) or not _find_unpublished(
+        zone = await fetch_zone(client, key)
+        return is_rejected(zone.manifest) or not _find_unpublished(
             zone, portable, await _list_records(client, zone), in_place=in_place
         )
 
     await _poll(is_published, timeout_s)
-    zone = await client.get(ZONES, **key._asdict())
+    zone = await fetch_zone(client, key)
     new = await read_side(client, zone, await _list_records(client, zone))
     report = MoveReport(old, new, in_place, _find_unpublished(zone, old.records, new.records, in_place=in_place))
-    if is_rejected(zone):
-        report.errors += pending_reasons(zone)
+    if is_rejected(zone.manifest):
+        report.errors += pending_reasons(zone.manifest)
     if in_place:
         is_broken = is_hosted(zone) and not _signs(new.zone_class) and await needs_signing(old)
     else:
@@ -522,7 +526,7 @@ async def plan_finish(client: Client, report: MoveReport, *, erase: bool, force:
         hint = "" if report.errors else "; fix these problems, or accept them with --force"
         raise CommandError("\n  ".join([f"the move cannot finish{hint}", format_list(obstacles, MAX_LISTED, "\n  ")]))
     old = report.old
-    await client.delete(ZONES, **ObjectKey.parse(old.zone)._asdict(), dry_run=True)
+    await client.delete(ZONES, **old.zone.key._asdict(), dry_run=True)
     lines = await _check_retirement(old, report.new, in_place=report.is_in_place, erase=erase, force=force)
     if report.is_in_place:
         return lines
@@ -541,13 +545,15 @@ async def finish_move(
         keeps_records = not erase and not is_hosted(move.old)
         await save_zone(client, move.old, records, unsaved, keeps_records=keeps_records)
         spec = {
-            name: value for name, value in move.old["spec"].items() if name in ("provider", "zoneClassRef", "sources")
+            name: value
+            for name, value in move.old.manifest["spec"].items()
+            if name in ("provider", "zoneClassRef", "sources")
         }
-        saved = {"uid": move.old["metadata"]["uid"], "spec": spec, "erase": erase and not is_hosted(move.old)}
+        saved = {"uid": move.old.meta.uid, "spec": spec, "erase": erase and not is_hosted(move.old)}
         # Grants and evictions may have changed since the move began.
-        rules = {name: move.old["spec"].get(name) for name in ("allowedRecordSets", "evictions")}
+        rules = {name: move.old.manifest["spec"].get(name) for name in ("allowedRecordSets", "evictions")}
         patched = await _patch_zone(client, move.new, {MOVE_FINISH: orjson.dumps(saved).decode()}, rules)
-        move = _read_finishing(patched, move.old["metadata"]["name"])
+        move = _read_finishing(patched, move.old.meta.name)
 
     # The copies stay as they are once the manager has seen the old Zone's deletion, so they can then be taken over.
     await _stop_old_zone(client, move, timeout_s)
@@ -555,7 +561,7 @@ async def finish_move(
     await _take_over_copies(client, move, originals)
     moved = [each for each in originals if not each.disabled or await _copy_disabled(client, move, each)]
     deleted = await _delete_originals(client, moved)
-    sources = move.old["spec"].get("sources")
+    sources = move.old.manifest["spec"].get("sources")
     await _patch_zone(client, move.new, {}, {"sources": {"select": None, **sources} if sources else None})
     problems = await finish_deletion(client, move.old, timeout_s)
     problems = problems or await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
@@ -572,23 +578,23 @@ async def finish_move(
             f"nothing declares {orphans} in the new Zone yet; repeat the command, or drop them with --force"
         )
     for view in await list_other_views(client, move.new):
-        if view["spec"].get("include", {}).get("name") == move.old["metadata"]["name"]:
-            await _patch_zone(client, view, {}, {"include": {"name": move.new["metadata"]["name"]}})
+        if view.included_name == move.old.meta.name:
+            await _patch_zone(client, view, {}, {"include": {"name": move.new.meta.name}})
     await _patch_zone(client, move.new, {MOVE_FROM: None, MOVE_FINISH: None}, {"include": None})
 
 
-async def _patch_zone(client: Client, zone: Manifest, annotations: dict[str, Any], spec: Manifest) -> Manifest:
-    patch = {"metadata": {"uid": zone["metadata"]["uid"], "annotations": annotations}, "spec": spec}
-    return await client.patch_merge(ZONES, patch, **ObjectKey.parse(zone)._asdict())
+async def _patch_zone(client: Client, zone: StoredZone, annotations: dict[str, Any], spec: Manifest) -> StoredZone:
+    patch = {"metadata": {"uid": zone.meta.uid, "annotations": annotations}, "spec": spec}
+    return StoredZone.parse(await client.patch_merge(ZONES, patch, **zone.key._asdict()))
 
 
 async def _stop_old_zone(client: Client, move: Move, timeout_s: float) -> None:
-    key, uid = ObjectKey.parse(move.old), move.old["metadata"]["uid"]
+    key, uid = move.old.key, move.old.meta.uid
     try:
-        live = await client.get(ZONES, **key._asdict())
+        live = await fetch_zone(client, key)
     except NotFound:
         return
-    if live["metadata"]["uid"] != uid:
+    if live.meta.uid != uid:
         raise CommandError(f"Zone {key} was created again during the move; delete it, and repeat the command")
     if not move.erases_old:
         await release_zone(client, live, timeout_s)
@@ -603,7 +609,7 @@ async def _stop_old_zone(client: Client, move: Move, timeout_s: float) -> None:
         is_current = zone.get("status", {}).get("observedGeneration") == meta.generation
         return WaitState(meta.deleting and is_current, "the manager has not seen its deletion; repeat the command")
 
-    if problems := await wait_for(client, ZONES, [live], is_seen, timeout_s):
+    if problems := await wait_for(client, ZONES, [live.manifest], is_seen, timeout_s):
         raise CommandError(problems[0])
 
 
@@ -615,18 +621,18 @@ async def _take_over_copies(client: Client, move: Move, originals: Sequence[Reco
         for each in originals
         if not _is_from_source(each) and not each.disabled
     }
-    registration = find_registration(move.new["spec"]["provider"]["name"])
+    registration = find_registration(move.new.spec.provider.name)
 
     async def take_over(copy: Record) -> None:
-        tenant = copy.manifest["metadata"]["labels"].get(TENANT_LABEL) or copy.key.namespace
+        tenant = copy.meta.labels.get(TENANT_LABEL) or copy.key.namespace
         original = by_key.get((tenant, copy.name, copy.type))
         if original is None:
             return
         labels: dict[str, str | None] = {MANAGED_BY_LABEL: None, TENANT_LABEL: None}
         annotations = {INCLUDED_FROM_ANNOTATION: None, DESCRIPTION: original.comment or None}
         if _is_dynamic(original) and original.key.namespace == copy.key.namespace:
-            labels[DYNAMIC_LABEL] = original.manifest["metadata"]["labels"][DYNAMIC_LABEL]
-            annotations[KEY_ANNOTATION] = _annotations(original.manifest).get(KEY_ANNOTATION)
+            labels[DYNAMIC_LABEL] = original.meta.labels[DYNAMIC_LABEL]
+            annotations[KEY_ANNOTATION] = original.meta.annotations.get(KEY_ANNOTATION)
         patch: Manifest = {"metadata": {"labels": labels, "annotations": annotations}}
         if "adoption" in copy.manifest["spec"] and registration is not None:
             patch["spec"] = {"adoption": dict(registration.record_adoption or {}) or None}
@@ -638,9 +644,9 @@ async def _take_over_copies(client: Client, move: Move, originals: Sequence[Reco
 
 def _translate_disabled(move: Move, record: Record) -> RecordSetSpec | None:
     """Return a disabled record's spec in the new Zone, or None if it must stay where it is for its owner to move."""
-    if record.key.namespace != move.new["metadata"]["namespace"]:
+    if record.key.namespace != move.new.meta.namespace:
         return None
-    spec = translate(RecordSetSpec.model_validate(record.manifest["spec"]), parse_zone(move.new))
+    spec = translate(RecordSetSpec.model_validate(record.manifest["spec"]), move.new)
     return spec.model_copy(update={"adoption": None}) if spec is not None else None
 
 
@@ -648,7 +654,7 @@ async def _copy_disabled(client: Client, move: Move, record: Record) -> bool:
     """Copy a disabled record, which is not included because it is not published. Returns whether the new Zone has it."""
     spec = _translate_disabled(move, record)
     if spec is not None:
-        key = record.key._replace(name=record_set_object_name(move.new["metadata"]["name"], record.name, record.type))
+        key = record.key._replace(name=record_set_object_name(move.new.meta.name, record.name, record.type))
         manifest = as_new(RECORD_SETS, record.manifest) | {"spec": spec.dump()}
         manifest["metadata"]["name"] = key.name
         with suppress(AlreadyExists, Invalid):
@@ -673,7 +679,7 @@ async def _delete_originals(client: Client, originals: Sequence[Record]) -> list
     return deleted
 
 
-async def _find_orphans(client: Client, new: Manifest) -> list[str]:
+async def _find_orphans(client: Client, new: StoredZone) -> list[str]:
     records = await _list_records(client, new)
     declared = {(each.name, each.type) for each in records if not is_included(each.manifest)}
     return [str(each) for each in records if (each.name, each.type) not in declared]
@@ -694,7 +700,7 @@ async def plan_cancel(client: Client, move: Move, *, erase: bool, force: bool) -
         lines.insert(0, await describe_effect(client, new.zone, new.zone_class, keep_records=not erase))
     if own := [str(each) for each in new.records if not derivation_in(each.manifest)]:
         lines.append(f"These record sets of the new Zone are deleted: {format_list(own, MAX_LISTED)}.")
-    return Deletion(StoredZone.parse(move.new), new.records, keeps_records=not erase and not is_hosted(move.new)), lines
+    return Deletion(move.new, new.records, keeps_records=not erase and not is_hosted(move.new)), lines
 
 
 async def cancel_move(client: Client, move: Move, deletion: Deletion, timeout_s: float) -> None:

@@ -14,11 +14,10 @@ from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from controllers.providers.hosted.parameters import ZoneHeader
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
-from kube.objects import ObjectKey
 from operations.read.glue import build_glue, header_of, read_zone_class
-from operations.read.manifests import Manifest, class_key
+from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.published import is_generated, read_published_zone
-from operations.read.reader import is_partial
 from operations.read.store import Record, is_unpublished, summarize_status
 from zonemodel.name import APEX, OwnerName, owner_fqdn
 from zonemodel.records.rdata import format_rdata
@@ -29,7 +28,7 @@ from zonemodel.rrset import RRset
 class ApexRecord:
     """A record set that the provider publishes by itself. The TTL is None if only the provider knows it."""
 
-    zone: Manifest
+    zone: StoredZone
     name: OwnerName
     type: str
     ttl: int | None
@@ -37,51 +36,51 @@ class ApexRecord:
 
     @property
     def fqdn(self) -> str:
-        return owner_fqdn(self.name, self.zone["spec"]["domainName"])
+        return owner_fqdn(self.name, self.zone.domain)
 
     @property
     def status(self) -> str:
-        return summarize_status(self.zone)
+        return summarize_status(self.zone.manifest)
 
     @property
     def manager(self) -> str:
         if is_generated(self.zone):
-            return "catalog" if self.zone["spec"].get("catalog") else "primary server"
+            return "catalog" if self.zone.spec.catalog else "primary server"
         return "zone settings" if is_hosted(self.zone) else "provider"
 
 
-def is_hosted(zone: Manifest) -> bool:
-    return bool(zone["spec"]["provider"]["name"] == HOSTED)
+def is_hosted(zone: StoredZone) -> bool:
+    return bool(zone.spec.provider.name == HOSTED)
 
 
-async def read_snapshot(client: Client, zone: Manifest) -> Manifest | None:
+async def read_snapshot(client: Client, zone: StoredZone) -> Manifest | None:
     """Return a Zone's HostedZone, or None if it has none or the user cannot read it."""
-    if is_hosted(zone) and not is_partial(zone):
+    if is_hosted(zone) and zone.is_readable:
         with suppress(Forbidden, NotFound):
-            return await client.get(HOSTED_ZONES, **ObjectKey.parse(zone)._asdict())
+            return await client.get(HOSTED_ZONES, **zone.key._asdict())
     return None
 
 
-async def read_apex_records(client: Client, zone: Manifest, records: Sequence[Record]) -> list[ApexRecord]:
+async def read_apex_records(client: Client, zone: StoredZone, records: Sequence[Record]) -> list[ApexRecord]:
     """Return what the user can find out about these records. Addresses that one of `records` replaces are omitted.
 
     For a secondary or catalog zone, these are all of its records.
     """
-    servers = zone.get("status", {}).get("nameServers")
+    servers = zone.status.name_servers
     if not servers:
         return []  # The zone is not served.
     if is_generated(zone):
         with suppress(Forbidden):
             return [_from_rrset(zone, each) for each in (await read_published_zone(client, zone)).rrsets]
-    header = None if is_generated(zone) else header_of(await read_zone_class(client, zone), zone["spec"]["domainName"])
+    header = None if is_generated(zone) else header_of(await read_zone_class(client, zone), zone.domain)
     if header is None:
         return [ApexRecord(zone, APEX, "NS", None, tuple(f"{each.removesuffix('.')}." for each in servers))]
     snapshot = await read_snapshot(client, zone)
     return build_apex_records(zone, header, snapshot["spec"].get("serial") if snapshot else None, records)
 
 
-def _from_rrset(zone: Manifest, rrset: RRset) -> ApexRecord:
-    origin = dns.name.from_text(zone["spec"]["domainName"])
+def _from_rrset(zone: StoredZone, rrset: RRset) -> ApexRecord:
+    origin = dns.name.from_text(zone.domain)
     name = OwnerName(dns.name.from_wire(rrset.owner, 0)[0].relativize(origin).to_text())
     values = tuple(format_rdata(rrset.rdtype, each) for each in rrset.rdatas)
     return ApexRecord(
@@ -90,7 +89,7 @@ def _from_rrset(zone: Manifest, rrset: RRset) -> ApexRecord:
 
 
 def build_apex_records(
-    zone: Manifest, header: ZoneHeader, serial: int | None, records: Sequence[Record]
+    zone: StoredZone, header: ZoneHeader, serial: int | None, records: Sequence[Record]
 ) -> list[ApexRecord]:
     soa = header.soa
     timers = f"{soa.refresh} {soa.retry} {soa.expire} {soa.minimum}"
@@ -101,7 +100,7 @@ def build_apex_records(
         ApexRecord(zone, APEX, "NS", soa.ttl if soa.ns_ttl is None else soa.ns_ttl, servers),
     ]
     replaced = published_by_key(records)
-    for key, glue in build_glue(header, class_key(zone)).items():
+    for key, glue in build_glue(header, zone.class_key).items():
         if key not in replaced:
             found.append(ApexRecord(zone, glue.name, glue.type, glue.ttl, glue.values))
     return found

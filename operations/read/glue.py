@@ -16,9 +16,7 @@ from controllers.providers.hosted.parameters import ZoneHeader, build_header, pa
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey
-from operations.read.manifests import Manifest, class_key
-from operations.read.objects import parse_required
-from operations.read.reader import is_partial
+from operations.read.objects import StoredZone, parse_required
 from operations.read.store import Owner, Record
 from zonemodel.name import Fqdn, relative_to
 from zonemodel.records import RecordType, decode_rrset
@@ -27,12 +25,12 @@ Glue = Mapping[tuple[str, str], Record]
 """Address records by relative name and type. Their `key` is that of the ZoneClass."""
 
 
-async def read_zone_class(client: Client, zone: Manifest) -> ZoneClass | None:
+async def read_zone_class(client: Client, zone: StoredZone) -> ZoneClass | None:
     """Return a Zone's class, or None if it is missing or the user cannot read it."""
-    if is_partial(zone):
+    if not zone.is_readable:
         return None
     try:
-        return parse_required(parse_zone_class, await client.get(ZONE_CLASSES, **class_key(zone)._asdict()))
+        return parse_required(parse_zone_class, await client.get(ZONE_CLASSES, **zone.class_key._asdict()))
     except (Forbidden, NotFound):
         return None
 
@@ -42,8 +40,8 @@ def retains_records(zone_class: ZoneClass | None) -> bool:
     return zone_class is not None and (zone_class.spec.parameters or {}).get("recordDeletionPolicy") == "Retain"
 
 
-async def read_glue(client: Client, zone: Manifest) -> Glue:
-    return glue_of(await read_zone_class(client, zone), zone["spec"]["domainName"])
+async def read_glue(client: Client, zone: StoredZone) -> Glue:
+    return glue_of(await read_zone_class(client, zone), zone.domain)
 
 
 def header_of(zone_class: ZoneClass | None, domain: Fqdn) -> ZoneHeader | None:

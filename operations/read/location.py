@@ -13,15 +13,16 @@ from operations.output.escaping import escape_line
 from operations.read.apex import is_hosted
 from operations.read.connection import RFC2136, RFC2136_IDENTITIES
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.views import server_group_of
 
 MAX_LISTED_SERVERS: Final = 4
 _TITLES: Final = {"route53": "Route 53", "cloudflare": "Cloudflare", "rfc2136": "your DNS server"}
 
 
-def provider_of(zone: Manifest) -> str:
+def provider_of(zone: StoredZone) -> str:
     """Return the short name of a Zone's provider, such as `hosted`."""
-    return str(zone["spec"]["provider"]["name"]).partition(".")[0]
+    return str(zone.spec.provider.name).partition(".")[0]
 
 
 async def read_server_identity(client: Client, zone_class: ZoneClass | None) -> Manifest | None:
@@ -35,7 +36,7 @@ async def read_server_identity(client: Client, zone_class: ZoneClass | None) -> 
     return None
 
 
-async def describe_location(client: Client, zone: Manifest, zone_class: ZoneClass | None) -> str:
+async def describe_location(client: Client, zone: StoredZone, zone_class: ZoneClass | None) -> str:
     """Return a phrase such as `the server 192.0.2.53 (ns1.example.com)`, as far as the user can find that out."""
     if is_hosted(zone):
         group = server_group_of(zone)
@@ -45,5 +46,5 @@ async def describe_location(client: Client, zone: Manifest, zone_class: ZoneClas
     else:
         place = _TITLES.get(provider_of(zone), f"the {provider_of(zone)} provider")
     # The NS record of a catalog is a placeholder (RFC 9432 section 4.1).
-    servers = None if zone["spec"].get("catalog") else zone.get("status", {}).get("nameServers")
+    servers = None if zone.spec.catalog else zone.status.name_servers
     return escape_line(f"{place} ({format_list(servers, MAX_LISTED_SERVERS)})" if servers else place)

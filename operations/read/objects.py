@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 from pydantic import ValidationError
 
 from controllers.api.condition import Condition, find_condition
-from controllers.api.meta import NamespacedRef
+from controllers.api.meta import ApiObject, NamespacedRef
 from controllers.api.zone import ZoneSpec, ZoneStatus
 from kube.objects import ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
@@ -27,33 +27,22 @@ def parse_meta(manifest: Mapping[str, Any]) -> ObjectMeta:
 
 
 @dataclass(frozen=True)
-class StoredZone(dict[str, Any]):
+class StoredZone(ApiObject[ZoneSpec, ZoneStatus]):
     """A Zone and the manifest that it was parsed from."""
 
-    meta: ObjectMeta
-    spec: ZoneSpec
-    status: ZoneStatus
     manifest: Manifest = field(repr=False)
-
-    def __post_init__(self) -> None:
-        self.update(self.manifest)
 
     @staticmethod
     def parse(manifest: Mapping[str, Any]) -> StoredZone:
         """Parse a Zone that is stored or about to be. Raises ValueError if it is malformed."""
-        if isinstance(manifest, StoredZone):
-            return manifest
         spec = ZoneSpec.model_validate(manifest.get("spec") or {})
         status = ZoneStatus.model_validate(manifest.get("status") or {})
         return StoredZone(parse_meta(manifest), spec, status, dict(manifest))
 
     @property
-    def key(self) -> ObjectKey:
-        return self.meta.key
-
-    @property
-    def deleting(self) -> bool:
-        return self.meta.deleting
+    def is_readable(self) -> bool:
+        """Whether the user may read the Zone. See SharedZone."""
+        return not isinstance(self, SharedZone)
 
     @property
     def domain(self) -> Fqdn:
@@ -63,6 +52,16 @@ class StoredZone(dict[str, Any]):
     def class_key(self) -> ObjectKey:
         """The key of the Zone's ZoneClass."""
         return self.spec.zone_class_ref.resolve_key(self.meta.namespace)
+
+    @property
+    def primaries(self) -> tuple[str, ...]:
+        """The addresses that a secondary zone is transferred from. Other zones have none."""
+        return self.spec.secondary.primaries if self.spec.secondary else ()
+
+    @property
+    def included_name(self) -> str:
+        """The name of the Zone whose records this one includes, or an empty string."""
+        return self.spec.include.name if self.spec.include else ""
 
     @property
     def provider_data(self) -> Mapping[str, Any]:

@@ -8,10 +8,10 @@ from typing import Any, Final
 from controllers.api.group import HOSTED_ZONES
 from kube.client import Client
 from kube.errors import NotFound
-from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from zonemodel.hosted_zone import HostedZoneSpec
 from zonemodel.name import to_wire
 from zonemodel.rrset import ZoneData
@@ -20,9 +20,9 @@ from zonemodel.snapshot import Snapshot, SnapshotError, assemble, rrsets
 _CONCURRENT_READS: Final = 8
 
 
-def is_generated(zone: Mapping[str, Any]) -> bool:
+def is_generated(zone: StoredZone) -> bool:
     """Return whether a Zone is a secondary or catalog zone, whose records do not come from RecordSets."""
-    return "secondary" in zone["spec"] or bool(zone["spec"].get("catalog"))
+    return zone.spec.secondary is not None or bool(zone.spec.catalog)
 
 
 async def read_pages(client: Client, manifest: Manifest) -> list[Manifest]:
@@ -47,11 +47,11 @@ def assemble_zone(manifest: Mapping[str, Any], others: Sequence[Mapping[str, Any
     return ZoneData(to_wire(snapshot.domain_name), tuple(rrsets(snapshot)))
 
 
-async def read_published_zone(client: Client, zone: Manifest) -> ZoneData:
+async def read_published_zone(client: Client, zone: StoredZone) -> ZoneData:
     """Return the published records of a Zone. Raises CommandError or KubeError."""
-    domain = zone["spec"]["domainName"]
+    domain = zone.domain
     try:
-        manifest = await client.get(HOSTED_ZONES, **ObjectKey.parse(zone)._asdict())
+        manifest = await client.get(HOSTED_ZONES, **zone.key._asdict())
     except NotFound as error:
         raise CommandError(f"{domain} is not published yet; see `dns-api zone show {domain}`") from error
     try:

@@ -8,7 +8,7 @@ from ipaddress import ip_address, ip_network
 from typing import Final
 
 from operations.read.apex import ApexRecord, published_by_key
-from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.published import is_generated
 from operations.read.store import Record, dnssec_status
 
@@ -54,11 +54,11 @@ def _is_local(text: str) -> bool:
     return address.is_loopback or any(address in network for network in _LOCAL_NETWORKS)
 
 
-def build_delegation(zone: Manifest, apex: Sequence[ApexRecord], records: Sequence[Record]) -> Delegation | None:
+def build_delegation(zone: StoredZone, apex: Sequence[ApexRecord], records: Sequence[Record]) -> Delegation | None:
     """Return the delegation of a zone from the records that it serves, or None if it has no name servers yet."""
     if is_generated(zone):  # A catalog is not delegated, and the delegation of a secondary zone is up to its primary.
         return None
-    domain = zone["spec"]["domainName"]
+    domain = zone.domain
     names = [value.removesuffix(".") for each in apex if each.type == "NS" for value in each.values]
     if not names:
         return None
@@ -66,4 +66,4 @@ def build_delegation(zone: Manifest, apex: Sequence[ApexRecord], records: Sequen
     # All of these are inside the zone, which is where a name server needs glue.
     addresses = [each for each in served if each.type in ("A", "AAAA") and each.fqdn in names]
     glue = sorted((each.fqdn, value) for each in addresses for value in each.values)
-    return Delegation(domain, names, glue, dnssec_status(zone).get("ds", ()))
+    return Delegation(domain, names, glue, dnssec_status(zone.manifest).get("ds", ()))

@@ -17,6 +17,7 @@ from controllers.api.zone_class import ChangeGuard
 from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from controllers.providers.hosted.parameters import DEFAULT_NEGATIVE_TTL_S, parse_parameters
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.tracking import track_ownership
 from operations.read.values import InputError, parse_name
 from ownership.errors import FormatError
@@ -66,8 +67,8 @@ class Setting:
     def is_hosted_only(self) -> bool:
         return self.path[0] == "parameters" and not self.providers
 
-    def applies_to(self, zone: Manifest) -> bool:
-        provider = zone["spec"]["provider"]["name"]
+    def applies_to(self, zone: StoredZone) -> bool:
+        provider = zone.spec.provider.name
         if self.providers:
             return provider.partition(".")[0] in self.providers
         return not self.is_hosted_only or provider == HOSTED
@@ -316,12 +317,14 @@ Edits = Mapping[str, Sequence[str]]
 """The text that the user entered, by the name of the setting."""
 
 
-def is_up_to_primary(setting: Setting, zone: Manifest) -> bool:
+def is_up_to_primary(setting: Setting, zone: StoredZone) -> bool:
     """Return whether a zone is a secondary that gets a setting by transfer instead of from its ZoneClass."""
-    return "secondary" in zone["spec"] and setting.is_hosted_only and setting.name not in ("allow-transfer", "notify")
+    return (
+        zone.spec.secondary is not None and setting.is_hosted_only and setting.name not in ("allow-transfer", "notify")
+    )
 
 
-def settings_of(zone: Manifest) -> dict[str, Setting]:
+def settings_of(zone: StoredZone) -> dict[str, Setting]:
     """Return the settings that a Zone's provider has, by name."""
     return {name: each for name, each in SETTINGS.items() if each.applies_to(zone) and not is_up_to_primary(each, zone)}
 

@@ -22,7 +22,6 @@ from controllers.api.group import DESCRIPTION, HOSTED_ZONES, MOVE_FINISH, MOVE_F
 from controllers.api.managed_by import find_tool
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
-from controllers.api.zone import Secondary, describe_read_only
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import ObjectKey, ObjectMeta
@@ -158,11 +157,9 @@ def is_disabled(obj: Mapping[str, Any]) -> bool:
     return bool(obj.get("spec", {}).get("disabled"))
 
 
-def require_writable(zone: Mapping[str, Any]) -> None:
+def require_writable(zone: StoredZone) -> None:
     """Raise CommandError for a secondary or catalog zone, which does not publish RecordSets."""
-    spec = zone["spec"]
-    secondary = Secondary.model_validate(spec["secondary"]) if "secondary" in spec else None
-    if reason := describe_read_only(spec["domainName"], secondary, is_catalog=bool(spec.get("catalog"))):
+    if reason := zone.spec.read_only_reason:
         raise CommandError(reason)
 
 
@@ -241,7 +238,7 @@ class Record:
 
     @property
     def alias(self) -> str:
-        return str(self.manifest["spec"].get("options", {}).get("alias", {}).get("dnsName", ""))
+        return str(self.options.get("alias", {}).get("dnsName", ""))
 
     @property
     def comment(self) -> str:
@@ -305,10 +302,10 @@ class Record:
 
 
 async def list_records(
-    client: Client, zones: Sequence[Manifest], namespace: str, listed: Sequence[Manifest] | None = None
+    client: Client, zones: Sequence[StoredZone], namespace: str, listed: Sequence[Manifest] | None = None
 ) -> list[Record]:
     """Return the records of `zones` that the user can read, in DNS order. `namespace` is the user's own."""
-    domains = {ObjectKey.parse(zone): zone["spec"]["domainName"] for zone in zones}
+    domains = {zone.key: zone.domain for zone in zones}
     members = await Reader(client, namespace).list_record_sets(list(domains)) if listed is None else listed
     sources = {}
     if any(OWNER_NAME_LABEL in each["metadata"].get("labels", {}) for each in members):
@@ -320,12 +317,12 @@ async def list_records(
 
 
 def _is_called(zone: StoredZone, text: str) -> bool:
-    return bool(zone["metadata"]["name"] == text or zone["spec"]["domainName"] == parse_domain(text))
+    return bool(zone.meta.name == text or zone.domain == parse_domain(text))
 
 
 def _report_other_views(zone: StoredZone, text: str, others: Sequence[str], *, destructive: bool) -> None:
     if destructive:
-        names = ", ".join([str(ObjectKey.parse(zone)), *others])
+        names = ", ".join([str(zone.key), *others])
         raise InputError("zone", f"{text} has several views; specify one of {names} as the zone")
     warn(f"using the view {text}; for another view of this domain, name it: {', '.join(others)}")
 
@@ -342,33 +339,41 @@ def choose_zone(
         InputError: Several Zones match.
     """
     if key := _parse_qualified(text):
-        in_scope = [each for each in zones if each["metadata"]["namespace"] == key.namespace]
-        exact = [each for each in in_scope if ObjectKey.parse(each) == key]
-        return exact[0] if exact else choose_zone(in_scope, key.name, key.namespace, destructive=destructive)
+        return _choose_qualified(zones, key, destructive=destructive)
     matches = _prefer_own([each for each in zones if _is_called(each, text)], namespace)
     if not matches:
         return None
     if not destructive:
-        matches = [each for each in matches if each["metadata"]["name"] == text or not _is_moving_in(each, matches)]
-    is_one_namespace = len({each["metadata"]["namespace"] for each in matches}) == 1
-    named = [each for each in matches if is_one_namespace and each["metadata"]["name"] == text]
-    zone = _choose(named or matches, namespace)
-    if others := [each["metadata"]["name"] for each in matches if each is not zone]:
+        matches = [each for each in matches if each.meta.name == text or not _is_moving_in(each, matches)]
+    zone = _choose(_prefer_named(matches, text), namespace)
+    if others := [each.meta.name for each in matches if each is not zone]:
         _report_other_views(zone, text, others, destructive=destructive)
     return zone
 
 
+def _choose_qualified(zones: Sequence[StoredZone], key: ObjectKey, *, destructive: bool) -> StoredZone | None:
+    """Return the Zone with exactly this key, or else the one of that namespace whose domain is `key.name`."""
+    for zone in zones:
+        if zone.key == key:
+            return zone
+    in_namespace = [each for each in zones if each.meta.namespace == key.namespace]
+    return choose_zone(in_namespace, key.name, key.namespace, destructive=destructive)
+
+
+def _prefer_named(matches: list[StoredZone], text: str) -> list[StoredZone]:
+    # Among several namespaces, a tenant could otherwise attract edits by naming its Zone after another's domain.
+    if len({each.meta.namespace for each in matches}) > 1:
+        return matches
+    return [each for each in matches if each.meta.name == text] or matches
+
+
 def _is_moving_in(zone: StoredZone, zones: Sequence[StoredZone]) -> bool:
     """Whether a Zone is the destination of a move from one of `zones`, which is still the one to edit."""
-    source = _annotations(zone).get(MOVE_FROM)
-    if source is None or MOVE_FINISH in _annotations(zone):
+    source = zone.meta.annotations.get(MOVE_FROM)
+    if source is None or MOVE_FINISH in zone.meta.annotations:
         return False
-    key = ObjectKey(zone["metadata"]["namespace"], source)
-    return any(ObjectKey.parse(each) == key and MOVE_FROM not in _annotations(each) for each in zones)
-
-
-def _annotations(zone: StoredZone) -> Mapping[str, str]:
-    return zone["metadata"].get("annotations") or {}
+    key = ObjectKey(zone.meta.namespace, source)
+    return any(each.key == key and MOVE_FROM not in each.meta.annotations for each in zones)
 
 
 def _parse_qualified(text: str) -> ObjectKey | None:
@@ -395,8 +400,8 @@ async def get_zone(
         subject = key.name if key else text
         hint = await _access_hint(client)
         raise InputError("zone", f"no Zones match {subject}", hint.strip(), cli_fix=f"see `dns-api zone list`{hint}")
-    if is_partial(zone) and not partial:
-        raise CommandError(f"you cannot read Zone {ObjectKey.parse(zone)}; ask its owner to run this command")
+    if not zone.is_readable and not partial:
+        raise CommandError(f"you cannot read Zone {zone.key}; ask its owner to run this command")
     return zone
 
 
@@ -416,19 +421,19 @@ async def infer_zone(client: Client, text: str, namespace: str, kind: RecordType
 async def infer_zones(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> list[StoredZone]:
     """Find the Zones with the longest domain that contains a name or address, preferring `namespace`."""
     name, zones = parse_name(text), await Reader(client, namespace).list_zones()
-    zones = [each for each in zones if _contains(each["spec"]["domainName"], text, kind)]
+    zones = [each for each in zones if _contains(each.domain, text, kind)]
     # Another tenant must not be able to attract records by declaring a Zone that is refused.
-    zones = [each for each in zones if each["metadata"]["namespace"] == namespace or not is_refused(each)] or zones
-    domains = [each["spec"]["domainName"] for each in zones]
+    zones = [each for each in zones if each.meta.namespace == namespace or not is_refused(each)] or zones
+    domains = [each.domain for each in zones]
     if not domains:
         argument = "NETWORK/PREFIX" if name.endswith(REVERSE_SUFFIXES) else "DOMAIN"
         hint = f"give the full name, set --zone, or run `dns-api zone create {argument}`"
         raise InputError("name", f"no Zone contains {name}", cli_fix=f"{hint}{await _access_hint(client)}")
-    return _prefer_own([each for each in zones if each["spec"]["domainName"] == max(domains, key=len)], namespace)
+    return _prefer_own([each for each in zones if each.domain == max(domains, key=len)], namespace)
 
 
 def _prefer_own(zones: list[StoredZone], namespace: str) -> list[StoredZone]:
-    return [each for each in zones if each["metadata"]["namespace"] == namespace] or zones
+    return [each for each in zones if each.meta.namespace == namespace] or zones
 
 
 def _contains(domain: str, text: str, kind: RecordType | None) -> bool:
@@ -437,14 +442,14 @@ def _contains(domain: str, text: str, kind: RecordType | None) -> bool:
     return is_classless or is_at_or_below(parse_name(text), domain)
 
 
-def is_refused(zone: Manifest) -> bool:
-    return (find_condition(zone, "Accepted") or {}).get("status") == "False" and not zone["status"].get("nameServers")
+def is_refused(zone: StoredZone) -> bool:
+    return (find_condition(zone.manifest, "Accepted") or {}).get("status") == "False" and not zone.status.name_servers
 
 
 def _choose(zones: list[StoredZone], namespace: str) -> StoredZone:
     zones = _prefer_own(zones, namespace)
     if len(zones) > 1:
-        names = ", ".join(format_keys([ObjectKey.parse(each) for each in zones], namespace))
+        names = ", ".join(format_keys([each.key for each in zones], namespace))
         raise InputError("zone", f"several Zones match; specify one of {names} as the zone")
     return zones[0]
 
@@ -459,16 +464,14 @@ def short_name(key: ObjectKey) -> str:
     return format_keys([key])[0]
 
 
-def record_namespace(selected: str | None, of_context: str, zone: Manifest) -> str:
+def record_namespace(selected: str | None, of_context: str, zone: StoredZone) -> str:
     """Return the namespace for a new RecordSet."""
-    return selected or (
-        zone["metadata"]["namespace"] if of_context == "default" and not is_partial(zone) else of_context
-    )
+    return selected or (zone.meta.namespace if of_context == "default" and zone.is_readable else of_context)
 
 
-def relative_name(text: str, zone: Manifest) -> OwnerName:
+def relative_name(text: str, zone: StoredZone) -> OwnerName:
     """Convert a full name, a relative name or an address to a RecordSet's `spec.name`. Raises InputError."""
-    domain = zone["spec"]["domainName"]
+    domain = zone.domain
     name = classless_name(text, domain) or parse_name(text)
     owner = relative_to(Fqdn(name), domain)
     if owner is None and (text.strip().endswith(".") or name.endswith(REVERSE_SUFFIXES)):
@@ -500,6 +503,6 @@ async def list_units(client: Client, zone: ObjectKey) -> list[Manifest]:
     return [unit for unit in listed.items if unit["spec"]["zone"]["ref"] == zone._asdict()]
 
 
-def describe_delegation(zone: Manifest) -> str:
+def describe_delegation(zone: StoredZone) -> str:
     """Return the message of a Zone's Delegated condition. It is empty if the zone has no parent Zone."""
-    return escape_line(str((find_condition(zone, AdvisoryType.DELEGATED) or {}).get("message", "")))
+    return escape_line(str((find_condition(zone.manifest, AdvisoryType.DELEGATED) or {}).get("message", "")))

@@ -22,7 +22,8 @@ from kube.errors import Forbidden
 from kube.objects import ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.reader import Reader
+from operations.read.objects import StoredZone
+from operations.read.reader import Reader, fetch_zones
 from operations.read.store import LIVE, derivation_in, list_units, summarize_status
 from operations.read.values import InputError
 
@@ -35,9 +36,9 @@ _LABELS_TERM: Final = re.compile(r"(?:^|\s)labels=")
 _KINDS: Final = {kind.lower(): kind.value for kind in SourceKind}
 
 
-def server_group_of(zone: Mapping[str, Any]) -> str:
+def server_group_of(zone: StoredZone) -> str:
     """Return the server group in a Zone's status, which is empty for the default group."""
-    return group_in(((zone.get("status") or {}).get("provider") or {}).get("data"))
+    return group_in(zone.provider_data)
 
 
 def parse_source_selector(text: str) -> dict[str, Any]:
@@ -85,14 +86,14 @@ def format_source_selector(selector: Mapping[str, Any]) -> str:
     return " ".join(terms) or ALL
 
 
-def format_sources(zone: Manifest) -> dict[str, list[str]]:
+def format_sources(zone: StoredZone) -> dict[str, list[str]]:
     """Return the entries of each of SOURCE_FIELDS as text."""
-    sources = zone["spec"].get("sources") or {}
+    sources = zone.manifest["spec"].get("sources") or {}
     texts = {name: list(map(format_source_selector, sources.get(name, ()))) for name in ("select", "fallback")}
     return texts | {"excludeNetworks": list(sources.get("excludeNetworks", ()))}
 
 
-def build_sources_patch(zone: Manifest, edits: Mapping[str, Sequence[str]]) -> Manifest:
+def build_sources_patch(zone: StoredZone, edits: Mapping[str, Sequence[str]]) -> Manifest:
     """Return the spec patch that replaces the given SOURCE_FIELDS. Raises InputError."""
     patch: dict[str, Any] = {}
     for name, texts in edits.items():
@@ -103,42 +104,40 @@ def build_sources_patch(zone: Manifest, edits: Mapping[str, Sequence[str]]) -> M
             patch[name] = (entries if name == "excludeNetworks" else list(map(parse_source_selector, entries))) or None
         except ValueError as error:
             raise InputError(name, str(error)) from error
-    remaining = (zone["spec"].get("sources") or {}) | patch
+    remaining = (zone.manifest["spec"].get("sources") or {}) | patch
     return {"sources": patch if any(remaining.values()) else None}
 
 
-async def build_include_patch(client: Client, zone: Manifest, name: str | None) -> Manifest:
+async def build_include_patch(client: Client, zone: StoredZone, name: str | None) -> Manifest:
     """Return the spec patch that includes the Zone `name`, or none. Raises InputError unless it can be included."""
     if name is None:
         return {"include": None}
-    others = [each["metadata"]["name"] for each in await list_other_views(client, zone)]
-    name = name.removeprefix(f"{zone['metadata']['namespace']}/")
+    others = [each.meta.name for each in await list_other_views(client, zone)]
+    name = name.removeprefix(f"{zone.meta.namespace}/")
     if name not in others:
         choices = f"choose one of {', '.join(others)}" if others else "create one first"
-        raise InputError(
-            "include", f"{name} is not another Zone for {zone['spec']['domainName']} in the namespace; {choices}"
-        )
+        raise InputError("include", f"{name} is not another Zone for {zone.domain} in the namespace; {choices}")
     return {"include": {"name": name}}
 
 
-async def list_other_views(client: Client, zone: Manifest) -> list[Manifest]:
+async def list_other_views(client: Client, zone: StoredZone) -> list[StoredZone]:
     """Return the other Zones that have a Zone's namespace and domain."""
-    key, domain = ObjectKey.parse(zone), zone["spec"]["domainName"]
-    zones = (await client.list(ZONES, namespace=key.namespace)).items
-    return [each for each in zones if each["spec"]["domainName"] == domain and ObjectKey.parse(each) != key]
+    key, domain = zone.key, zone.domain
+    zones = await fetch_zones(client, key.namespace)
+    return [each for each in zones if each.domain == domain and each.key != key]
 
 
-async def wait_for_included_records(client: Client, zone: Manifest, timeout_s: float) -> list[str]:
+async def wait_for_included_records(client: Client, zone: StoredZone, timeout_s: float) -> list[str]:
     """Wait until a Zone serves what it includes. Return the reasons why some records are left out.
 
     Raises CommandError after `timeout_s`.
     """
     with suppress(TimeoutError):
         async with asyncio.timeout(timeout_s):
-            while (problems := await _check_included_records(client, zone)) is None:  # noqa: ASYNC110 - polls the API
+            while (problems := await _check_included_records(client, zone.manifest)) is None:  # noqa: ASYNC110 - polls the API
                 await asyncio.sleep(POLL_INTERVAL_S)
             return problems
-    key = ObjectKey.parse(zone)
+    key = zone.key
     raise CommandError(f"the change is saved but has not taken effect; see `dns-api describe zone {key.name}`")
 
 

@@ -24,10 +24,10 @@ from operations.change.steps import WriteRecords
 from operations.output.errors import CommandError
 from operations.read.apex import is_hosted, read_apex_records
 from operations.read.classless import classless_name
-from operations.read.manifests import Manifest, class_key
+from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
-from operations.read.reader import Reader, is_partial
+from operations.read.reader import Reader
 from operations.read.routing import POLICIES, listed_values, members_of, routing_of
 from operations.read.search import Address, Network, address_of_name, networks_in, networks_of, overlaps
 from operations.read.setting import NAME_SERVERS, normalize
@@ -105,14 +105,14 @@ async def propose_renumbering(
 
     What cannot be changed is skipped, and does not stop the rest. `force` includes what a GitOps tool or key manages.
     """
-    visible = {ObjectKey.parse(each): each for each in (*await reader.list_zones(), *selected)}
-    scope = {ObjectKey.parse(each): each for each in selected} or visible
+    visible = {each.key: each for each in (*await reader.list_zones(), *selected)}
+    scope = {each.key: each for each in selected} or visible
     records = await list_records(reader.client, list(visible.values()), reader.namespace)
     planner = _Planner(reader.client, mapping, visible, records, force=force)
     for key, zone in scope.items():
         await planner.add_zone(key, zone, scope=scope)
     await planner.accept_groups(reader)
-    for key in sorted({class_key(each) for each in scope.values() if not is_partial(each)}):
+    for key in sorted({each.class_key for each in scope.values() if each.is_readable}):
         await planner.add_class(key, scope)
     return planner.build()
 
@@ -163,12 +163,12 @@ class _Planner:
             self._editors[zone, namespace] = editor
         return self._editors[zone, namespace]
 
-    async def add_zone(self, key: ObjectKey, zone: Manifest, scope: Mapping[ObjectKey, Manifest]) -> None:
+    async def add_zone(self, key: ObjectKey, zone: StoredZone, scope: Mapping[ObjectKey, StoredZone]) -> None:
         """Add the groups of one Zone. Derived records follow their sources, if those are in `scope`."""
-        domain, affects = zone["spec"]["domainName"], self._mapping.affects
-        if is_partial(zone):
+        domain, affects = zone.domain, self._mapping.affects
+        if not zone.is_readable:
             self._warnings.append(f"you cannot see other teams' records in {domain}")
-        if affects(networks_in(zone["spec"].get("secondary", {}).get("primaries", ()))):
+        if affects(networks_in(zone.primaries)):
             self._skip(f"the primaries of {domain}", "change them in the zone's settings")
         if is_generated(zone):
             for copied in await read_apex_records(self._client, zone, ()):
@@ -185,12 +185,12 @@ class _Planner:
             except CommandError as error:
                 self._skip(record, error)
 
-    def _warn_if_pointer_is_lost(self, zone: Manifest, record: Record) -> None:
+    def _warn_if_pointer_is_lost(self, zone: StoredZone, record: Record) -> None:
         address = address_of_name(record.fqdn)
         if derivation_in(record.manifest) is not REVERSE or address is None:
             return
         with suppress(CommandError):
-            if "reverse" in self._find_reverse_zone(zone, self._mapping.move(address))["spec"]:
+            if self._find_reverse_zone(zone, self._mapping.move(address)).spec.reverse is not None:
                 return
         self._warnings.append(
             f"automatic PTR records of {record.domain} go, and no reverse zone of its view creates them for the new "
@@ -222,7 +222,7 @@ class _Planner:
         if record.type is not RecordType.PTR:
             raise CommandError(f"only PTR records are moved; create it for {address} if that needs one")
         zone = self._find_reverse_zone(self._zones[record.zone_key], address)
-        editor = self._editor(ObjectKey.parse(zone), record.key.namespace)
+        editor = self._editor(zone.key, record.key.namespace)
         name, removal = relative_name(str(address), zone), Change(record, None)
         existing = editor.find_served(name, RecordType.PTR)
         if existing and is_gap_filler(existing.manifest):
@@ -235,14 +235,14 @@ class _Planner:
         fields = {each: spec[each] for each in ("ttl", "options", "disabled", *BODY_FIELDS) if each in spec}
         return [editor.put(name, RecordType.PTR, fields).with_comment(record.comment), removal]
 
-    def _find_reverse_zone(self, source: Manifest, address: Address) -> Manifest:
+    def _find_reverse_zone(self, source: StoredZone, address: Address) -> StoredZone:
         """Return the closest Zone for an address in the view of `source`, so that private names stay private."""
 
-        def view_of(zone: Manifest) -> tuple[str, str, str]:
-            return zone["metadata"]["namespace"], zone["spec"]["provider"]["name"], server_group_of(zone)
+        def view_of(zone: StoredZone) -> tuple[str, str, str]:
+            return zone.meta.namespace, zone.spec.provider.name, server_group_of(zone)
 
-        def contains(zone: Manifest) -> bool:
-            domain = zone["spec"]["domainName"]
+        def contains(zone: StoredZone) -> bool:
+            domain = zone.domain
             return bool(classless_name(str(address), domain)) or is_at_or_below(address.reverse_pointer, domain)
 
         found = [each for each in self._zones.values() if view_of(each) == view_of(source) and contains(each)]
@@ -254,7 +254,7 @@ class _Planner:
                 f"create the zone {network} and repeat this",
                 cli_fix=fix,
             )
-        zone = max(found, key=lambda each: (len(each["spec"]["domainName"]), each is source))
+        zone = max(found, key=lambda each: (len(each.domain), each is source))
         if is_generated(zone):
             raise CommandError(f"the reverse zone of {address} is a secondary zone; change it on its primary")
         return zone
@@ -282,10 +282,10 @@ class _Planner:
         except CommandError as error:
             return str(error)
 
-    async def add_class(self, key: ObjectKey, scope: Mapping[ObjectKey, Manifest]) -> None:
+    async def add_class(self, key: ObjectKey, scope: Mapping[ObjectKey, StoredZone]) -> None:
         """Add the name server addresses of one ZoneClass, and report its other settings that have an old address."""
-        users = {name: each for name, each in self._zones.items() if not is_partial(each) and class_key(each) == key}
-        subject = f"the settings of {', '.join(each['spec']['domainName'] for each in users.values())}"
+        users = {name: each for name, each in self._zones.items() if each.is_readable and each.class_key == key}
+        subject = f"the settings of {', '.join(each.domain for each in users.values())}"
         try:
             zone_class = await self._client.get(ZONE_CLASSES, **key._asdict())
         except (Forbidden, NotFound):

@@ -55,15 +55,15 @@ class Approve(Step):
         return problems or await wait_for_changes(client, self.writes, timeout_s)
 
 
-def guard_hash(zone: Manifest) -> str:
+def guard_hash(zone: StoredZone) -> str:
     """Return the hash of the change that awaits confirmation, if any."""
-    blocked = StoredZone.parse(zone).status.blocked_change
+    blocked = zone.status.blocked_change
     return blocked.confirmation if blocked is not None else ""
 
 
-def guard_reason(zone: Manifest) -> str:
+def guard_reason(zone: StoredZone) -> str:
     """Return why a change is blocked, without the instructions for kubectl."""
-    blocked = StoredZone.parse(zone).status.blocked_change
+    blocked = zone.status.blocked_change
     return blocked.message if blocked is not None else ""
 
 
@@ -75,13 +75,13 @@ async def propose_approval(client: Client, zone: StoredZone, records: Sequence[R
         return Proposal(notes=[f"no change to {zone.domain} needs confirmation"])
     published = {}
     with suppress(Forbidden):
-        for unit in (await client.list(ZONE_UNITS, namespace=zone["metadata"]["namespace"])).items:
+        for unit in (await client.list(ZONE_UNITS, namespace=zone.meta.namespace)).items:
             for item in unit["spec"].get("recordSets", ()):
                 published[item["recordSetNamespace"], item["recordSetName"]] = item
     blocked, writes = [], []
     for each in records:
         item, accepted = published.get(each.key), find_condition(each.manifest, "Accepted") or {}
-        is_outdated = item and item["observedGeneration"] != each.manifest["metadata"]["generation"]
+        is_outdated = item and item["observedGeneration"] != each.meta.generation
         declared = format_content(each.type, each.manifest["spec"])
         if each.status == "Deleting":
             blocked.append(Row(each.fqdn, each.type, declared, []))
@@ -99,6 +99,7 @@ async def propose_approval(client: Client, zone: StoredZone, records: Sequence[R
 def _is_released(approved: str, zone: Manifest | None) -> WaitState:
     if zone is None:  # The change was its deletion.
         return WaitState(True)
-    if guard_hash(zone) not in ("", approved):
+    pending = guard_hash(StoredZone.parse(zone))
+    if pending not in ("", approved):
         return WaitState(False, "another change needs confirmation; review it too", terminal=True)
-    return WaitState(not guard_hash(zone), "the manager has not seen the confirmation")
+    return WaitState(not pending, "the manager has not seen the confirmation")

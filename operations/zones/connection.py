@@ -20,7 +20,8 @@ from operations.change.builder import DEDICATED_ANNOTATION
 from operations.output.errors import CommandError
 from operations.read.conditions import ConditionGoal
 from operations.read.connection import RFC2136, RFC2136_IDENTITIES
-from operations.read.manifests import Manifest, class_key
+from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.read.store import summarize_status
 from operations.read.tracking import choose_owner_id, track_ownership
 from operations.read.waiting import wait_for
@@ -79,9 +80,9 @@ async def build_connected_class(client: Client, key: ObjectKey, domain: str, con
     return build_generated(ZONE_CLASSES, key, domain, spec=spec)
 
 
-async def store_connection(client: Client, zone: Manifest, connection: ServerConnection, *, dry_run: bool) -> None:
+async def store_connection(client: Client, zone: StoredZone, connection: ServerConnection, *, dry_run: bool) -> None:
     """Write the Secret and the identity for the ZoneClass of a connected Zone. Raises CommandError or KubeError."""
-    key, domain = class_key(zone), zone["spec"]["domainName"]
+    key, domain = zone.class_key, zone.domain
     await store_generated(client, SECRETS, build_secret(key, domain, connection.key), dry_run=dry_run)
     spec = {"server": connection.address, "tsig": _build_tsig(key, connection.key)}
     identity = build_generated(RFC2136_IDENTITIES, key, domain, spec=spec)
@@ -96,10 +97,10 @@ def _build_tsig(identity: ObjectKey, key: PrimaryKey) -> Manifest:
 
 
 async def change_connection(
-    client: Client, zone: Manifest, address: str | None, key: PrimaryKey | None, *, dry_run: bool
+    client: Client, zone: StoredZone, address: str | None, key: PrimaryKey | None, *, dry_run: bool
 ) -> str:
     """Replace a connected zone's server, its key or both, and return the server. Raises CommandError or KubeError."""
-    name, domain = class_key(zone), zone["spec"]["domainName"]
+    name, domain = zone.class_key, zone.domain
     zone_class = await client.get(ZONE_CLASSES, **name._asdict())
     if zone_class["metadata"].get("annotations", {}).get(DEDICATED_ANNOTATION) != domain:
         identity = zone_class["spec"]["identityRef"]["name"]
@@ -118,19 +119,19 @@ async def change_connection(
     return str(spec["server"])
 
 
-async def delete_connection(client: Client, zone: Manifest) -> None:
+async def delete_connection(client: Client, zone: StoredZone) -> None:
     """Delete the identity and the Secret that were generated for a Zone. Its ZoneClass must be gone."""
     if uses_own_server(zone):
-        key, domain = class_key(zone), zone["spec"]["domainName"]
+        key, domain = zone.class_key, zone.domain
         await delete_generated(client, RFC2136_IDENTITIES, key, domain)
         await delete_generated(client, SECRETS, secret_key_of(key), domain)
 
 
-def uses_own_server(zone: Manifest) -> bool:
+def uses_own_server(zone: StoredZone) -> bool:
     """Return whether a Zone is published through the RFC 2136 provider."""
-    return bool(zone["spec"]["provider"]["name"] == RFC2136.name)
+    return bool(zone.spec.provider.name == RFC2136.name)
 
 
-def is_turned_away(zone: Manifest) -> bool:
+def is_turned_away(zone: StoredZone) -> bool:
     """Return whether the server of a Zone is unreachable, refuses the key or does not have the zone."""
-    return uses_own_server(zone) and summarize_status(zone) in _TURNED_AWAY
+    return uses_own_server(zone) and summarize_status(zone.manifest) in _TURNED_AWAY

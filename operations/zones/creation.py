@@ -8,13 +8,13 @@ from functools import partial
 
 from controllers.api.group import ZONES
 from kube.client import Client
-from kube.objects import ObjectKey
 from operations.change.proposal import Effect, Fate, Step, Wait, WriteContext
 from operations.change.records import Change, is_served
 from operations.change.waiting import wait_error
 from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_required
+from operations.read.reader import fetch_zone
 from operations.read.store import format_keys, is_rejected
 from operations.read.waiting import wait_for
 from operations.zones.connection import is_turned_away
@@ -82,10 +82,10 @@ class CreateZone(Step):
             return None
         return partial(self._wait, context.client, zone)
 
-    async def _wait(self, client: Client, zone: Manifest, timeout_s: float) -> None:
+    async def _wait(self, client: Client, zone: StoredZone, timeout_s: float) -> None:
         if self.request.primaries:
             await wait_for_new_zone(client, zone, has_tried_transfer, timeout_s)
-            await wait_for_transfer(client, StoredZone.parse(zone), timeout_s)
+            await wait_for_transfer(client, zone, timeout_s)
             return
         await wait_for_new_zone(client, zone, is_signed if self.request.dnssec else is_served, timeout_s)
         if self.zone.spec.delegation is not None:  # The zone is usable without it, and its status shows a problem.
@@ -102,20 +102,20 @@ def _is_accepted(zone: Manifest | None) -> WaitState:
 
 
 async def wait_for_new_zone(
-    client: Client, zone: Manifest, check: Callable[[Manifest | None], WaitState], timeout_s: float
-) -> Manifest:
+    client: Client, zone: StoredZone, check: Callable[[Manifest | None], WaitState], timeout_s: float
+) -> StoredZone:
     """Return the Zone once it passes `check`. Raises CommandError otherwise, after deleting it if it was rejected."""
 
     def check_unless_turned_away(obj: Manifest | None) -> WaitState:
-        return replace(is_served(obj), terminal=True) if obj and is_turned_away(obj) else check(obj)
+        return replace(is_served(obj), terminal=True) if obj and is_turned_away(StoredZone.parse(obj)) else check(obj)
 
-    problems = await wait_for(client, ZONES, [zone], check_unless_turned_away, timeout_s)
-    zone = await client.get(ZONES, **ObjectKey.parse(zone)._asdict())
+    problems = await wait_for(client, ZONES, [zone.manifest], check_unless_turned_away, timeout_s)
+    zone = await fetch_zone(client, zone.key)
     if not problems:
         return zone
-    is_discarded = is_rejected(zone) or is_turned_away(zone)
+    is_discarded = is_rejected(zone.manifest) or is_turned_away(zone)
     if is_discarded:
         # There is nothing to undelete, and a copy would keep the TSIG key.
-        await delete_zone(client, Deletion(StoredZone.parse(zone), unsaved=[zone["metadata"]["namespace"]]))
+        await delete_zone(client, Deletion(zone, unsaved=[zone.meta.namespace]))
         problems += await finish_deletion(client, zone, timeout_s)
     raise wait_error(problems, discarded=is_discarded)

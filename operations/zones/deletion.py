@@ -29,7 +29,7 @@ from operations.read.glue import read_zone_class, retains_records
 from operations.read.identity import has_role
 from operations.read.location import describe_location, provider_of
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.objects import StoredZone, parse_each
+from operations.read.objects import StoredZone
 from operations.read.reader import Reader, is_partial
 from operations.read.store import (
     Owner,
@@ -81,7 +81,7 @@ class Deletion(Step):
     def undo_note(self) -> str:
         if self.is_saved_by_server:
             return f"Only the server's owner can undelete it, for {RETENTION.days} days."
-        if self.zone["metadata"]["namespace"] in self.unsaved:
+        if self.zone.meta.namespace in self.unsaved:
             return "This cannot be undone, because you cannot create the Secret for a copy."
         exception = f", except for the records of {', '.join(self.unsaved)}" if self.unsaved else ""
         return f"You can undelete it for {RETENTION.days} days{exception}."
@@ -116,18 +116,18 @@ class Deletion(Step):
 
     @property
     def needs_confirmation(self) -> bool:
-        return bool(self.records or self.leaves_delegation or self.zone["spec"].get("catalog"))
+        return bool(self.records or self.leaves_delegation or self.zone.spec.catalog)
 
     @property
     def subject(self) -> str:
-        view = f" ({ObjectKey.parse(self.zone)})" if self.has_other_views else ""
-        return f"zone {self.zone['spec']['domainName']}{view}"
+        view = f" ({self.zone.key})" if self.has_other_views else ""
+        return f"zone {self.zone.domain}{view}"
 
     @property
     def owners(self) -> list[tuple[str, Owner]]:
         """What manages the Zone or its records, each with the name of the managed object."""
         records = [each for each in self.own_records if not self._is_refused_guest(each)]
-        found = [(self.subject, find_owner(self.zone)), *((str(each), each.owner) for each in records)]
+        found = [(self.subject, find_owner(self.zone.manifest)), *((str(each), each.owner) for each in records)]
         owners = [(label, owner) for label, owner in found if owner]
         if self.keeps_records:
             return owners
@@ -144,7 +144,7 @@ class Deletion(Step):
         """
         accepted = find_condition(record.manifest, "Accepted") or {}
         programmed = find_condition(record.manifest, "Programmed") or {}
-        is_guest = record.key.namespace != self.zone["metadata"]["namespace"]
+        is_guest = record.key.namespace != self.zone.meta.namespace
         return is_guest and accepted.get("status") == "False" and programmed.get("status") != "True"
 
     @property
@@ -174,7 +174,7 @@ async def propose_deletion(
     """Propose one `Deletion`. Raises CommandError if something else manages a part of it, unless `force` is set."""
     views: list[StoredZone] = []
     with suppress(Forbidden):
-        views = parse_each(StoredZone.parse, await list_other_views(client, zone))
+        views = await list_other_views(client, zone)
     unsaved = await find_unsaved_namespaces(client, zone, records)
     is_saved_by_server = bool(unsaved) and await has_role(client)
     withdrawals = await _list_withdrawals(client, zone)
@@ -199,11 +199,11 @@ async def propose_deletion(
 
 def _find_dependents(zone: StoredZone, views: Sequence[StoredZone], keys: Sequence[ObjectKey]) -> Iterator[str]:
     """Yield a warning for everything that relies on a zone and outlives it."""
-    if owner := find_owner(zone):
+    if owner := find_owner(zone.manifest):
         yield describe_override(f"zone {zone.domain}", owner)
     if zone.spec.catalog:
         yield "the zones that this catalog lists lose its transfer rules, so secondaries may stop serving them"
-    if dnssec_status(zone).get("ds"):
+    if dnssec_status(zone.manifest).get("ds"):
         yield "the zone is signed; if other servers take it over, first remove its DS records from the parent"
     for key in keys:
         yield f"the update key {key} is kept, and works again if you create the zone again"
@@ -219,12 +219,12 @@ async def _list_keys(client: Client, zone: StoredZone) -> list[ObjectKey]:
     return []
 
 
-async def _list_withdrawals(client: Client, zone: Manifest) -> list[ObjectKey]:
+async def _list_withdrawals(client: Client, zone: StoredZone) -> list[ObjectKey]:
     """Return a Zone's accepted RecordWithdrawals that the user can read. Anyone can create one that is not accepted."""
     listed: list[Manifest] = []
     with suppress(Forbidden, ResourceNotServed):
-        listed = await Reader(client, zone["metadata"]["namespace"]).list_visible(RECORD_WITHDRAWALS)
-    own = (each for each in listed if zone_ref_key(each) == ObjectKey.parse(zone))
+        listed = await Reader(client, zone.meta.namespace).list_visible(RECORD_WITHDRAWALS)
+    own = (each for each in listed if zone_ref_key(each) == zone.key)
     accepted = (each for each in own if (find_condition(each, "Accepted") or {}).get("status") == "True")
     return sorted(map(ObjectKey.parse, accepted))
 
@@ -240,7 +240,7 @@ def _find_delegation_warnings(deletion: Deletion) -> Iterator[str]:
             yield f"the delegation of the child zone {each.fqdn} is no longer maintained"
 
 
-async def describe_effect(client: Client, zone: Manifest, zone_class: ZoneClass | None, *, keep_records: bool) -> str:
+async def describe_effect(client: Client, zone: StoredZone, zone_class: ZoneClass | None, *, keep_records: bool) -> str:
     """Return a sentence that says where records disappear or stay when a Zone is deleted.
 
     Raises CommandError if the records are to stay, but the provider does not promise that.
@@ -259,8 +259,8 @@ async def describe_effect(client: Client, zone: Manifest, zone_class: ZoneClass 
     return f"The records will be erased from {location}, including those that were imported from there."
 
 
-async def _require_keep_records(client: Client, zone: Manifest) -> None:
-    name = zone["spec"]["provider"]["name"]
+async def _require_keep_records(client: Client, zone: StoredZone) -> None:
+    name = zone.spec.provider.name
     try:
         provider = parse_provider(await client.get(PROVIDERS, name=name))
     except (Forbidden, NotFound, ResourceNotServed):
@@ -272,24 +272,24 @@ async def _require_keep_records(client: Client, zone: Manifest) -> None:
         )
 
 
-async def release_zone(client: Client, zone: Manifest, timeout_s: float) -> None:
+async def release_zone(client: Client, zone: StoredZone, timeout_s: float) -> None:
     """Delete a Zone, leave its records at the provider, and wait until it is gone. Raises CommandError on timeout."""
     await annotate_zone(client, zone, KEEP_RECORDS)
     with suppress(NotFound):
-        await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), uid=zone["metadata"]["uid"])
+        await client.delete(ZONES, **zone.key._asdict(), uid=zone.meta.uid)
     # Watches of different kinds are not ordered. A RecordSet that is deleted any earlier could still lose its records.
-    if problems := await wait_for(client, ZONES, [zone], DeletionGoal().evaluate, timeout_s):
+    if problems := await wait_for(client, ZONES, [zone.manifest], DeletionGoal().evaluate, timeout_s):
         raise CommandError(f"the zone is not released yet; repeat the command\n  {problems[0]}")
 
 
-async def _is_retained(client: Client, zone: Manifest, *, keep_records: bool) -> bool:
+async def _is_retained(client: Client, zone: StoredZone, *, keep_records: bool) -> bool:
     """Return whether the provider will still have the records."""
     return not is_hosted(zone) and (keep_records or retains_records(await read_zone_class(client, zone)))
 
 
-async def save_before_deletion(client: Client, zone: Manifest) -> None:
+async def save_before_deletion(client: Client, zone: StoredZone) -> None:
     """Store the copy for `zone undelete` on behalf of a user who cannot. Raises KubeError."""
-    metadata = zone["metadata"]
+    metadata = zone.manifest["metadata"]
     keep_records = metadata.get("annotations", {}).get(KEEP_RECORDS) == metadata["uid"]
     records = await list_records(client, [zone], metadata["namespace"])
     await save_zone(
@@ -307,7 +307,7 @@ async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = REL
     if deletion.keeps_records:
         await release_zone(client, zone, timeout_s)
     else:
-        await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), uid=zone["metadata"]["uid"])
+        await client.delete(ZONES, **zone.key._asdict(), uid=zone.meta.uid)
         if deletion.records:  # The user asked for their deletion, so deletion protection needs no second confirmation.
             await annotate_zone(client, zone, CONFIRM_CHANGE)
     for each in deletion.own_records:
@@ -317,15 +317,15 @@ async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = REL
     # A released Zone can be gone before the manager has deleted the RecordSets of sources. It then leaves them waiting.
     for each in (*delegations, *deletion.generated_records):
         with suppress(Conflict, Forbidden, NotFound):
-            await client.delete(RECORD_SETS, **each.key._asdict(), uid=each.manifest["metadata"].get("uid"))
+            await client.delete(RECORD_SETS, **each.key._asdict(), uid=each.meta.uid or None)
     if deletion.keeps_records:  # The Zone is gone already, so waiting for it would not cover them.
         deleted = [each.manifest for each in deletion.own_records]
         await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
 
 
-async def finish_deletion(client: Client, zone: Manifest, timeout_s: float) -> list[str]:
+async def finish_deletion(client: Client, zone: StoredZone, timeout_s: float) -> list[str]:
     """Wait until a Zone is gone, and then delete the class that was generated for it. Returns what prevents that."""
-    problems = await wait_for(client, ZONES, [zone], DeletionGoal().evaluate, timeout_s)
+    problems = await wait_for(client, ZONES, [zone.manifest], DeletionGoal().evaluate, timeout_s)
     if not problems:
         await delete_dedicated_class(client, zone)
     return problems

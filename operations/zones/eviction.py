@@ -14,7 +14,6 @@ from controllers.api.zone_history import content_of
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from kube.client import Client
 from kube.errors import Conflict
-from kube.objects import ObjectKey
 from operations.change.diff import Section, compare_changes
 from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from operations.change.records import Change
@@ -32,11 +31,11 @@ _WRITE_ATTEMPTS: Final = 5
 _NAMESPACE: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 
 
-def parse_eviction(zone: Manifest, namespace: str, name: str | None, record_type: str | None) -> Eviction:
+def parse_eviction(zone: StoredZone, namespace: str, name: str | None, record_type: str | None) -> Eviction:
     """Build an entry from user input. Without a name or type, it covers all. Raises InputError."""
     if not _NAMESPACE.fullmatch(namespace):
         raise InputError("namespace", f"{namespace!r} is not the name of a namespace")
-    if namespace == zone["metadata"]["namespace"]:
+    if namespace == zone.meta.namespace:
         raise InputError("namespace", f"{namespace} is the Zone's own namespace; delete its records instead")
     return Eviction(
         namespace=namespace,
@@ -45,8 +44,8 @@ def parse_eviction(zone: Manifest, namespace: str, name: str | None, record_type
     )
 
 
-def evictions_of(zone: Manifest) -> list[Eviction]:
-    return [Eviction.model_validate(each) for each in zone["spec"].get("evictions", ())]
+def evictions_of(zone: StoredZone) -> list[Eviction]:
+    return list(zone.spec.evictions or ())
 
 
 def describe_eviction(entry: Eviction) -> str:
@@ -100,9 +99,9 @@ async def propose_eviction(client: Client, zone: StoredZone, entry: Eviction, *,
     return Proposal([step], title=f"Evict {subject}", scope=subject)
 
 
-async def find_evicted(client: Client, zone: Manifest, entry: Eviction) -> list[UnitRecordSet]:
+async def find_evicted(client: Client, zone: StoredZone, entry: Eviction) -> list[UnitRecordSet]:
     """Return the published record sets that an eviction would delete. Raises KubeError."""
-    key = ObjectKey.parse(zone)
+    key = zone.key
     evicted = []
     for unit in await list_units(client, key):
         for item in ZoneUnitSpec.model_validate(unit["spec"]).record_sets:
@@ -112,12 +111,12 @@ async def find_evicted(client: Client, zone: Manifest, entry: Eviction) -> list[
     return sorted(evicted, key=lambda item: (item.name, item.type))
 
 
-async def set_eviction(client: Client, zone: Manifest, entry: Eviction, *, active: bool) -> Manifest:
+async def set_eviction(client: Client, zone: StoredZone, entry: Eviction, *, active: bool) -> Manifest:
     """Add or remove an entry of `spec.evictions`, and return the stored Zone. Raises KubeError or CommandError."""
-    key = ObjectKey.parse(zone)
+    key = zone.key
     for _ in range(_WRITE_ATTEMPTS):
         stored = await client.get(ZONES, **key._asdict())
-        entries = evictions_of(stored)
+        entries = evictions_of(StoredZone.parse(stored))
         if (entry in entries) == active:
             return stored
         entries = [*entries, entry] if active else [each for each in entries if each != entry]
@@ -130,14 +129,14 @@ async def set_eviction(client: Client, zone: Manifest, entry: Eviction, *, activ
             stored = await client.patch_merge(ZONES, patch, **key._asdict(), field_manager=FIELD_MANAGER)
         except Conflict:
             continue
-        if active and entry not in evictions_of(stored):
+        if active and entry not in evictions_of(StoredZone.parse(stored)):
             raise CommandError("the API server discarded spec.evictions; upgrade the CRDs and the manager")
         return stored
     raise CommandError(f"Zone {key} keeps changing; try again")
 
 
 async def wait_until_evicted(
-    client: Client, zone: Manifest, items: Sequence[UnitRecordSet], timeout_s: float
+    client: Client, zone: StoredZone, items: Sequence[UnitRecordSet], timeout_s: float
 ) -> list[str]:
     """Wait until the provider has deleted `items`, and return a message for each ZoneUnit that still has some."""
     keys = {item.key for item in items}
@@ -147,4 +146,4 @@ async def wait_until_evicted(
         remaining = keys.intersection((each["recordSetNamespace"], each["recordSetName"]) for each in listed)
         return WaitState(not remaining, f"the provider has not deleted {len(remaining)} of the record sets yet")
 
-    return await wait_for(client, ZONE_UNITS, await list_units(client, ObjectKey.parse(zone)), is_clear, timeout_s)
+    return await wait_for(client, ZONE_UNITS, await list_units(client, zone.key), is_clear, timeout_s)

@@ -208,11 +208,11 @@ async def _find_rejections(reader: Reader, changes: Sequence[Change]) -> dict[Ob
     return {key: text for key, text in prediction.rejections.items() if key in written}
 
 
-def _select_revision(history: History, zone: Manifest, requested: int | None) -> int:
+def _select_revision(history: History, zone: StoredZone, requested: int | None) -> int:
     """Return the revision to restore. Raises CommandError if the history cannot reach it."""
     if requested is not None:
         revision = requested
-    elif guard_message(zone):
+    elif guard_message(zone.manifest):
         revision = history.latest  # The blocked changes have no revision yet.
     else:
         revision = max(history.latest - 1, 0)
@@ -220,7 +220,7 @@ def _select_revision(history: History, zone: Manifest, requested: int | None) ->
         return revision
     problem = "does not exist" if revision > history.latest else "is out of reach because later changes are not stored"
     choices = f"choose one from {history.earliest} to {history.latest}"
-    raise CommandError(f"revision {revision} of Zone {ObjectKey.parse(zone)} {problem}; {choices}")
+    raise CommandError(f"revision {revision} of Zone {zone.key} {problem}; {choices}")
 
 
 async def _list_record_sets(client: Client, namespaces: set[str]) -> tuple[dict[ObjectKey, Manifest], set[str]]:

@@ -31,8 +31,8 @@ from operations.read.connection import RFC2136
 from operations.read.glue import read_zone_class
 from operations.read.identity import has_role
 from operations.read.installation import NAME_SERVER_LABEL, find_up_address
-from operations.read.manifests import Manifest, class_key
-from operations.read.objects import StoredZone
+from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone, parse_each, parse_required
 from operations.read.reader import Reader, fetch_zones
 from operations.read.setting import NAME_SERVERS, edit_spec, validate_hosted
 from operations.read.store import choose_zone
@@ -126,10 +126,10 @@ async def find_zone(
     if name:
         return _find_named_zone(zones, name, domain)
     matches = [each for each in zones if each.domain == domain and server_group in ("", server_group_of(each))]
-    if not destructive and any(each["metadata"]["name"] == domain for each in matches):
+    if not destructive and any(each.meta.name == domain for each in matches):
         return choose_zone(matches, domain, namespace)
     if len(matches) > 1:
-        names = ", ".join(each["metadata"]["name"] for each in matches)
+        names = ", ".join(each.meta.name for each in matches)
         raise CommandError(
             f"several Zones have the domain {domain}", f"choose one of {names}", cli_fix=f"set --name to one of {names}"
         )
@@ -152,12 +152,12 @@ async def read_future_group(client: Client, zone: StoredZone, new_classes: Seque
     return group_of_class(await read_zone_class(client, zone))
 
 
-def is_requested_zone(zone: Manifest, request: ZoneRequest) -> bool:
+def is_requested_zone(zone: StoredZone, request: ZoneRequest) -> bool:
     """Return whether a request repeats an existing Zone. A name or a server group asks for another view of a domain."""
-    if (zone["metadata"]["namespace"], zone["spec"]["domainName"]) != (request.namespace, request.domain):
+    if (zone.meta.namespace, zone.domain) != (request.namespace, request.domain):
         return False
     if request.name:
-        return bool(zone["metadata"]["name"] == request.name)
+        return bool(zone.meta.name == request.name)
     return server_group_of(zone) == request.server_group
 
 
@@ -177,7 +177,7 @@ async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
         if not request.zone_class:
             raise
         return _build_with_unreadable_class(request)
-    classes = list(map(parse_zone_class, listed))
+    classes = parse_each(parse_zone_class, listed)
 
     chosen = _choose_class(request, await _find_candidates(client, request, classes))
     if chosen is None:
@@ -280,7 +280,7 @@ async def _build_with_imported_class(client: Client, request: ZoneRequest) -> li
     parameters = dict(request.apex.parameters)
     if not parameters["nameServers"]:
         classes = (await client.list(ZONE_CLASSES, namespace=request.namespace)).items
-        parameters["nameServers"] = await _default_name_servers(client, request, list(map(parse_zone_class, classes)))
+        parameters["nameServers"] = await _default_name_servers(client, request, parse_each(parse_zone_class, classes))
     manifests = _build(request, request.class_key, request.provider or BINDING.provider, parameters)
     try:
         await client.get(ZONE_CLASSES, **request.class_key._asdict())
@@ -475,10 +475,11 @@ async def _added_name_servers(client: Client, classes: Sequence[ZoneClass], grou
 
 async def create_zone(
     client: Client, manifests: Sequence[Manifest], connection: ServerConnection | None = None, *, dry_run: bool = False
-) -> Manifest:
+) -> StoredZone:
     """Create the result of `build_zone` and return the stored Zone. `connection` is that of the request. Raises CommandError."""
-    *classes, zone = manifests
-    if problem := (await read_switches(client)).explain(provider_switch(zone["spec"]["provider"]["name"])):
+    *classes, manifest = manifests
+    zone = parse_required(StoredZone.parse, manifest)
+    if problem := (await read_switches(client)).explain(provider_switch(zone.spec.provider.name)):
         raise CommandError(problem)
     async with AsyncExitStack() as on_failure:
         if connection:
@@ -490,32 +491,33 @@ async def create_zone(
             await client.create(ZONE_CLASSES, each, dry_run=dry_run)
             if not dry_run:
                 on_failure.push_async_callback(delete_dedicated_class, client, zone)
-        created = await client.create(ZONES, zone, dry_run=dry_run)
+        created = await client.create(ZONES, manifest, dry_run=dry_run)
         on_failure.pop_all()
-    return created
+    return StoredZone.parse(created)
 
 
-async def zones_of_class(client: Client, zone_class: Manifest) -> list[Manifest]:
+async def zones_of_class(client: Client, zone_class: Manifest) -> list[StoredZone]:
     """Return every Zone that uses a class. Raises Forbidden if the user cannot see all of them."""
-    parsed = parse_zone_class(zone_class)
+    parsed = parse_required(parse_zone_class, zone_class)
     scope = parsed.meta.namespace if parsed.spec.allowed_zones.namespaces.from_ == "Same" else ""
-    return [each for each in (await client.list(ZONES, namespace=scope)).items if class_key(each) == parsed.key]
+    return [each for each in await fetch_zones(client, scope) if each.class_key == parsed.key]
 
 
-async def delete_dedicated_class(client: Client, zone: Manifest) -> None:
+async def delete_dedicated_class(client: Client, zone: StoredZone) -> None:
     """Delete the ZoneClass that was generated for a Zone, once nothing uses it, and the generated credentials."""
     await delete_generated_secret(client, zone)
     with suppress(NotFound, Forbidden):
-        key = class_key(zone)
+        key = zone.class_key
         found = await client.get(ZONE_CLASSES, namespace=key.namespace, name=key.name)
-        dedicated = is_dedicated(parse_zone_class(found), zone["spec"]["domainName"])
+        dedicated = is_dedicated(parse_zone_class(found), zone.domain)
         if dedicated and not await zones_of_class(client, found):
             await client.delete(ZONE_CLASSES, namespace=key.namespace, name=key.name, uid=found["metadata"]["uid"])
             await delete_connection(client, zone)
 
 
-async def delete_generated_secret(client: Client, zone: Manifest) -> None:
+async def delete_generated_secret(client: Client, zone: StoredZone) -> None:
     """Delete the TSIG key of a secondary zone, unless the user made its Secret."""
-    key = secret_key_of(ObjectKey.parse(zone))
-    if zone["spec"].get("secondary", {}).get("tsigSecretRef", {}).get("name") == key.name:
-        await delete_generated(client, SECRETS, key, zone["spec"]["domainName"])
+    key = secret_key_of(zone.key)
+    reference = zone.spec.secondary.tsig_secret_ref if zone.spec.secondary else None
+    if reference is not None and reference.name == key.name:
+        await delete_generated(client, SECRETS, key, zone.domain)

@@ -13,7 +13,6 @@ from controllers.api.group import ZONES
 from controllers.api.zone import MAX_DELEGATION_TTL_S
 from kube.client import Client
 from kube.errors import Forbidden
-from kube.objects import ObjectKey
 from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
 from operations.output.errors import CommandError
@@ -23,7 +22,7 @@ from operations.read.location import provider_of
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
-from operations.read.reader import Reader, is_partial
+from operations.read.reader import Reader
 from operations.read.setting import DEFAULT, parse_seconds
 from operations.read.store import describe_delegation
 from operations.read.values import InputError
@@ -39,26 +38,27 @@ async def with_delegation(client: Client, manifests: Sequence[Manifest], wanted:
     """Make the new Zone at the end of `manifests` ask for a delegation. None asks only if a parent Zone can give one."""
     *classes, zone = manifests
     if wanted is None:
-        wanted = not is_generated(zone) and await _has_parent(client, zone, classes)
+        new = StoredZone.parse(zone)
+        wanted = not is_generated(new) and await _has_parent(client, new, classes)
     return [*classes, zone | {"spec": zone["spec"] | {"delegation": {}}} if wanted else zone]
 
 
-async def _has_parent(client: Client, zone: Manifest, new_classes: Sequence[Manifest]) -> bool:
+async def _has_parent(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> bool:
     """Return whether the nearest parent in the zone's view is one that dns-api writes to.
 
     Its grants need no check. Without one, only a hand-written delegation gets the Zone accepted, and that stays.
     """
     zones: list[StoredZone] = []
     with suppress(Forbidden):
-        zones = await Reader(client, zone["metadata"]["namespace"]).list_zones()
-    above = ancestors(zone["spec"]["domainName"])
-    enclosing = [each for each in zones if each["spec"]["domainName"] in above]
+        zones = await Reader(client, zone.meta.namespace).list_zones()
+    above = ancestors(zone.domain)
+    enclosing = [each for each in zones if each.domain in above]
     if not enclosing:
         return False
-    group = await read_future_group(client, StoredZone.parse(zone), new_classes)
-    in_view = [each for each in enclosing if not group or is_partial(each) or server_group_of(each) == group]
-    nearest = max((each["spec"]["domainName"] for each in in_view), key=len, default=None)
-    for parent in (each for each in in_view if each["spec"]["domainName"] == nearest):
+    group = await read_future_group(client, zone, new_classes)
+    in_view = [each for each in enclosing if not group or not each.is_readable or server_group_of(each) == group]
+    nearest = max((each.domain for each in in_view), key=len, default=None)
+    for parent in (each for each in in_view if each.domain == nearest):
         is_written = not is_generated(parent) and provider_of(parent) != "external"
         if is_written and not retains_records(await read_zone_class(client, parent)):
             return True
@@ -78,12 +78,12 @@ async def propose_delegation(
     return step.propose([f"The NS, glue and DS records of {zone.domain} will be maintained in its parent zone."])
 
 
-def build_delegation_patch(zone: Manifest, *, enabled: bool | None, ttl: str | None) -> Manifest:
+def build_delegation_patch(zone: StoredZone, *, enabled: bool | None, ttl: str | None) -> Manifest:
     """Return the spec patch for a Zone. None leaves a setting as it is. Raises InputError."""
-    domain = zone["spec"]["domainName"]
-    if zone["spec"].get("catalog"):
+    domain = zone.domain
+    if zone.spec.catalog:
         raise InputError("delegation", f"{domain} is a catalog zone, which is never delegated")
-    if not (enabled or (enabled is None and "delegation" in zone["spec"])):
+    if not (enabled or (enabled is None and zone.spec.delegation is not None)):
         if ttl:
             raise InputError(TTL_FIELD, f"{domain} is not delegated automatically; turn that on to set its TTL")
         return {"delegation": None}
@@ -102,51 +102,56 @@ def _parse_ttl(text: str) -> int | None:
     return ttl_s
 
 
-def is_delegated_by_hand(zone: Manifest) -> bool:
-    return (find_condition(zone, AdvisoryType.DELEGATED) or {}).get("reason") == Reason.MANUALLY_DELEGATED
+def is_delegated_by_hand(zone: StoredZone) -> bool:
+    return (find_condition(zone.manifest, AdvisoryType.DELEGATED) or {}).get("reason") == Reason.MANUALLY_DELEGATED
 
 
-def has_automatic_delegation(zone: Manifest) -> bool:
+def has_automatic_delegation(zone: StoredZone) -> bool:
     """Return whether resolvers may have a delegation that dns-api generated for a Zone."""
-    return DELEGATION_FINALIZER in zone["metadata"].get("finalizers", ())
+    return DELEGATION_FINALIZER in zone.meta.finalizers
 
 
-def removal_wait_s(zone: Manifest) -> int:
+def removal_wait_s(zone: StoredZone) -> int:
     """Return how long resolvers can use a Zone's automatic delegation after its removal, or 0 if it has none."""
-    return read_delegation_ttl_s(zone["metadata"].get("annotations") or {}) if has_automatic_delegation(zone) else 0
+    return read_delegation_ttl_s(zone.meta.annotations) if has_automatic_delegation(zone) else 0
 
 
-async def wait_for_delegation(client: Client, zone: Manifest, timeout_s: float) -> list[str]:
+async def wait_for_delegation(client: Client, zone: StoredZone, timeout_s: float) -> list[str]:
     """Wait until the parent delegates to a Zone. Returns a message if it does not."""
 
     def check(obj: Manifest | None) -> WaitState:
         found = find_condition(obj or {}, AdvisoryType.DELEGATED)
         if obj is None or found is None or not is_current(obj, found):
             return WaitState(False, "the manager has not reported on its delegation", terminal=obj is None)
-        return WaitState(found["status"] == "True", describe_delegation(obj), terminal=found["status"] == "False")
+        return WaitState(
+            found["status"] == "True", describe_delegation(StoredZone.parse(obj)), terminal=found["status"] == "False"
+        )
 
-    return await wait_for(client, ZONES, [zone], check, timeout_s)
+    return await wait_for(client, ZONES, [zone.manifest], check, timeout_s)
 
 
-async def hand_over_delegation(client: Client, old: Manifest, new: Manifest, timeout_s: float) -> None:
+async def hand_over_delegation(client: Client, old: StoredZone, new: StoredZone, timeout_s: float) -> None:
     """Pass a Zone's automatic delegation to another Zone of its domain, and wait until no resolver has the old one.
 
     Raises CommandError on timeout. The call can then be repeated.
     """
-    if "delegation" in old["spec"]:
-        wanted = dict(old["spec"]["delegation"])
+    if old.spec.delegation is not None:
+        wanted = dict(old.manifest["spec"]["delegation"])
         view = wanted.pop("serverGroup", server_group_of(old))
         if view != server_group_of(new):  # The zone changes its servers, but not its parent.
             wanted["serverGroup"] = view
         # The new Zone asks first, so that the manager replaces the records instead of removing them.
         for zone, delegation in ((new, wanted), (old, None)):
-            patch = {"metadata": {"uid": zone["metadata"]["uid"]}, "spec": {"delegation": delegation}}
-            await client.patch_merge(ZONES, patch, **ObjectKey.parse(zone)._asdict())
+            patch = {"metadata": {"uid": zone.meta.uid}, "spec": {"delegation": delegation}}
+            await client.patch_merge(ZONES, patch, **zone.key._asdict())
     if not has_automatic_delegation(old):
         return
 
     def has_expired(obj: Manifest | None) -> WaitState:
-        return WaitState(obj is None or not has_automatic_delegation(obj), describe_delegation(obj or {}))
+        if obj is None:
+            return WaitState(True)
+        current = StoredZone.parse(obj)
+        return WaitState(not has_automatic_delegation(current), describe_delegation(current))
 
-    if problems := await wait_for(client, ZONES, [old], has_expired, timeout_s):
+    if problems := await wait_for(client, ZONES, [old.manifest], has_expired, timeout_s):
         raise CommandError(f"resolvers may still use the previous name servers; repeat this later\n  {problems[0]}")

@@ -7,15 +7,15 @@ from contextlib import suppress
 from typing import Final
 
 from controllers.api.derived import REVERSE
-from controllers.api.group import ZONE_UNITS, ZONES
-from controllers.api.zone import parse_zone
+from controllers.api.group import ZONE_UNITS
 from controllers.api.zone_unit import parse_zone_unit
 from controllers.apps.reverse.selection import select_forward_zones
 from kube.client import Client
 from kube.errors import Forbidden
 from kube.objects import ObjectKey
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.reader import Reader
+from operations.read.objects import StoredZone, parse_each
+from operations.read.reader import Reader, fetch_zones
 from operations.read.store import derivation_in, require_writable, source_in
 from operations.read.values import InputError
 from operations.read.views import ALL, NONE
@@ -25,15 +25,15 @@ FIELD: Final = "reverse-from"
 """The name of the flag and of the form field."""
 
 
-def format_forward_zones(zone: Manifest) -> list[str]:
+def format_forward_zones(zone: StoredZone) -> list[str]:
     """Return a Zone's selection in the form that `build_reverse_patch` accepts."""
-    reverse = zone["spec"].get("reverse")
+    reverse = zone.manifest["spec"].get("reverse")
     return [NONE] if reverse is None else list(reverse.get("zones") or [ALL])
 
 
-def describe_forward_zones(zone: Manifest) -> str:
+def describe_forward_zones(zone: StoredZone) -> str:
     """Return the selection for people. It is empty for a zone that is not a reverse zone."""
-    if not is_reverse_domain(zone["spec"]["domainName"]):
+    if not is_reverse_domain(zone.domain):
         return ""
     texts = format_forward_zones(zone)
     if texts == [ALL]:
@@ -41,34 +41,34 @@ def describe_forward_zones(zone: Manifest) -> str:
     return "off" if texts == [NONE] else f"from the addresses in {', '.join(texts)}"
 
 
-async def build_reverse_patch(client: Client, zone: Manifest, texts: Sequence[str]) -> Manifest:
+async def build_reverse_patch(client: Client, zone: StoredZone, texts: Sequence[str]) -> Manifest:
     """Return the spec patch that selects `all`, `none`, or Zones by name or domain. Raises CommandError."""
     if list(texts) in ([], [NONE]):
         return {"reverse": None}
     require_writable(zone)
-    if not is_reverse_domain(zone["spec"]["domainName"]):
-        raise InputError(FIELD, f"{zone['spec']['domainName']} is not a reverse zone; change that of the network")
+    if not is_reverse_domain(zone.domain):
+        raise InputError(FIELD, f"{zone.domain} is not a reverse zone; change that of the network")
     if list(texts) == [ALL]:
         return {"reverse": {"zones": None}}
     if ALL in texts or NONE in texts:
         raise InputError(FIELD, f"{ALL} and {NONE} cannot be combined with other zones")
-    namespace = zone["metadata"]["namespace"]
-    neighbors = (await client.list(ZONES, namespace=namespace)).items
+    namespace = zone.meta.namespace
+    neighbors = await fetch_zones(client, namespace)
     patch = {"reverse": {"zones": list(dict.fromkeys(_find_name(neighbors, each, namespace) for each in texts))}}
     with suppress(Forbidden):  # The Zone then gets an Event instead.
-        units = map(parse_zone_unit, (await client.list(ZONE_UNITS, namespace=namespace)).items)
-        edited = parse_zone(zone | {"spec": zone["spec"] | patch})
+        units = parse_each(parse_zone_unit, (await client.list(ZONE_UNITS, namespace=namespace)).items)
+        edited = StoredZone.parse(zone.manifest | {"spec": zone.manifest["spec"] | patch})
         selection = select_forward_zones(edited, [each for each in units if not each.spec.part], lambda _: None)
         if selection is not None and selection.problems:
             raise InputError(FIELD, selection.problems[0].replace(" in spec.reverse.zones", ""))
     return patch
 
 
-def _find_name(zones: Sequence[Manifest], text: str, namespace: str) -> str:
+def _find_name(zones: Sequence[StoredZone], text: str, namespace: str) -> str:
     wanted = text.removeprefix(f"{namespace}/").removesuffix(".").lower()
-    if any(each["metadata"]["name"] == wanted for each in zones):
+    if any(each.meta.name == wanted for each in zones):
         return wanted
-    names: list[str] = [each["metadata"]["name"] for each in zones if each["spec"]["domainName"] == wanted]
+    names: list[str] = [each.meta.name for each in zones if each.domain == wanted]
     if not names:
         raise InputError(FIELD, f"{text} is not a zone in the namespace of the reverse zone; create it there first")
     if len(names) > 1:
@@ -78,8 +78,8 @@ def _find_name(zones: Sequence[Manifest], text: str, namespace: str) -> str:
 
 async def find_reverse_zones(client: Client, forward: ObjectKey) -> list[ObjectKey]:
     """Return the Zones that have automatic PTR records for the addresses in a forward Zone."""
-    zones = (await client.list(ZONES, namespace=forward.namespace)).items
-    keys = [ObjectKey.parse(each) for each in zones if "reverse" in each["spec"]]
+    zones = await fetch_zones(client, forward.namespace)
+    keys = [each.key for each in zones if each.spec.reverse is not None]
     members = await Reader(client, forward.namespace).list_record_sets(keys) if keys else []
     pointers = (each for each in members if derivation_in(each) is REVERSE and source_in(each) == forward)
     return sorted({ObjectKey(*zone_ref_key(each)) for each in pointers})

@@ -46,7 +46,8 @@ from operations.change.builder import DEDICATED_ANNOTATION
 from operations.output.errors import CommandError
 from operations.output.notices import warn
 from operations.read.connection import RFC2136_IDENTITIES
-from operations.read.manifests import Manifest, class_key, zone_ref_key
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.objects import StoredZone
 from operations.read.store import Record
 from operations.zones.connection import uses_own_server
 from operations.zones.tsig import secret_key_of
@@ -83,7 +84,7 @@ class SavedZone:
 class SavedObjects:
     """The manifests of a copy. `dependencies` are created before the Zone, and `problems` say what is missing."""
 
-    zone: Manifest
+    zone: StoredZone
     dependencies: Sequence[tuple[ResourceRef, Manifest]]
     record_sets: Sequence[Manifest]
     histories: Sequence[Manifest]
@@ -91,9 +92,9 @@ class SavedObjects:
     problems: Sequence[str]
 
 
-def copy_id(zone: Manifest) -> str:
+def copy_id(zone: StoredZone) -> str:
     """Return the ID of a Zone's copy. It differs for each Zone that has had the name."""
-    return _build_id(ObjectKey.parse(zone), zone["metadata"]["uid"])
+    return _build_id(zone.key, zone.meta.uid)
 
 
 def _build_id(key: ObjectKey, uid: str) -> str:
@@ -125,7 +126,7 @@ async def read_histories(client: Client, zone: ObjectKey) -> list[Manifest]:
     return found
 
 
-async def find_unsaved_namespaces(client: Client, zone: Manifest, records: Sequence[Record]) -> list[str]:
+async def find_unsaved_namespaces(client: Client, zone: StoredZone, records: Sequence[Record]) -> list[str]:
     """Return the namespaces in which the user cannot store a copy."""
     unsaved = []
     for namespace in _by_namespace(zone, records):
@@ -138,27 +139,27 @@ async def find_unsaved_namespaces(client: Client, zone: Manifest, records: Seque
     return unsaved
 
 
-def _by_namespace(zone: Manifest, records: Sequence[Record]) -> dict[str, list[Record]]:
+def _by_namespace(zone: StoredZone, records: Sequence[Record]) -> dict[str, list[Record]]:
     """Group the records to save, oldest first. Sources write theirs again, and the loser of a conflict must not win."""
-    groups: dict[str, list[Record]] = {zone["metadata"]["namespace"]: []}
-    for each in sorted(records, key=lambda each: each.manifest["metadata"].get("creationTimestamp", "")):
+    groups: dict[str, list[Record]] = {zone.meta.namespace: []}
+    for each in sorted(records, key=lambda each: each.meta.creation_timestamp):
         if not (each.owner and each.owner.is_source) and each.status != Reason.RECORD_SET_CONFLICT:
             groups.setdefault(each.key.namespace, []).append(each)
     return groups
 
 
 async def save_zone(
-    client: Client, zone: Manifest, records: Sequence[Record], unsaved: Sequence[str], *, keeps_records: bool
+    client: Client, zone: StoredZone, records: Sequence[Record], unsaved: Sequence[str], *, keeps_records: bool
 ) -> None:
     """Store a copy in all namespaces but the `unsaved` ones, and delete expired copies. Raises KubeError.
 
     `keeps_records` means that the provider will still have the records, so that they must be adopted.
     """
-    key, identifier = ObjectKey.parse(zone), copy_id(zone)
+    key, identifier = zone.key, copy_id(zone)
     if key.namespace in unsaved:
         return
     is_saved = any(each.id == identifier for each in await list_saved_zones(client, key.namespace, prune=True))
-    if is_saved and "deletionTimestamp" in zone["metadata"]:
+    if is_saved and zone.deleting:
         return  # This continues an earlier deletion, whose copy has the records that are gone by now.
 
     adoption = _find_adoption(zone) if keeps_records else None
@@ -167,12 +168,12 @@ async def save_zone(
         if namespace not in unsaved:
             contents[namespace] = {"recordSets": [_saved_record(each, adoption, keeps_records) for each in own]}
     main = contents.pop(key.namespace) | {
-        "zone": as_new(ZONES, zone),
-        "zoneClass": await _read_generated(client, ZONE_CLASSES, class_key(zone)),
+        "zone": as_new(ZONES, zone.manifest),
+        "zoneClass": await _read_generated(client, ZONE_CLASSES, zone.class_key),
         "tsig": await _read_generated(client, SECRETS, _tsig_key(zone))
-        if "secondary" in zone["spec"] or uses_own_server(zone)
+        if zone.spec.secondary is not None or uses_own_server(zone)
         else None,
-        "identity": await _read_generated(client, RFC2136_IDENTITIES, class_key(zone))
+        "identity": await _read_generated(client, RFC2136_IDENTITIES, zone.class_key)
         if uses_own_server(zone)
         else None,
         "histories": await read_histories(client, key),
@@ -184,14 +185,14 @@ async def save_zone(
             await _write(client, namespace, identifier, content, now)
         except (AlreadyExists, Forbidden) as error:  # A tenant's Secrets or quota must not prevent the deletion.
             warn(f"the records of namespace {namespace} cannot be undeleted: {error.message}")
-    marks = {_NAME: key.name, _UID: zone["metadata"]["uid"], _DOMAIN: zone["spec"]["domainName"]}
+    marks = {_NAME: key.name, _UID: zone.meta.uid, _DOMAIN: zone.domain}
     await _write(client, key.namespace, identifier, main, now | marks)
 
 
-def _find_adoption(zone: Manifest) -> Manifest | None:
+def _find_adoption(zone: StoredZone) -> Manifest | None:
     from operations.read.providers import find_registration  # The registry is slow to import.
 
-    provider = find_registration(zone["spec"]["provider"]["name"])
+    provider = find_registration(zone.spec.provider.name)
     return dict(provider.record_adoption) if provider and provider.record_adoption else None
 
 
@@ -214,8 +215,8 @@ async def _read_generated(client: Client, ref: ResourceRef, key: ObjectKey) -> M
     return None
 
 
-def _tsig_key(zone: Manifest) -> ObjectKey:
-    return secret_key_of(class_key(zone) if uses_own_server(zone) else ObjectKey.parse(zone))
+def _tsig_key(zone: StoredZone) -> ObjectKey:
+    return secret_key_of(zone.class_key if uses_own_server(zone) else zone.key)
 
 
 def _secret_name(identifier: str, part: int) -> str:
@@ -291,16 +292,16 @@ async def load_zone(client: Client, saved: SavedZone) -> SavedObjects:
     key = saved.key
     try:
         main = orjson.loads(await _read(client, key.namespace, saved.id))
-        zone = _require_key(as_new(ZONES, main["zone"]), key)
-        if zone["spec"]["domainName"] != saved.domain:
+        zone = StoredZone.parse(_require_key(as_new(ZONES, main["zone"]), key))
+        if zone.domain != saved.domain:
             raise ValueError("it has another domain")
         dependencies = []
-        if main["zoneClass"] and class_key(zone).namespace == key.namespace:
-            dependencies.append((ZONE_CLASSES, _require_key(as_new(ZONE_CLASSES, main["zoneClass"]), class_key(zone))))
+        if main["zoneClass"] and zone.class_key.namespace == key.namespace:
+            dependencies.append((ZONE_CLASSES, _require_key(as_new(ZONE_CLASSES, main["zoneClass"]), zone.class_key)))
         if main["tsig"] and _tsig_key(zone).namespace == key.namespace:
             dependencies.insert(0, (SECRETS, _require_key(as_new(SECRETS, main["tsig"]), _tsig_key(zone))))
-        if main.get("identity") and class_key(zone).namespace == key.namespace:
-            identity = _require_key(as_new(RFC2136_IDENTITIES, main["identity"]), class_key(zone))
+        if main.get("identity") and zone.class_key.namespace == key.namespace:
+            identity = _require_key(as_new(RFC2136_IDENTITIES, main["identity"]), zone.class_key)
             dependencies.insert(1, (RFC2136_IDENTITIES, identity))
         archive = key._replace(name=archive_name(key.name))
         histories = [_require_key(as_new(ZONE_HISTORIES, each), key, archive) for each in main["histories"]]

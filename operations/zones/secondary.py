@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -11,13 +11,12 @@ from controllers.api.group import HOSTED_ZONES, SECRETS, ZONE_CLASSES, ZONES
 from controllers.api.zone_class import parse_zone_class
 from kube.client import Client
 from kube.errors import Forbidden, KubeError
-from kube.objects import ObjectKey
 from kube.timestamp import format_micro_time, utc_now
 from operations.change.records import is_served
 from operations.output.errors import CommandError, NotInEffectError
 from operations.read.conditions import WaitState, find_condition, is_current
 from operations.read.connection import RFC2136
-from operations.read.manifests import Manifest, class_key
+from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_required
 from operations.read.waiting import wait_for
 from operations.zones.connection import ServerConnection, parse_connection
@@ -31,10 +30,9 @@ from operations.zones.primaries import allow_list, find_disallowed, parse_primar
 from operations.zones.tsig import build_secret, parse_primary_key, store_generated
 
 
-def secondary_status(zone: Mapping[str, Any]) -> dict[str, Any]:
+def secondary_status(zone: StoredZone) -> dict[str, Any]:
     """Return a Zone's transfer state, which is empty unless a secondary zone is served or awaited."""
-    data = zone.get("status", {}).get("provider", {}).get("data", {})
-    return dict(data.get("secondary", {})) if zone["spec"]["provider"]["name"] == HOSTED_ZONES.group else {}
+    return dict(zone.provider_data.get("secondary", {})) if zone.spec.provider.name == HOSTED_ZONES.group else {}
 
 
 def is_transferred(zone: Manifest | None) -> WaitState:
@@ -42,11 +40,13 @@ def is_transferred(zone: Manifest | None) -> WaitState:
     condition = find_condition(zone or {}, "Programmed")
     if zone is None or condition is None or not is_current(zone, condition):
         return is_served(zone)
-    error = secondary_status(zone).get("error")
+    parsed = StoredZone.parse(zone)
+    transfer = secondary_status(parsed)
+    error = transfer.get("error")
     if error:
         return WaitState(False, error, terminal=True)
-    requested = zone["spec"].get("secondary", {}).get("retransfer")
-    if requested not in (None, secondary_status(zone).get("retransfer")):
+    requested = parsed.spec.secondary.retransfer if parsed.spec.secondary else None
+    if requested not in (None, transfer.get("retransfer")):
         return WaitState(False, "waiting for the transfer")
     return is_served(zone)
 
@@ -61,7 +61,11 @@ async def wait_for_transfer(client: Client, zone: StoredZone, timeout_s: float) 
 
 def has_tried_transfer(zone: Manifest | None) -> WaitState:
     """Check that a new secondary zone is served, or is accepted and has a transfer error."""
-    return WaitState(True) if zone is not None and secondary_status(zone).get("error") else is_served(zone)
+    return (
+        WaitState(True)
+        if zone is not None and secondary_status(StoredZone.parse(zone)).get("error")
+        else is_served(zone)
+    )
 
 
 def with_primaries(request: ZoneRequest, primaries: Sequence[str], key_text: str | None) -> ZoneRequest:
@@ -90,13 +94,13 @@ async def create_with_key(
     connection: ServerConnection | None = None,
     *,
     dry_run: bool = False,
-) -> Manifest:
+) -> StoredZone:
     """Like `create_zone`, but first store a secondary zone's TSIG key, and add a reference to the Zone's manifest."""
     if key_text is None or connection:
         return await create_zone(client, manifests, connection, dry_run=dry_run)
 
     zone = manifests[-1]
-    secret = _build_secret(zone, key_text)
+    secret = _build_secret(StoredZone.parse(zone), key_text)
     zone["spec"]["secondary"]["tsigSecretRef"] = {"name": secret["metadata"]["name"]}
     await create_zone(client, manifests, dry_run=True)
     await store_generated(client, SECRETS, secret, dry_run=dry_run)  # The first transfer already needs it.
@@ -104,18 +108,18 @@ async def create_with_key(
         return await create_zone(client, manifests, dry_run=dry_run)
     except KubeError:
         if not dry_run:
-            await delete_generated_secret(client, zone)
+            await delete_generated_secret(client, StoredZone.parse(zone))
         raise
 
 
 async def set_primaries(
-    client: Client, zone: Manifest, primaries: Sequence[str], key_text: str | None = None, *, dry_run: bool = False
+    client: Client, zone: StoredZone, primaries: Sequence[str], key_text: str | None = None, *, dry_run: bool = False
 ) -> Manifest:
     """Replace the primaries of a secondary zone, its TSIG key, or both. Return the Zone.
 
     Empty `primaries` and a `key_text` of None keep the current values. Raises CommandError or KubeError.
     """
-    domain, current = zone["spec"]["domainName"], zone["spec"].get("secondary")
+    domain, current = zone.domain, zone.manifest["spec"].get("secondary")
     if current is None:
         raise CommandError(
             f"{domain} is a primary zone; to make it a secondary, delete it and create it with --primary"
@@ -127,29 +131,29 @@ async def set_primaries(
         stored = (await store_generated(client, SECRETS, secret, dry_run=dry_run))["metadata"]
         changes["tsigSecretRef"] = {"name": stored["name"], "revision": stored.get("resourceVersion")}
     patch = {"spec": {"secondary": changes}}
-    return await client.patch_merge(ZONES, patch, **ObjectKey.parse(zone)._asdict(), dry_run=dry_run)
+    return await client.patch_merge(ZONES, patch, **zone.key._asdict(), dry_run=dry_run)
 
 
-async def request_retransfer(client: Client, zone: Manifest, *, dry_run: bool = False) -> Manifest:
+async def request_retransfer(client: Client, zone: StoredZone, *, dry_run: bool = False) -> Manifest:
     """Ask for a full transfer, whatever the primary's serial is. Return the Zone. Raises CommandError or KubeError."""
-    if "secondary" not in zone["spec"]:
-        raise CommandError(f"{zone['spec']['domainName']} is a primary zone; only a secondary zone is transferred")
+    if zone.spec.secondary is None:
+        raise CommandError(f"{zone.domain} is a primary zone; only a secondary zone is transferred")
     patch = {"spec": {"secondary": {"retransfer": format_micro_time(utc_now())}}}
-    return await client.patch_merge(ZONES, patch, **ObjectKey.parse(zone)._asdict(), dry_run=dry_run)
+    return await client.patch_merge(ZONES, patch, **zone.key._asdict(), dry_run=dry_run)
 
 
-async def _allow_primaries(client: Client, zone: Manifest, primaries: Sequence[str], *, dry_run: bool) -> None:
+async def _allow_primaries(client: Client, zone: StoredZone, primaries: Sequence[str], *, dry_run: bool) -> None:
     """Update the allow list of the zone's own ZoneClass. That of a shared class is the platform's decision."""
-    key = class_key(zone)
+    key = zone.class_key
     with suppress(Forbidden):  # The Zone's status then reports a primary that is not allowed.
         zone_class = parse_required(parse_zone_class, await client.get(ZONE_CLASSES, **key._asdict()))
         if (refusal := find_disallowed(zone_class, primaries)) is None:
             return
-        if not is_dedicated(zone_class, zone["spec"]["domainName"]):
+        if not is_dedicated(zone_class, zone.domain):
             raise CommandError(refusal)
         patch = {"spec": {"parameters": {"allowedPrimaries": allow_list(primaries)}}}
         await client.patch_merge(ZONE_CLASSES, patch, **key._asdict(), dry_run=dry_run)
 
 
-def _build_secret(zone: Manifest, key_text: str) -> Manifest:
-    return build_secret(ObjectKey.parse(zone), zone["spec"]["domainName"], parse_primary_key(key_text))
+def _build_secret(zone: StoredZone, key_text: str) -> Manifest:
+    return build_secret(zone.key, zone.domain, parse_primary_key(key_text))

@@ -26,9 +26,10 @@ from operations.output.errors import CommandError, StalePlanError
 from operations.read.apex import build_apex_records, published_by_key, read_snapshot
 from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.glue import build_glue
-from operations.read.manifests import Manifest, class_key, zone_ref_key
-from operations.read.objects import StoredZone, parse_each
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.objects import StoredZone
 from operations.read.published import is_generated
+from operations.read.reader import fetch_zones
 from operations.read.setting import (
     ALLOW_TRANSFER,
     DNSSEC,
@@ -173,9 +174,9 @@ def propose_settings(steps: Sequence[EditClass], system_namespace: str = SYSTEM_
     )
 
 
-async def read_class(client: Client, zone: Manifest) -> Manifest:
+async def read_class(client: Client, zone: StoredZone) -> Manifest:
     """Return a Zone's class. Raises CommandError if it is missing or the user cannot read it."""
-    key, subject = class_key(zone), f"the settings of {zone['spec']['domainName']}"
+    key, subject = zone.class_key, f"the settings of {zone.domain}"
     try:
         return await client.get(ZONE_CLASSES, **key._asdict())
     except Forbidden:
@@ -184,11 +185,11 @@ async def read_class(client: Client, zone: Manifest) -> Manifest:
         raise CommandError(f"{subject} were in ZoneClass {key}, which no longer exists; create it again") from None
 
 
-async def read_shared_domains(client: Client, zone: Manifest, zone_class: Manifest) -> list[str]:
+async def read_shared_domains(client: Client, zone: StoredZone, zone_class: Manifest) -> list[str]:
     """Return the domains of the other zones that use a Zone's class, as far as the user can list them."""
     with suppress(Forbidden):
         users = await zones_of_class(client, zone_class)
-        return [each["spec"]["domainName"] for each in users if ObjectKey.parse(each) != ObjectKey.parse(zone)]
+        return [each.domain for each in users if each.key != zone.key]
     return []
 
 
@@ -199,20 +200,20 @@ async def edit_classes(
     by_class: dict[ObjectKey, dict[ObjectKey, StoredZone]] = {}
     for zone in zones:
         _require_supported(zone, edits)
-        by_class.setdefault(class_key(zone), {})[ObjectKey.parse(zone)] = zone
+        by_class.setdefault(zone.class_key, {})[zone.key] = zone
     return [await _edit_class(client, requested, edits, mode) for requested in by_class.values()]
 
 
-def _require_supported(zone: Manifest, edits: Edits) -> None:
+def _require_supported(zone: StoredZone, edits: Edits) -> None:
     for setting in (SETTINGS[name] for name in edits):
         if not setting.applies_to(zone):
-            subject = f"zone {zone['spec']['domainName']} uses {zone['spec']['provider']['name']}"
+            subject = f"zone {zone.domain} uses {zone.spec.provider.name}"
             fix = "; change it at that provider" if setting.is_hosted_only else ""
             raise InputError(setting.name, f"{subject}, for which dns-api has no setting {setting.label!r}{fix}")
-        if setting is DNSSEC and zone["spec"].get("catalog"):
+        if setting is DNSSEC and zone.spec.catalog:
             raise InputError(setting.name, "a catalog zone is never signed; name one of its members instead")
         if is_up_to_primary(setting, zone):
-            domain = zone["spec"]["domainName"]
+            domain = zone.domain
             fix = f"change the setting {setting.label!r} on its primary, or"
             raise InputError(
                 setting.name,
@@ -230,7 +231,7 @@ async def _edit_class(
     step = EditClass(zone_class, edit_spec(zone_class["spec"], edits, mode))
     affected = dict(requested)
     try:
-        affected |= {each.key: each for each in parse_each(StoredZone.parse, await zones_of_class(client, zone_class))}
+        affected |= {each.key: each for each in await zones_of_class(client, zone_class)}
     except Forbidden:
         step = replace(step, may_hide_zones=True)
     effects = [HeaderChange(zone, key in requested) for key, zone in affected.items()]
@@ -241,9 +242,9 @@ async def _edit_class(
     # Only addresses that the user has entered now may replace those of a RecordSet.
     entered = [NAME_SERVERS.parse(each) for each in edits.get(NAME_SERVERS.name, ()) if "=" in each]
     readdressed = frozenset(each["name"] for each in entered if mode is not ListMode.REMOVE)
-    records = await list_records(client, list(affected.values()), first["metadata"]["namespace"])
+    records = await list_records(client, list(affected.values()), first.meta.namespace)
     for index, effect in enumerate(effects):
-        key = ObjectKey.parse(effect.zone)
+        key = effect.zone.key
         own = [each for each in records if zone_ref_key(each.manifest) == key]
         effects[index] = plan_zone(effect, zone_class["spec"], step.spec, own, readdressed)
     return replace(step, zones=effects)
@@ -254,13 +255,13 @@ def plan_zone(
 ) -> HeaderChange:
     """Compare what a hosted zone serves with two specs of its class. Raises InputError if it cannot use the new one."""
     zone, domain = effect.zone, Fqdn(effect.domain)
-    if not effect.is_requested and not zone.get("status", {}).get("nameServers"):
+    if not effect.is_requested and not zone.status.name_servers:
         return effect  # A Zone that is not served, perhaps another tenant's, must not block the change.
     old = new = head_from_parameters(new_spec["parameters"], domain)
     with suppress(ApexError):  # The change may repair a class that is invalid.
         old = head_from_parameters(old_spec["parameters"], domain)
     if is_generated(zone):  # Its NS records do not come from the class.
-        reaches_members = zone["spec"].get("catalog") and new.transfer != old.transfer
+        reaches_members = zone.spec.catalog and new.transfer != old.transfer
         remarks = [f"the transfer rules also apply to every zone that {domain} lists"] if reaches_members else []
         return replace(effect, header=None if new.transfer == old.transfer else new, notes=remarks)
     for server in set(new.name_servers) - set(old.name_servers):
@@ -272,7 +273,7 @@ def plan_zone(
 
 
 def _compare(
-    zone: Manifest, old: ZoneHeader, new: ZoneHeader, records: Sequence[Record], changes: Sequence[Change]
+    zone: StoredZone, old: ZoneHeader, new: ZoneHeader, records: Sequence[Record], changes: Sequence[Change]
 ) -> list[Row]:
     replaced = {each.record.key for each in changes}
     remaining = [each for each in records if each.key not in replaced] + [each.new for each in changes if each.new]
@@ -283,7 +284,7 @@ def _compare(
     return compare_lines(before, after)
 
 
-def _format_apex(zone: Manifest, header: ZoneHeader, records: Sequence[Record]) -> list[str]:
+def _format_apex(zone: StoredZone, header: ZoneHeader, records: Sequence[Record]) -> list[str]:
     apex = build_apex_records(zone, header, None, records)
     return [f"{each.fqdn} {each.ttl} {each.type} {value}" for each in apex for value in each.values]
 
@@ -304,11 +305,11 @@ def _check_name_server(server: str, addresses: Sequence[str], domain: Fqdn, reco
 
 
 def _plan_addresses(
-    zone: Manifest, old: ZoneHeader, new: ZoneHeader, records: Sequence[Record], readdressed: frozenset[str]
+    zone: StoredZone, old: ZoneHeader, new: ZoneHeader, records: Sequence[Record], readdressed: frozenset[str]
 ) -> tuple[list[Change], list[str]]:
     """Make the RecordSets at name servers follow their new addresses, since they take precedence over the ZoneClass."""
-    editor = ZoneEditor(zone, records, zone["metadata"]["namespace"])
-    old_glue, new_glue = (build_glue(each, class_key(zone)) for each in (old, new))
+    editor = ZoneEditor(zone, records, zone.meta.namespace)
+    old_glue, new_glue = (build_glue(each, zone.class_key) for each in (old, new))
     changes, notes = list[Change](), list[str]()
     for key, record in published_by_key(records).items():
         wanted = new_glue.get(key)
@@ -339,20 +340,20 @@ async def _write_class(client: Client, step: EditClass, *, dry_run: bool) -> Man
             return await client.update(ZONE_CLASSES, desired, dry_run=dry_run, field_manager=FIELD_MANAGER)
 
 
-async def read_catalog_rules(client: Client, zone: Manifest) -> list[Transfer]:
+async def read_catalog_rules(client: Client, zone: StoredZone) -> list[Transfer]:
     """Return the transfer rules that a hosted zone inherits from catalogs, as far as the user can read them."""
     rules: list[Transfer] = []
-    if zone["spec"].get("catalog"):
+    if zone.spec.catalog:
         return rules
     with suppress(Forbidden):
-        for other in (await client.list(ZONES, namespace=class_key(zone).namespace)).items:
-            is_catalog = other["spec"].get("catalog") and server_group_of(other) == server_group_of(zone)
+        for other in await fetch_zones(client, zone.class_key.namespace):
+            is_catalog = other.spec.catalog and server_group_of(other) == server_group_of(zone)
             if is_catalog and (snapshot := await read_snapshot(client, other)):
                 rules.append(Transfer.model_validate(snapshot["spec"].get("transfer", {})))
     return rules
 
 
-async def read_inherited_settings(client: Client, zone: Manifest) -> dict[str, list[str]]:
+async def read_inherited_settings(client: Client, zone: StoredZone) -> dict[str, list[str]]:
     """Return the values that catalogs add to a zone's settings, by setting name. Settings without any are left out."""
     rules = await read_catalog_rules(client, zone) if ALLOW_TRANSFER.applies_to(zone) else []
     inherited = {
@@ -363,7 +364,7 @@ async def read_inherited_settings(client: Client, zone: Manifest) -> dict[str, l
 
 
 async def _wait_for_header(
-    client: Client, zone: Manifest, header: ZoneHeader, timeout_s: float, system_namespace: str
+    client: Client, zone: StoredZone, header: ZoneHeader, timeout_s: float, system_namespace: str
 ) -> list[str]:
     from operations.diagnose.zone_servers import list_ready_servers  # Loads the controllers.
 
@@ -387,7 +388,7 @@ async def _wait_for_header(
         reported = set((obj or {}).get("status", {}).get("nameServers", ()))
         return WaitState(True) if reported == {each.name for each in header.name_servers} else _not_yet(obj)
 
-    return await wait_for(client, ZONES, [zone], has_name_servers, timeout_s)
+    return await wait_for(client, ZONES, [zone.manifest], has_name_servers, timeout_s)
 
 
 def _not_yet(zone: Manifest | None) -> WaitState:

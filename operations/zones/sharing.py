@@ -15,11 +15,11 @@ FIELD: Final = "allow-all-namespaces"
 """The name of the flag and of the form field."""
 
 
-def allows_all_namespaces(zone: Manifest) -> bool:
+def allows_all_namespaces(zone: StoredZone) -> bool:
     return any(map(_is_for_all, _grants_of(zone)))
 
 
-def describe_sharing(zone: Manifest) -> str:
+def describe_sharing(zone: StoredZone) -> str:
     """Return which other namespaces may publish in a Zone, or an empty string if none may."""
     if allows_all_namespaces(zone):
         return "all namespaces"
@@ -41,8 +41,8 @@ async def propose_sharing(client: Client, zone: StoredZone, *, allowed: bool, fo
     return (await PatchZone.build(client, zone, patch, force=force)).propose(notes)
 
 
-def _grants_of(zone: Manifest) -> list[Manifest]:
-    return list(zone["spec"].get("allowedRecordSets") or ())
+def _grants_of(zone: StoredZone) -> list[Manifest]:
+    return list(zone.manifest["spec"].get("allowedRecordSets") or ())
 
 
 def _is_for_all(grant: Manifest) -> bool:

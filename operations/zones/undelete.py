@@ -41,11 +41,11 @@ from operations.zones.saved import (
 )
 
 
-async def annotate_zone(client: Client, zone: Manifest, annotation: str) -> None:
+async def annotate_zone(client: Client, zone: StoredZone, annotation: str) -> None:
     """Set an annotation to the Zone's UID, unless the Zone is already gone."""
-    patch = {"metadata": {"annotations": {annotation: zone["metadata"]["uid"]}}}
+    patch = {"metadata": {"annotations": {annotation: zone.meta.uid}}}
     with suppress(NotFound):
-        await client.patch_merge(ZONES, patch, **ObjectKey.parse(zone)._asdict())
+        await client.patch_merge(ZONES, patch, **zone.key._asdict())
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,11 +116,11 @@ async def propose_cancellation(client: Client, zone: StoredZone, records: Sequen
     return Proposal([CancelDeletion(zone, terminating, removed, copy)], warnings=copy.problems)
 
 
-async def _release(client: Client, zone: Manifest, timeout_s: float) -> None:
+async def _release(client: Client, zone: StoredZone, timeout_s: float) -> None:
     """Have the manager remove a terminating Zone without its records. If it does not, take the request back."""
     await annotate_zone(client, zone, UNDELETE)
-    if await wait_for(client, ZONES, [zone], DeletionGoal().evaluate, timeout_s):
-        key = ObjectKey.parse(zone)
+    if await wait_for(client, ZONES, [zone.manifest], DeletionGoal().evaluate, timeout_s):
+        key = zone.key
         await client.patch_merge(ZONES, {"metadata": {"annotations": {UNDELETE: None}}}, **key._asdict())
         raise CommandError(f"the manager did not release Zone {key}; see `dns-api describe zone/{key.name}`")
 
@@ -169,7 +169,7 @@ async def find_undeletable(client: Client, text: str, namespace: str) -> StoredZ
     deleted = own or deleted
     try:
         zone = await get_zone(client, text, namespace)
-        if ObjectMeta.parse(zone).deleting or not deleted:
+        if zone.meta.deleting or not deleted:
             return zone
     except InputError as error:
         if not deleted:
@@ -206,16 +206,16 @@ class RestoreZone(Step):
         return [Effect(self.zone, _as_creations(self.record_sets, self.zone), Fate.CREATED, self.server_group)]
 
     def sections(self) -> Sequence[Section]:
-        objects = [(ZONES, self.copy.zone), *self.copy.dependencies]
+        objects = [(ZONES, self.copy.zone.manifest), *self.copy.dependencies]
         rows = [Row(ref.kind, "", [], [short_name(ObjectKey.parse(each))]) for ref, each in objects]
         rows += [Row("Grant", "", [], [json.dumps(each.dump())]) for each in self.zone.spec.allowed_record_sets or ()]
         return [Section(rows + compare_changes(_as_creations(self.record_sets, self.zone)))]
 
     def manifests(self) -> Sequence[Manifest]:
-        return [self.copy.zone, *self.record_sets]
+        return [self.copy.zone.manifest, *self.record_sets]
 
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
-        await client.create(ZONES, self.copy.zone, dry_run=True)
+        await client.create(ZONES, self.copy.zone.manifest, dry_run=True)
         await self._create_dependencies(client, dry_run=True)
         return ()
 
@@ -223,13 +223,13 @@ class RestoreZone(Step):
         client = context.client
         await self._create_dependencies(client, dry_run=False)
         failures = await _create_each(client, self.record_sets, dry_run=False)
-        zone = await _create_with_history(client, self.copy.zone, self.copy.histories)
+        zone = await _create_with_history(client, self.copy.zone.manifest, self.copy.histories)
         if failures:
             raise CommandError("\n  ".join(["the zone is restored, except for these records:", *failures.values()]))
         is_complete = not self.copy.problems and len(self.record_sets) == len(self.copy.record_sets)
         if is_complete:  # Otherwise the copy has the only trace of some records.
             await discard_copy(client, self.saved.id, self.copy.namespaces)
-        return as_wait(partial(_wait_until_restored, client, zone, self.copy))
+        return as_wait(partial(_wait_until_restored, client, StoredZone.parse(zone), self.copy))
 
     async def _create_dependencies(self, client: Client, *, dry_run: bool) -> None:
         for ref, manifest in self.copy.dependencies:
@@ -240,7 +240,7 @@ class RestoreZone(Step):
 async def propose_restoration(client: Client, saved: SavedZone) -> Proposal:
     """Propose to create a deleted zone again, skipping the parts that cannot return. Raises CommandError or KubeError."""
     copy = await load_zone(client, saved)
-    zone = parse_required(StoredZone.parse, copy.zone)
+    zone = parse_required(StoredZone.parse, copy.zone.manifest)
     failures = await _create_each(client, copy.record_sets, dry_run=True)
     accepted = [each for each in copy.record_sets if ObjectKey.parse(each) not in failures]
     group = await read_future_group(client, zone, [each for ref, each in copy.dependencies if ref == ZONE_CLASSES])
@@ -268,11 +268,11 @@ def _awaits_cleanup(meta: ObjectMeta) -> bool:
     return meta.deleting and CORE_FINALIZER in meta.finalizers
 
 
-async def _wait_until_restored(client: Client, zone: Manifest, objects: SavedObjects, timeout_s: float) -> list[str]:
+async def _wait_until_restored(client: Client, zone: StoredZone, objects: SavedObjects, timeout_s: float) -> list[str]:
     """Wait until a restored Zone and its records are served. Returns a message for each one that is not."""
-    if problems := await wait_for(client, ZONES, [zone], is_served, timeout_s):
+    if problems := await wait_for(client, ZONES, [zone.manifest], is_served, timeout_s):
         return problems
     keys = set(map(ObjectKey.parse, objects.record_sets))
-    records = await list_records(client, [zone], zone["metadata"]["namespace"])
+    records = await list_records(client, [zone], zone.meta.namespace)
     restored = [each.manifest for each in records if each.key in keys and not is_partial(each.manifest)]
     return await wait_for(client, RECORD_SETS, restored, is_served, timeout_s)

@@ -45,7 +45,7 @@ def www(kind: str = "A", metadata: dict[str, Any] | None = None, **spec: Any) ->
 
 
 def editor(*existing: dict[str, Any]) -> ZoneEditor:
-    return ZoneEditor(ZONE, [Record(each, DOMAIN, find_owner(each)) for each in existing], "n")
+    return ZoneEditor(StoredZone.parse(ZONE), [Record(each, DOMAIN, find_owner(each)) for each in existing], "n")
 
 
 def plan_import(existing: ZoneEditor, *record_sets: dict[str, Any]) -> Convergence:
@@ -96,7 +96,7 @@ async def test_server_group_selects_the_view_of_an_import(name: str | None, grou
     inside = zone(DOMAIN, "inside") | {"status": {"provider": {"data": {"serverGroup": "in"}}}}
     client = Mock(list=AsyncMock(return_value=Mock(items=[ZONE, inside])))
     result = await find_zone(cast("Any", client), DOMAIN, "n", name, group)
-    assert (result["metadata"]["name"] if result else None) == found
+    assert (result.meta.name if result else None) == found
 
 
 @pytest.mark.parametrize(

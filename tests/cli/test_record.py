@@ -23,6 +23,7 @@ from kube.errors import Forbidden, KubeError, Unavailable
 from operations.change.predict.dry_run import PARSERS
 from operations.change.records import ZoneEditor, apply_changes, wait_for_changes
 from operations.output.errors import CommandError, StalePlanError
+from operations.read.objects import StoredZone
 from operations.read.store import Record, find_owner, get_zone, infer_zone, list_records
 from operations.read.values import InputError, parse_domain, parse_value
 from tests.cli.command import TIMEOUT_S, Cli
@@ -68,7 +69,7 @@ def test_existing_values_keep_their_case() -> None:
     kind, value = RecordType.PTR, r"My\032Printer._ipp._tcp.z.test."
     spec = {"name": WWW, "type": kind, **decode_rrset(kind, [parse_rdata(kind.code, value)])}
     old = Record({"metadata": {"namespace": "n", "name": "r"}, "spec": spec}, Fqdn("z.test"))
-    (change,) = ZoneEditor({"spec": {"domainName": "z.test"}}, [old], "n").add(WWW, kind, ["other"])
+    (change,) = ZoneEditor(StoredZone.parse({"spec": {"domainName": "z.test"}}), [old], "n").add(WWW, kind, ["other"])
     assert set(change.record.values) == {value, "other.z.test."}
 
 
@@ -278,6 +279,6 @@ def test_managed_records_are_refused(marks: dict[str, Any], owner: str, can_forc
     manifest = {"metadata": {"namespace": "n", "name": "r", **marks}, "spec": {"name": WWW, "type": "A"}}
     zone, records = {"spec": {"domainName": "z.test"}}, [Record(manifest, Fqdn("z.test"), find_owner(manifest))]
     with pytest.raises(CommandError, match=f"managed by {owner}"):
-        ZoneEditor(zone, records, "n", force=not can_force).delete(WWW, RecordType.A)
+        ZoneEditor(StoredZone.parse(zone), records, "n", force=not can_force).delete(WWW, RecordType.A)
     if can_force:
-        assert ZoneEditor(zone, records, "n", force=True).delete(WWW, RecordType.A)
+        assert ZoneEditor(StoredZone.parse(zone), records, "n", force=True).delete(WWW, RecordType.A)

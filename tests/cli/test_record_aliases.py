@@ -9,6 +9,7 @@ import pytest
 from operations.change.diff import compare_changes, format_rows
 from operations.change.occlusion import ZoneAfterChanges
 from operations.change.records import Change, ZoneEditor
+from operations.read.objects import StoredZone
 from operations.read.store import Record
 from operations.read.values import InputError, parse_name, parse_value
 from tests.cli.command import Cli
@@ -31,7 +32,7 @@ def editor(body: str = "", provider: str = "hosted") -> ZoneEditor:
     }
     found = imported(body)
     manifests = [each | {"metadata": each["metadata"] | {"namespace": "a"}} for each in found.record_sets]
-    return ZoneEditor(zone, [Record(each, found.domain) for each in manifests], "a")
+    return ZoneEditor(StoredZone.parse(zone), [Record(each, found.domain) for each in manifests], "a")
 
 
 def lines(changes: list[Change]) -> list[str]:

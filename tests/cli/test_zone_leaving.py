@@ -15,6 +15,7 @@ from controllers.registry import REGISTRATIONS
 from kube import system
 from kube.config import connect
 from operations.output.errors import CommandError
+from operations.read.objects import StoredZone
 from operations.read.setting import RECORD_DELETION_POLICY, ZONE_DELETION_POLICY
 from tests.cli.command import Cli
 from tests.cli.leaving import DOMAIN, ZONE_TEXT, import_from_server
@@ -67,7 +68,7 @@ def test_deletion_policies_are_settable_where_the_provider_has_them() -> None:
         manifest = each.provider_manifest()
         zone = {"spec": {"provider": {"name": manifest["metadata"]["name"]}}}
         for setting in (RECORD_DELETION_POLICY, ZONE_DELETION_POLICY):
-            assert setting.applies_to(zone) == (f"'{setting.path[-1]}':" in str(manifest)), each.name
+            assert setting.applies_to(StoredZone.parse(zone)) == (f"'{setting.path[-1]}':" in str(manifest)), each.name
 
 
 @pytest.mark.slow

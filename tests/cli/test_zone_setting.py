@@ -203,7 +203,9 @@ def test_registrar_gets_the_glue_that_is_served_and_the_ds_record() -> None:
     signed = ZONE | {"status": {"provider": {"data": {"dnssec": {"ds": ["1 13 2 AB"]}}}}}
     header = head_from_parameters(SPEC["parameters"], DOMAIN)
     for records, address in (([], "192.0.2.1"), ([record("ns1", "10.0.0.1"), record("www")], "10.0.0.1")):
-        found = build_delegation(signed, build_apex_records(signed, header, 1, records), records)
+        found = build_delegation(
+            StoredZone.parse(signed), build_apex_records(StoredZone.parse(signed), header, 1, records), records
+        )
         assert found is not None
         assert [" ".join(each) for each in found.records] == [
             "z.test NS ns1.z.test.",
@@ -212,7 +214,7 @@ def test_registrar_gets_the_glue_that_is_served_and_the_ds_record() -> None:
             "z.test DS 1 13 2 AB",
         ]
         assert ("cannot reach" in str(found.notes)) == bool(records)
-    assert build_delegation(ZONE, [], []) is None
+    assert build_delegation(StoredZone.parse(ZONE), [], []) is None
 
 
 @pytest.mark.parametrize(

@@ -229,7 +229,7 @@ class Site:
         file = self.directory / "source.zone"
         file.write_text(HEAD + line)
         self.values = {"name": subject.name, "type": subject.type, "value": subject.values[0], "line": line}
-        self.values |= {"file": str(file), "copy": copy_id(zone())}
+        self.values |= {"file": str(file), "copy": copy_id(StoredZone.parse(zone()))}
 
         if situation.kind != "create":
             self._store_zone(operation.needs, situation)

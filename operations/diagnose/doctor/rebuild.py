@@ -8,7 +8,8 @@ from controllers.api.group import ZONE_CLASSES, ZONES
 from kube.objects import ObjectKey
 from operations.diagnose.doctor.report import ok, warning
 from operations.diagnose.finding import Finding
-from operations.read.manifests import Manifest, class_key
+from operations.read.manifests import Manifest
+from operations.read.objects import Malformed, StoredZone, parse_object
 from operations.read.providers import find_registration
 from operations.read.reader import Reader
 from operations.read.scan import scan
@@ -19,20 +20,22 @@ async def check_rebuild(reader: Reader) -> AsyncIterator[Finding]:
     """Warn about each Zone whose records or provider zone are known only from the status of objects."""
     classes = {ObjectKey.parse(each): dict(each["spec"]) async for each in scan(reader, ZONE_CLASSES)}
     async for each in scan(reader, ZONES):
-        zone = dict(each)
-        class_spec = classes.get(class_key(zone))
+        zone = parse_object(StoredZone.parse, dict(each))
+        if isinstance(zone, Malformed):
+            continue  # The check of objects reports it.
+        class_spec = classes.get(zone.class_key)
         if class_spec is None or not OWNER_ID.applies_to(zone):
             continue
-        subject = f"zones/{ObjectKey.parse(zone)}"
+        subject = f"zones/{zone.key}"
         findings = [*_check_ownership(subject, zone, class_spec), *_check_zone_id(subject, zone)]
         for finding in findings or [ok("rebuild", subject, "a rebuilt cluster can resume managing its records")]:
             yield finding
 
 
-def _check_ownership(subject: str, zone: Manifest, class_spec: Manifest) -> Iterator[Finding]:
+def _check_ownership(subject: str, zone: StoredZone, class_spec: Manifest) -> Iterator[Finding]:
     if OWNER_ID.shown(class_spec) != [OFF]:
         return
-    problem = f"ZoneClass {class_key(zone)} does not track ownership, so a rebuilt cluster could not update its records"
+    problem = f"ZoneClass {zone.class_key} does not track ownership, so a rebuilt cluster could not update its records"
     remedy = (
         "add `ownership: {mode: Snapshot, ownerID: ID}` to its spec.parameters, or run `dns-api zone set ZONE --owner-id ID`; "
         "choose an ID that no other cluster uses, and keep it when you rebuild this one"
@@ -40,10 +43,10 @@ def _check_ownership(subject: str, zone: Manifest, class_spec: Manifest) -> Iter
     yield warning("rebuild", subject, problem, remedy)
 
 
-def _check_zone_id(subject: str, zone: Manifest) -> Iterator[Finding]:
+def _check_zone_id(subject: str, zone: StoredZone) -> Iterator[Finding]:
     """A provider that creates zones never finds one again by its domain, because several can have the same."""
-    provider = find_registration(zone["spec"]["provider"]["name"])
-    if provider is None or provider.zone_adoption_key is None or zone["spec"].get("adoption"):
+    provider = find_registration(zone.spec.provider.name)
+    if provider is None or provider.zone_adoption_key is None or zone.spec.adoption:
         return
     problem = f"the Zone does not name its zone at {provider.title}, so a rebuilt cluster would not find it"
     remedy = f"set spec.adoption.{provider.zone_adoption_key} in its manifest to the ID in its status.provider.data"

@@ -147,7 +147,7 @@ async def _check_absent_servers(client: Client, namespace: str, unready: Sequenc
 async def check_dnssec(reader: Reader) -> AsyncIterator[Finding]:
     """Check what signed Zones report about their keys, signatures and DS records."""
     async for zone in scan_zones(reader):
-        if status := dnssec_status(zone):
+        if status := dnssec_status(zone.manifest):
             yield evaluate_dnssec(str(zone.key), status, utc_now())
 
 

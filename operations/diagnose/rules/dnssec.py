@@ -27,7 +27,7 @@ def _weigh(state: DnssecState) -> Status:
 
 
 def signatures_are_valid(seen: ZoneObservation) -> Iterator[Finding]:
-    is_ours = seen.zone is not None and bool(dnssec_status(seen.zone))
+    is_ours = seen.zone is not None and bool(dnssec_status(seen.zone.manifest))
     fix = "have the zone signed again"
     if is_ours:
         fix = "compare the manager's clock with this machine's, and run `dns-api dnssec status -A`"
@@ -70,7 +70,7 @@ def ds_matches_a_key(seen: ZoneObservation) -> Iterator[Finding]:
 
 def _advise_ds(seen: ZoneObservation, parent: Authority, *, is_signed: bool) -> str:
     domain, records = seen.domain, parent.editable
-    right = dnssec_status(seen.zone).get("ds", ()) if seen.zone is not None and is_signed else ()
+    right = dnssec_status(seen.zone.manifest).get("ds", ()) if seen.zone is not None and is_signed else ()
     if records is None:
         change = f"set it to {', '.join(right)}" if right else "replace or remove it" if is_signed else "remove it"
         return f"at the registrar or in {parent}, {change}"

@@ -17,7 +17,6 @@ from controllers.api.endpoint import HostnameState
 from controllers.audit.findings import AuditFinding
 from controllers.probe.address import Address
 from kube.errors import Forbidden
-from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
 from kube.text import format_list
 from operations.diagnose.audit import audit_zones
@@ -293,5 +292,5 @@ async def _find_uses(reader: Reader, zones: Sequence[StoredZone], records: Seque
 
     for apex in (each for found in await map_concurrently(read, zones, _CONCURRENT_READS) for each in found):
         if has_value(apex, address):
-            uses.append(Use(apex.fqdn, apex.type, str(ObjectKey.parse(apex.zone)), apex.manager))
+            uses.append(Use(apex.fqdn, apex.type, str(apex.zone.key), apex.manager))
     return uses

@@ -223,8 +223,11 @@ def test_clock_jump_is_a_problem() -> None:
 def test_deletion_policies_belong_to_cloud_zones() -> None:
     hosted, cloud = zone("z.test", namespace="n"), zone("z.test", namespace="n")
     cloud["spec"]["provider"] = {"name": "route53.dns.appthrust.io", "version": "v1alpha1"}
-    assert "record-deletion-policy" in settings_of(cloud).keys() - settings_of(hosted).keys()
-    assert "name-server" in settings_of(hosted).keys() - settings_of(cloud).keys()
+    assert (
+        "record-deletion-policy"
+        in settings_of(StoredZone.parse(cloud)).keys() - settings_of(StoredZone.parse(hosted)).keys()
+    )
+    assert "name-server" in settings_of(StoredZone.parse(hosted)).keys() - settings_of(StoredZone.parse(cloud)).keys()
     spec = edit_spec(zone_class()["spec"], {"record-deletion-policy": ["retain"]})
     with pytest.raises(InputError, match="retain the zone too"):
         edit_spec(spec, {"zone-deletion-policy": ["Delete"]})

@@ -12,6 +12,7 @@ from kube.errors import Forbidden
 from operations.change.builder import DEDICATED_ANNOTATION, Apex
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.zones.lifecycle import (
     ZoneRequest,
     build_zone,
@@ -101,13 +102,18 @@ async def test_repetition_changes_nothing(api: FakeApi, run: Run, flags: str, wa
 
 def test_zone_of_another_namespace_or_domain_is_no_repetition() -> None:
     zones = [zone(), zone("other/z"), zone(domainName="y.test"), INSIDE]
-    assert [is_requested_zone(each, ZoneRequest(DOMAIN, "own")) for each in zones] == [True, False, False, False]
+    assert [is_requested_zone(StoredZone.parse(each), ZoneRequest(DOMAIN, "own")) for each in zones] == [
+        True,
+        False,
+        False,
+        False,
+    ]
 
 
 async def test_view_is_found_by_name_or_else_by_server_group(api: FakeApi, client: Client) -> None:
     outside, inside, _ = store(api, zone(), INSIDE, zone("y", domainName="y.test"))
-    assert await find_zone(client, DOMAIN, "own", server_group="lan") == inside
-    assert await find_zone(client, DOMAIN, "own", "z", server_group="lan") == outside
+    assert await find_zone(client, DOMAIN, "own", server_group="lan") == StoredZone.parse(inside)
+    assert await find_zone(client, DOMAIN, "own", "z", server_group="lan") == StoredZone.parse(outside)
     with pytest.raises(CommandError, match="several Zones"):
         await find_zone(client, DOMAIN, "own")
     with pytest.raises(CommandError, match=r"is for y\.test"):

@@ -80,7 +80,7 @@ async def test_class_is_kept_if_unreadable_zones_may_use_it(
     dedicated["spec"]["allowedZones"]["namespaces"]["from"] = allowed
     store(api, dedicated)
     refuse(api, "GET", "v1alpha1/zones")
-    await delete_dedicated_class(client, zone())
+    await delete_dedicated_class(client, StoredZone.parse(zone()))
     assert bool(requests(api)) == is_deleted
 
 
@@ -91,7 +91,9 @@ async def test_only_the_generated_key_of_the_zone_is_deleted(
     api: FakeApi, client: Client, reference: str, meta: Manifest, is_deleted: bool
 ) -> None:
     store(api, secret(meta=meta))
-    await delete_dedicated_class(client, zone(secondary=SECONDARY | {"tsigSecretRef": {"name": reference}}))
+    await delete_dedicated_class(
+        client, StoredZone.parse(zone(secondary=SECONDARY | {"tsigSecretRef": {"name": reference}}))
+    )
     assert requests(api) == ["DELETE secrets/z-tsig"] * is_deleted
 
 
@@ -171,7 +173,7 @@ async def test_copy_keeps_namespaces_apart_and_expires(client: Client, monkeypat
     monkeypatch.setattr(saved, "PART_BYTES", 100)
     deleted = zone(meta={"uid": "1"})
     records = [Record(record_set(name), Fqdn("z.test")) for name in ("www", "shop/cart", "blog/post")]
-    await saved.save_zone(client, deleted, records, (), keeps_records=False)
+    await saved.save_zone(client, StoredZone.parse(deleted), records, (), keeps_records=False)
     (copy,) = await saved.list_saved_zones(client, "own")
     assert "cart" not in str(await saved._read(client, "own", copy.id))
 
@@ -188,7 +190,7 @@ async def test_copy_keeps_namespaces_apart_and_expires(client: Client, monkeypat
 
 @pytest.mark.parametrize("forged", [{}, {saved._NAME: "../z"}, {saved._DOMAIN: "\x1b[2J"}])
 async def test_tenant_cannot_pass_its_part_off_as_a_copy(client: Client, forged: dict[str, str]) -> None:
-    await saved.save_zone(client, zone(meta={"uid": "1"}), (), (), keeps_records=False)
+    await saved.save_zone(client, StoredZone.parse(zone(meta={"uid": "1"})), (), (), keeps_records=False)
     (copy,) = await saved.list_saved_zones(client, "own")
     marks = {saved._NAME: "z", saved._UID: "1", saved._DOMAIN: "z.test", saved._DELETED_AT: format_now()} | forged
     identifier = saved._build_id(ObjectKey("shop", marks[saved._NAME]), "1") if forged else copy.id
@@ -197,7 +199,7 @@ async def test_tenant_cannot_pass_its_part_off_as_a_copy(client: Client, forged:
 
 
 async def test_copy_of_another_namespace_must_be_named_with_it(client: Client) -> None:
-    await saved.save_zone(client, zone("shop/z", meta={"uid": "1"}), (), (), keeps_records=False)
+    await saved.save_zone(client, StoredZone.parse(zone("shop/z", meta={"uid": "1"})), (), (), keeps_records=False)
     with pytest.raises(CommandError, match="specify it as shop/z"):
         await find_undeletable(client, "z.test", "own")
     assert isinstance(await find_undeletable(client, "shop/z", "own"), saved.SavedZone)
@@ -255,7 +257,7 @@ async def test_eviction_that_an_old_schema_drops_is_an_error(api: FakeApi, clien
     store(api, zone())
     api.fail_next(lambda: web.json_response(zone()), when=lambda request: request.method == "PATCH")
     with pytest.raises(CommandError, match="upgrade the CRDs"):
-        await set_eviction(client, zone(), Eviction(namespace="shop"), active=True)
+        await set_eviction(client, StoredZone.parse(zone()), Eviction(namespace="shop"), active=True)
 
 
 async def test_blocked_change_lists_every_kind_of_write(api: FakeApi, client: Client) -> None:

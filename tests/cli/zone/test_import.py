@@ -245,7 +245,7 @@ async def test_only_a_new_zone_is_made_to_adopt_the_source(api: FakeApi, client:
     source, request = read(WWW), ZoneRequest(DOMAIN, "own")
     options = replace(OPTIONS, adopted_id="Z1")
     store(api, zone_class(provider=ROUTE53))
-    adoption = (await propose_import(Reader(client, "own"), source, request, options)).zone["spec"]["adoption"]
+    adoption = (await propose_import(Reader(client, "own"), source, request, options)).zone.spec.adoption
     store(api, zone(provider=ROUTE53))
     with pytest.raises(CommandError, match="does not adopt the source"):
         await propose_import(Reader(client, "own"), source, request, options)

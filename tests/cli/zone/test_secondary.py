@@ -70,7 +70,7 @@ def test_transfer_error_ends_the_wait_only_if_it_is_current() -> None:
     assert not has_tried_transfer(zone(state=status("Programmed"))).reached
     failed["status"]["observedGeneration"], failed["metadata"]["generation"] = 1, 2
     assert not is_transferred(failed).terminal
-    assert secondary_status(zone(state=TRANSFERRED, provider=ROUTE53)) == {}
+    assert secondary_status(StoredZone.parse(zone(state=TRANSFERRED, provider=ROUTE53))) == {}
 
 
 @pytest.mark.parametrize("dry_run", [False, True])
@@ -95,7 +95,7 @@ async def test_what_others_own_is_not_overwritten(
 ) -> None:
     store(api, COPY, *objects)
     with pytest.raises(CommandError, match=error):
-        await set_primaries(client, COPY, [], key)
+        await set_primaries(client, StoredZone.parse(COPY), [], key)
     assert set(requests(api)) <= {"POST secrets"}
 
 
