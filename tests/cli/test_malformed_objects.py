@@ -37,6 +37,8 @@ def malformed_copy(obj: Manifest, fault: str) -> Manifest:
     spec = dict(obj["spec"])
     for field in spec.keys() & {"name", "domainName"}:
         spec[field] = f"other-{spec[field]}"
+    if "a" in spec:
+        spec["a"] = {"addresses": ["192.0.2.99"]}
     if fault == "labels":
         metadata["labels"] = {f"{GROUP}/{number}": "" for number in range(MAX_METADATA_ENTRIES + 1)}
     else:

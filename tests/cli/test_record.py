@@ -23,11 +23,11 @@ from kube.errors import Forbidden, KubeError, Unavailable
 from operations.change.predict.dry_run import PARSERS
 from operations.change.records import ZoneEditor, apply_changes, wait_for_changes
 from operations.output.errors import CommandError, StalePlanError
-from operations.read.objects import StoredZone
 from operations.read.store import Record, find_owner, get_zone, infer_zone, list_records
 from operations.read.values import InputError, parse_domain, parse_value
 from tests.cli.command import TIMEOUT_S, Cli
 from tests.cli.manifest import manifest, record_set, to_yaml, zone_class
+from tests.cli.zone.objects import parsed_zone
 from tests.product.product import Up
 from tools.polling import poll_until
 from zonemodel.name import Fqdn, OwnerName
@@ -69,7 +69,7 @@ def test_existing_values_keep_their_case() -> None:
     kind, value = RecordType.PTR, r"My\032Printer._ipp._tcp.z.test."
     spec = {"name": WWW, "type": kind, **decode_rrset(kind, [parse_rdata(kind.code, value)])}
     old = Record({"metadata": {"namespace": "n", "name": "r"}, "spec": spec}, Fqdn("z.test"))
-    (change,) = ZoneEditor(StoredZone.parse({"spec": {"domainName": "z.test"}}), [old], "n").add(WWW, kind, ["other"])
+    (change,) = ZoneEditor(parsed_zone(domainName="z.test"), [old], "n").add(WWW, kind, ["other"])
     assert set(change.record.values) == {value, "other.z.test."}
 
 
@@ -277,8 +277,8 @@ def test_only_a_concurrent_spec_change_is_a_conflict(up: Up, namespace: str, ser
 )
 def test_managed_records_are_refused(marks: dict[str, Any], owner: str, can_force: bool) -> None:
     manifest = {"metadata": {"namespace": "n", "name": "r", **marks}, "spec": {"name": WWW, "type": "A"}}
-    zone, records = {"spec": {"domainName": "z.test"}}, [Record(manifest, Fqdn("z.test"), find_owner(manifest))]
+    zone, records = parsed_zone(domainName="z.test"), [Record(manifest, Fqdn("z.test"), find_owner(manifest))]
     with pytest.raises(CommandError, match=f"managed by {owner}"):
-        ZoneEditor(StoredZone.parse(zone), records, "n", force=not can_force).delete(WWW, RecordType.A)
+        ZoneEditor(zone, records, "n", force=not can_force).delete(WWW, RecordType.A)
     if can_force:
-        assert ZoneEditor(StoredZone.parse(zone), records, "n", force=True).delete(WWW, RecordType.A)
+        assert ZoneEditor(zone, records, "n", force=True).delete(WWW, RecordType.A)

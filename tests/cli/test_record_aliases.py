@@ -28,7 +28,7 @@ def editor(body: str = "", provider: str = "hosted") -> ZoneEditor:
     reference = {"name": f"{provider}.dns.appthrust.io", "version": "v1alpha1"}
     zone = {
         "metadata": {"namespace": "a", "name": "t.example"},
-        "spec": {"domainName": "t.example", "provider": reference},
+        "spec": {"domainName": "t.example", "provider": reference, "zoneClassRef": {"name": "c"}},
     }
     found = imported(body)
     manifests = [each | {"metadata": each["metadata"] | {"namespace": "a"}} for each in found.record_sets]

@@ -15,11 +15,11 @@ from controllers.registry import REGISTRATIONS
 from kube import system
 from kube.config import connect
 from operations.output.errors import CommandError
-from operations.read.objects import StoredZone
 from operations.read.setting import RECORD_DELETION_POLICY, ZONE_DELETION_POLICY
 from tests.cli.command import Cli
 from tests.cli.leaving import DOMAIN, ZONE_TEXT, import_from_server
 from tests.cli.manifest import record_set, to_yaml, zone, zone_class
+from tests.cli.zone.objects import parsed_zone
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
 from tests.product.product import Up
 from tests.product.run import Products
@@ -66,9 +66,9 @@ def site(products: Products, home: Path, tmp_path: Path) -> Iterator[Site]:
 def test_deletion_policies_are_settable_where_the_provider_has_them() -> None:
     for each in REGISTRATIONS:
         manifest = each.provider_manifest()
-        zone = {"spec": {"provider": {"name": manifest["metadata"]["name"]}}}
+        zone = parsed_zone(provider={"name": manifest["metadata"]["name"], "version": "v1alpha1"})
         for setting in (RECORD_DELETION_POLICY, ZONE_DELETION_POLICY):
-            assert setting.applies_to(StoredZone.parse(zone)) == (f"'{setting.path[-1]}':" in str(manifest)), each.name
+            assert setting.applies_to(zone) == (f"'{setting.path[-1]}':" in str(manifest)), each.name
 
 
 @pytest.mark.slow

@@ -6,9 +6,9 @@ import pytest
 import typer
 
 from cli.run.up_dns import _parse_server_groups
-from operations.read.objects import StoredZone
 from operations.read.views import build_sources_patch, format_source_selector, parse_source_selector
 from server.config import Address
+from tests.cli.zone.objects import parsed_zone
 
 
 @pytest.mark.parametrize(
@@ -31,12 +31,10 @@ def test_invalid_selector_is_rejected(text: str) -> None:
 
 
 def test_patch_replaces_only_the_given_lists() -> None:
-    zone = {"spec": {"sources": {"select": [{"labels": {"matchLabels": {"a": "b"}}}], "excludeNetworks": ["private"]}}}
-    assert build_sources_patch(StoredZone.parse(zone), {"select": ["labels=a=b"], "fallback": ["all"]}) == {
-        "sources": {"fallback": [{}]}
-    }
-    assert build_sources_patch(StoredZone.parse(zone), {"select": ["none"]}) == {"sources": {"select": None}}
-    assert build_sources_patch(StoredZone.parse(zone), {"select": [], "excludeNetworks": ["none"]}) == {"sources": None}
+    zone = parsed_zone(sources={"select": [{"labels": {"matchLabels": {"a": "b"}}}], "excludeNetworks": ["private"]})
+    assert build_sources_patch(zone, {"select": ["labels=a=b"], "fallback": ["all"]}) == {"sources": {"fallback": [{}]}}
+    assert build_sources_patch(zone, {"select": ["none"]}) == {"sources": {"select": None}}
+    assert build_sources_patch(zone, {"select": [], "excludeNetworks": ["none"]}) == {"sources": None}
 
 
 @pytest.mark.parametrize(

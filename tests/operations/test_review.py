@@ -34,7 +34,6 @@ from operations.change import checks, plan
 from operations.change.checks import Concern, Evidence, Severity
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
-from operations.read.objects import StoredZone
 from operations.zones.saved import copy_id, save_zone
 from tests.cli.zone.conftest import api, client, write_kubeconfig
 from tests.cli.zone.objects import (
@@ -46,6 +45,7 @@ from tests.cli.zone.objects import (
     SERVED,
     blocked,
     content,
+    parsed_zone,
     record,
     record_set,
     report,
@@ -229,14 +229,14 @@ class Site:
         file = self.directory / "source.zone"
         file.write_text(HEAD + line)
         self.values = {"name": subject.name, "type": subject.type, "value": subject.values[0], "line": line}
-        self.values |= {"file": str(file), "copy": copy_id(StoredZone.parse(zone()))}
+        self.values |= {"file": str(file), "copy": copy_id(parsed_zone())}
 
         if situation.kind != "create":
             self._store_zone(operation.needs, situation)
         settings = zone_class(provider=situation.provider, **situation.parameters)
         store(self.api, settings | {"spec": settings["spec"] | situation.class_spec, "status": LIVE}, *situation.others)
         if operation.needs == "copy":
-            await save_zone(self.cluster.client, StoredZone.parse(zone()), (), (), keeps_records=False)
+            await save_zone(self.cluster.client, parsed_zone(), (), (), keeps_records=False)
         transfer(self.monkeypatch, HEAD + line)
         self.api.requests.clear()
 

@@ -80,7 +80,7 @@ async def test_class_is_kept_if_unreadable_zones_may_use_it(
     dedicated["spec"]["allowedZones"]["namespaces"]["from"] = allowed
     store(api, dedicated)
     refuse(api, "GET", "v1alpha1/zones")
-    await delete_dedicated_class(client, StoredZone.parse(zone()))
+    await delete_dedicated_class(client, parsed_zone())
     assert bool(requests(api)) == is_deleted
 
 
@@ -257,7 +257,7 @@ async def test_eviction_that_an_old_schema_drops_is_an_error(api: FakeApi, clien
     store(api, zone())
     api.fail_next(lambda: web.json_response(zone()), when=lambda request: request.method == "PATCH")
     with pytest.raises(CommandError, match="upgrade the CRDs"):
-        await set_eviction(client, StoredZone.parse(zone()), Eviction(namespace="shop"), active=True)
+        await set_eviction(client, parsed_zone(), Eviction(namespace="shop"), active=True)
 
 
 async def test_blocked_change_lists_every_kind_of_write(api: FakeApi, client: Client) -> None:

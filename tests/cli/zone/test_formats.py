@@ -21,7 +21,6 @@ from operations.imports.formats.octodns_config import is_configuration
 from operations.imports.gather import missing_settings
 from operations.imports.importer import import_zone
 from operations.imports.sources import FoundZones, read_zones
-from operations.read.objects import StoredZone
 from operations.read.registrar import Delegation
 from operations.read.setting import _canonical_address
 from operations.read.views import build_sources_patch
@@ -34,6 +33,7 @@ from tests.cli.zone.objects import (
     SECONDARY,
     build,
     content,
+    parsed_zone,
     record_set,
     status,
     zone,
@@ -460,4 +460,4 @@ def test_export_takes_only_record_sets_and_allows_any_txt_character() -> None:
 def test_networks_are_compared_and_patched_as_networks() -> None:
     assert _canonical_address("2001:DB8:0::/32") == "2001:db8::/32"
     excluded = {"excludeNetworks": ["10.0.0.0/8"]}
-    assert build_sources_patch(StoredZone.parse(zone()), excluded) == {"sources": excluded}
+    assert build_sources_patch(parsed_zone(), excluded) == {"sources": excluded}
