@@ -63,7 +63,8 @@ def test_commands_work_beside_a_malformed_object(
     monkeypatch.setattr(Client, "list", list_with_malformed)
     results = {line: cli.run(*line.format(domain=served_zone).split()) for line in COMMANDS}
     failures = {line: each.stderr for line, each in results.items() if each.code != 0}
-    assert failures.keys() <= {"doctor", "verify {domain}"}, failures  # These report the malformed objects.
+    # A check reports the malformed objects, and an export must not silently lack one of the zone's records.
+    assert failures.keys() <= {"doctor", "verify {domain}", "zone export {domain}"}, failures
     assert "intact" in results["key list"].stdout
     assert "/malformed is malformed" in results["key list"].stderr
     assert served_zone in results["zone list"].stdout

@@ -27,7 +27,7 @@ from operations.read.store import Record, find_owner, get_zone, infer_zone, list
 from operations.read.values import InputError, parse_domain, parse_value
 from tests.cli.command import TIMEOUT_S, Cli
 from tests.cli.manifest import manifest, record_set, to_yaml, zone_class
-from tests.cli.zone.objects import parsed_zone
+from tests.operations.zone.objects import parsed_zone
 from tests.product.product import Up
 from tools.polling import poll_until
 from zonemodel.name import Fqdn, OwnerName

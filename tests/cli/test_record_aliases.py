@@ -14,8 +14,8 @@ from operations.read.store import Record
 from operations.read.values import InputError, parse_name, parse_value
 from tests.cli.command import Cli
 from tests.cli.test_record import resolve
-from tests.cli.test_zone_formats import CLOUDFLARE
 from tests.cli.test_zone_import import imported
+from tests.operations.test_zone_formats import CLOUDFLARE
 from tests.product.product import Up
 from zonemodel.name import APEX, OwnerName
 from zonemodel.records import RecordType

@@ -19,8 +19,8 @@ from operations.read.setting import RECORD_DELETION_POLICY, ZONE_DELETION_POLICY
 from tests.cli.command import Cli
 from tests.cli.leaving import DOMAIN, ZONE_TEXT, import_from_server
 from tests.cli.manifest import record_set, to_yaml, zone, zone_class
-from tests.cli.zone.objects import parsed_zone
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
+from tests.operations.zone.objects import parsed_zone
 from tests.product.product import Up
 from tests.product.run import Products
 from tests.server.client import DnsClient

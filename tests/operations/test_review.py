@@ -35,8 +35,9 @@ from operations.change.checks import Concern, Evidence, Severity
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
 from operations.zones.saved import copy_id, save_zone
-from tests.cli.zone.conftest import api, client, write_kubeconfig
-from tests.cli.zone.objects import (
+from tests.kube.fake_api import FakeApi
+from tests.operations.zone.conftest import api, client, write_kubeconfig
+from tests.operations.zone.objects import (
     DELETING,
     GITOPS,
     HOSTED,
@@ -55,9 +56,8 @@ from tests.cli.zone.objects import (
     zone,
     zone_class,
 )
-from tests.cli.zone.test_history import change, publish, revision
-from tests.cli.zone.test_secondary import HEAD, transfer
-from tests.kube.fake_api import FakeApi
+from tests.operations.zone.test_history import change, publish, revision
+from tests.operations.zone.test_secondary import HEAD, transfer
 from tools.process import ROOT
 
 __all__ = ["api", "client"]

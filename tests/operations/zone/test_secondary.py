@@ -23,7 +23,8 @@ from operations.zones.secondary import (
     secondary_status,
     set_primaries,
 )
-from tests.cli.zone.objects import (
+from tests.kube.fake_api import FakeApi
+from tests.operations.zone.objects import (
     DEDICATED,
     DOMAIN,
     GITOPS,
@@ -42,7 +43,6 @@ from tests.cli.zone.objects import (
     zone,
     zone_class,
 )
-from tests.kube.fake_api import FakeApi
 from zonemodel.rrset import ZoneData
 
 KEY = 'key "k" { algorithm hmac-sha256; secret "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0MTI="; };\n'

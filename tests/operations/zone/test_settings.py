@@ -20,7 +20,8 @@ from operations.read.setting import ListMode
 from operations.read.views import _check_included_records
 from operations.zones.dnssec_keys import _format_keys, confirm_no_ds, start_rollover
 from operations.zones.settings import EditClass, HeaderChange, edit_classes, is_signed
-from tests.cli.zone.objects import (
+from tests.kube.fake_api import FakeApi
+from tests.operations.zone.objects import (
     DELETING,
     DOMAIN,
     GITOPS,
@@ -44,7 +45,6 @@ from tests.cli.zone.objects import (
     zone,
     zone_class,
 )
-from tests.kube.fake_api import FakeApi
 
 SIGNED = status(dnssec={"phase": "Secure", "nextAction": "Nothing."})
 

@@ -12,9 +12,9 @@ from typer.testing import CliRunner
 
 from cli.main import build_app
 from controllers.api.group import NAMESPACES
-from tests.cli.zone.objects import SERVED, Run, refuse, report
 from tests.kube.fake_api import FakeApi
 from tests.kube.fake_api_fixtures import client
+from tests.operations.zone.objects import SERVED, Run, refuse, report
 from tests.simulation.world import Process, active_world
 
 __all__ = ["client"]

@@ -21,7 +21,8 @@ from operations.read.manifests import Manifest
 from operations.read.reader import Reader
 from operations.zones import history
 from operations.zones.history import History, RollBack, format_content, propose_rollback, read_history, select_revisions
-from tests.cli.zone.objects import (
+from tests.kube.fake_api import FakeApi
+from tests.operations.zone.objects import (
     DELETING,
     GENERATED,
     GITOPS,
@@ -41,7 +42,6 @@ from tests.cli.zone.objects import (
     zone,
     zone_class,
 )
-from tests.kube.fake_api import FakeApi
 from tests.simulation.world import active_world
 
 KEY = ObjectKey("own", "z")

@@ -23,7 +23,8 @@ from operations.read.manifests import Manifest
 from operations.read.reader import Reader
 from operations.zones.creation import CreateZone, _is_accepted
 from operations.zones.lifecycle import ZoneRequest, parse_provider
-from tests.cli.zone.objects import (
+from tests.kube.fake_api import FakeApi
+from tests.operations.zone.objects import (
     DEDICATED,
     DELETING,
     DOMAIN,
@@ -44,7 +45,6 @@ from tests.cli.zone.objects import (
     zone,
     zone_class,
 )
-from tests.kube.fake_api import FakeApi
 
 SOA = "@ 60 SOA ns.example.net. admin 7 1 2 3 4\n"
 NS = "@ 60 NS ns.example.net.\n"

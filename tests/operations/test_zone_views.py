@@ -8,7 +8,7 @@ import typer
 from cli.run.up_dns import _parse_server_groups
 from operations.read.views import build_sources_patch, format_source_selector, parse_source_selector
 from server.config import Address
-from tests.cli.zone.objects import parsed_zone
+from tests.operations.zone.objects import parsed_zone
 
 
 @pytest.mark.parametrize(

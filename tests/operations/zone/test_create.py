@@ -21,7 +21,8 @@ from operations.zones.lifecycle import (
     is_requested_zone,
     parse_provider,
 )
-from tests.cli.zone.objects import (
+from tests.kube.fake_api import FakeApi, error_response
+from tests.operations.zone.objects import (
     DEDICATED,
     DELETING,
     DOMAIN,
@@ -45,7 +46,6 @@ from tests.cli.zone.objects import (
     zone,
     zone_class,
 )
-from tests.kube.fake_api import FakeApi, error_response
 from zonemodel.name import Fqdn
 
 INSIDE = zone("inside", state=status(serverGroup="lan"))

@@ -23,7 +23,8 @@ from operations.zones.deletion import Deletion
 from operations.zones.eviction import set_eviction
 from operations.zones.lifecycle import delete_dedicated_class
 from operations.zones.undelete import find_undeletable
-from tests.cli.zone.objects import (
+from tests.kube.fake_api import FakeApi, Request
+from tests.operations.zone.objects import (
     DEDICATED,
     DELETING,
     GITOPS,
@@ -50,7 +51,6 @@ from tests.cli.zone.objects import (
     zone,
     zone_class,
 )
-from tests.kube.fake_api import FakeApi, Request
 from zonemodel.name import Fqdn
 
 

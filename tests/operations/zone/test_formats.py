@@ -26,7 +26,7 @@ from operations.read.setting import _canonical_address
 from operations.read.views import build_sources_patch
 from ownership.naming import MARKER_LABEL
 from tests.cli.command import Cli
-from tests.cli.zone.objects import (
+from tests.operations.zone.objects import (
     DOMAIN,
     HOSTED,
     ROUTE53,

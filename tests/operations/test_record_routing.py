@@ -12,7 +12,7 @@ from operations.read.routing import NO_EDIT, RoutingEdit, edit_routing, format_h
 from operations.read.values import InputError
 from operations.zones.history import format_content
 from tests.cli.test_record_aliases import WWW, editor, lines
-from tests.cli.test_zone_formats import import_files
+from tests.operations.test_zone_formats import import_files
 from zonemodel.records import RecordType
 
 ONE, TWO, BACKUP = "192.0.2.1", "192.0.2.2", "203.0.113.1"

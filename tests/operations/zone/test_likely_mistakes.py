@@ -13,7 +13,7 @@ from operations.imports.formats.master_file import read_master_text
 from operations.imports.importer import import_zone
 from operations.imports.sources import read_zones
 from operations.output.errors import CommandError
-from tests.cli.zone.test_formats import TARGET
+from tests.operations.zone.test_formats import TARGET
 
 
 @pytest.mark.parametrize(
