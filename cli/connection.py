@@ -12,13 +12,7 @@ import typer
 
 from kube import config, system
 from kube.client import Client
-from kube.errors import (
-    ConfigError,
-    KubeError,
-    ResourceNotServed,
-    Unauthorized,
-    Unavailable,
-)
+from kube.errors import ConfigError, KubeError, ResourceNotServed, Unauthorized, Unavailable
 from operations.output.errors import CommandError, format_api_error
 from operations.output.notices import Notice, listen
 from operations.read.warning_headers import receive_warning

@@ -54,12 +54,7 @@ from operations.records.withdrawal import create_waiver, parse_reservation
 from operations.zones import lifecycle
 from operations.zones.approval import propose_approval
 from operations.zones.creation import CreateZone, describe_network
-from operations.zones.eviction import (
-    describe_eviction,
-    evictions_of,
-    parse_eviction,
-    propose_eviction,
-)
+from operations.zones.eviction import describe_eviction, evictions_of, parse_eviction, propose_eviction
 from operations.zones.history import format_content, propose_rollback
 from operations.zones.secondary import with_primaries
 from zonemodel.hosted_zone import validate_server_group

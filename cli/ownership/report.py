@@ -14,14 +14,7 @@ from kube.text import pluralize
 from operations.output.escaping import escape_line
 from operations.output.table import TableWriter
 from ownership.entry import Entry
-from ownership.legacy import (
-    LegacyMarker,
-    MigrationPlan,
-    MigrationResult,
-    RestoreResult,
-    fits_zone,
-    name_markers,
-)
+from ownership.legacy import LegacyMarker, MigrationPlan, MigrationResult, RestoreResult, fits_zone, name_markers
 from ownership.member import MemberType
 from ownership.naming import Layout, OwnerID, is_portable_owner_id, quote
 from ownership.release import ReleasePlan, ReleaseResult

@@ -14,10 +14,7 @@ import typer
 
 from cli.flags import BooleanFlagCommand, parse_listen_address
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
-from cli.run.manager_options import (
-    ProviderFactory,
-    with_manager_options,
-)
+from cli.run.manager_options import ProviderFactory, with_manager_options
 from cli.run.process import flatten_exceptions, tune_gc
 from controllers.apps.registry import AppsConfig
 from controllers.audit.resolver import AuditConfig

@@ -15,10 +15,7 @@ from cli.flags import parse_address, with_option_groups
 from cli.run.config_file import ConfigFileCommand, ConfigOption, config_file_of, settings_of
 from cli.run.dyndns_options import DyndnsOptions
 from cli.run.help_sections import HelpAllOption, format_sections
-from cli.run.manager_options import (
-    ProviderFactory,
-    with_up_options,
-)
+from cli.run.manager_options import ProviderFactory, with_up_options
 from cli.run.process import flatten_exceptions, tune_gc
 from cli.run.server import ServerOptions
 from cli.run.up_dns import DnsOptions, EarlyStart

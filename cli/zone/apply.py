@@ -22,9 +22,7 @@ from operations.output.notices import omit_repeats
 from operations.read.providers import record_style
 from operations.read.reader import CachingReader
 from operations.read.warning_headers import defer_warnings, report_warnings
-from operations.zones.lifecycle import (
-    ZoneRequest,
-)
+from operations.zones.lifecycle import ZoneRequest
 from zonemodel.name import owner_fqdn
 
 EXIT_SKIPPED: Final = 3

@@ -16,13 +16,7 @@ from operations.output.errors import CommandError
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.store import get_zone
-from operations.zones.eviction import (
-    SetEviction,
-    describe_eviction,
-    evictions_of,
-    parse_eviction,
-    propose_eviction,
-)
+from operations.zones.eviction import SetEviction, describe_eviction, evictions_of, parse_eviction, propose_eviction
 
 
 def evict_command(

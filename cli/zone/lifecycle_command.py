@@ -34,13 +34,7 @@ from operations.read.objects import StoredZone, parse_each
 from operations.read.published import is_generated
 from operations.read.reader import CachingReader, Reader, fetch_zone
 from operations.read.setting import DNSSEC
-from operations.read.store import (
-    describe_delegation,
-    dnssec_status,
-    get_zone,
-    list_records,
-    short_name,
-)
+from operations.read.store import describe_delegation, dnssec_status, get_zone, list_records, short_name
 from operations.read.values import parse_domain
 from operations.read.views import server_group_of
 from operations.zones.creation import CreateZone, describe_network

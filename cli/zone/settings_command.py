@@ -49,10 +49,7 @@ from operations.read.store import (
     summarize_status,
 )
 from operations.read.views import server_group_of
-from operations.zones.parent import (
-    has_automatic_delegation,
-    propose_delegation,
-)
+from operations.zones.parent import has_automatic_delegation, propose_delegation
 from operations.zones.reverse import build_reverse_patch, describe_forward_zones, format_forward_zones
 from operations.zones.secondary import secondary_status
 from operations.zones.settings import (

@@ -7,15 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL
-from controllers.api.group import (
-    HOSTED_ZONES,
-    NAMESPACES,
-    RECORD_SETS,
-    SECRETS,
-    ZONE_CLASSES,
-    ZONE_UNITS,
-    ZONES,
-)
+from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name

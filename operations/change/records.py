@@ -25,12 +25,7 @@ from operations.change.manifests import FIELD_MANAGER as APPLY_MANAGER
 from operations.change.rejection import explain_rejection
 from operations.output.errors import CommandError, StalePlanError
 from operations.output.progress import ProgressCallback, counted, ignore_progress
-from operations.read.conditions import (
-    ConditionGoal,
-    DeletionGoal,
-    WaitState,
-    pending_reasons,
-)
+from operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
 from operations.read.glue import Glue
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone, parse_meta

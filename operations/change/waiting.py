@@ -19,9 +19,7 @@ from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.conditions import WaitState
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
-from operations.read.store import (
-    guard_message,
-)
+from operations.read.store import guard_message
 from operations.read.waiting import wait_for
 
 PROGRESS_DELAY_S: Final = 3

@@ -9,20 +9,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABEL
 from controllers.api.group import RECORD_SETS, ZONES
-from controllers.audit.findings import (
-    AuditedRecord,
-    AuditedZone,
-    AuditFinding,
-    Lookup,
-    audit,
-)
-from controllers.audit.records import (
-    DISMISS_ANNOTATION,
-    is_audited,
-    parse_dismissed,
-    read_manifest,
-    read_zone,
-)
+from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding, Lookup, audit
+from controllers.audit.records import DISMISS_ANNOTATION, is_audited, parse_dismissed, read_manifest, read_zone
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import ObjectKey

@@ -11,9 +11,7 @@ from kube.objects import ObjectKey
 from operations.diagnose.directory import Directory, ZoneRecords, advise, owner_of
 from operations.diagnose.finding import Finding, Status
 from operations.read.objects import StoredZone
-from operations.read.store import (
-    Record,
-)
+from operations.read.store import Record
 from zonemodel.chain import ADDRESS_TYPES, ZoneContent
 from zonemodel.name import ancestors
 

@@ -9,21 +9,11 @@ from typing import Final
 from controllers.probe.address import Address
 from controllers.probe.answer import Answer, AnswerKind
 from operations.diagnose.directory import ZoneRecords, owner_of
-from operations.diagnose.zone_servers import (
-    ServerState,
-    Target,
-    Verdict,
-    ZoneServers,
-    published_names,
-)
+from operations.diagnose.zone_servers import ServerState, Target, Verdict, ZoneServers, published_names
 from operations.read.apex import is_hosted
 from operations.read.name_servers import NameServerInfo
 from operations.read.objects import SharedZone, StoredZone
-from operations.read.store import (
-    LIVE,
-    Record,
-    summarize_status,
-)
+from operations.read.store import LIVE, Record, summarize_status
 from zonemodel.audit import is_validation_name
 
 MAX_REDIRECTIONS: Final = 11

@@ -25,12 +25,7 @@ from controllers.providers.hosted.served.validate import ExpectedZone, find_prob
 from kube import system
 from kube.errors import Forbidden
 from operations.diagnose.directory import Directory, ZoneRecords
-from operations.diagnose.observation import (
-    Authority,
-    DnssecState,
-    Referral,
-    ZoneObservation,
-)
+from operations.diagnose.observation import Authority, DnssecState, Referral, ZoneObservation
 from operations.diagnose.zone_servers import (
     TIMEOUT_S,
     DiagnosticClient,
@@ -46,10 +41,7 @@ from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.apex import is_hosted
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
-from operations.read.store import (
-    Record,
-    dnssec_status,
-)
+from operations.read.store import Record, dnssec_status
 from operations.read.views import server_group_of
 from zonemodel.name import ancestors
 

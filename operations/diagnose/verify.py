@@ -32,11 +32,7 @@ from operations.diagnose.observation import ZoneObservation
 from operations.diagnose.observer import Observer
 from operations.diagnose.rules import evaluate
 from operations.diagnose.rules.servers import CHECK as SERVERS
-from operations.diagnose.zone_servers import (
-    Target,
-    Verdict,
-    ZoneServers,
-)
+from operations.diagnose.zone_servers import Target, Verdict, ZoneServers
 from operations.output.errors import CommandError
 from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.connection import RFC2136

@@ -25,11 +25,7 @@ from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.webhook.claims import validate_record_set
 from controllers.providers.external.registration import EXTERNAL
 from controllers.providers.registration import ProviderRegistration
-from controllers.providers.shared.record_style import (
-    AliasRequest,
-    UnsupportedAliasError,
-    ZoneIdRequiredError,
-)
+from controllers.providers.shared.record_style import AliasRequest, UnsupportedAliasError, ZoneIdRequiredError
 from controllers.providers.shared.source_zone import (
     ADDRESS_TYPES,
     Alias,

@@ -21,15 +21,7 @@ import orjson
 
 from controllers.api.derived import REVERSE, TENANT_LABEL
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
-from controllers.api.group import (
-    CONFIRM_CHANGE,
-    DESCRIPTION,
-    MOVE_FINISH,
-    MOVE_FROM,
-    RECORD_SETS,
-    ZONE_CLASSES,
-    ZONES,
-)
+from controllers.api.group import CONFIRM_CHANGE, DESCRIPTION, MOVE_FINISH, MOVE_FROM, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.include import INCLUDED_FROM_ANNOTATION
 from controllers.api.provider import parse_provider as parse_provider_object
 from controllers.api.record_set import RecordSetSpec

@@ -6,13 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from kube.errors import (
-    Conflict,
-    Forbidden,
-    KubeError,
-    NotFound,
-    StatusCause,
-)
+from kube.errors import Conflict, Forbidden, KubeError, NotFound, StatusCause
 
 _TYPE_ERROR_PATTERN: Final = re.compile(r"^\s*\.(?P<field>\S+): (?P<message>.+)$", re.MULTILINE)
 _STRICT_ERROR_PATTERN: Final = re.compile(r'(?P<message>unknown field|duplicate field) "(?P<field>[^"]+)"')

@@ -1,7 +1,7 @@
 """Reading Zones and RecordSets with access to only some namespaces.
 
-An object that the user cannot read is represented by a *partial* manifest, which is built from what the user can find
-out about it. Partial manifests are never written or printed.
+An object that the user cannot read has a *partial* manifest, which is built from what the user can find out about it.
+Partial manifests are never written or printed. Such a Zone is a SharedZone.
 """
 
 from __future__ import annotations

@@ -153,13 +153,19 @@ def _with_weight(kind: RecordType, members: Sequence[Member], text: str) -> list
     name, has_values, listed = subject.rpartition("=")
     existing = next((each for each in members if each["id"] == (name or subject)), None)
     if existing is not None and not has_values:
-        updated = existing | {"weight": int(weight)}
-    else:
-        values = [_parse_value(kind, each, "weight") for each in listed.split(",")]
-        if not has_values:
-            existing = next((each for each in members if listed_values(each) == values), None)
-        updated = _with_values((existing or {"id": name or ",".join(values)}) | {"weight": int(weight)}, values)
-    return [updated if each is existing else each for each in members] if existing else [*members, updated]
+        return _put_member(members, existing, existing | {"weight": int(weight)})
+    values = [_parse_value(kind, each, "weight") for each in listed.split(",")]
+    if not has_values:
+        existing = next((each for each in members if listed_values(each) == values), None)
+    member = existing or {"id": name or ",".join(values)}
+    return _put_member(members, existing, _with_values(member | {"weight": int(weight)}, values))
+
+
+def _put_member(members: Sequence[Member], old: Member | None, new: Member) -> list[Member]:
+    """Replace a member in its place, so that the diff stays small, or append a new one."""
+    if old is None:
+        return [*members, new]
+    return [new if each is old else each for each in members]
 
 
 def _with_values(member: Member, values: Sequence[str]) -> Member:

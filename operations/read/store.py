@@ -32,7 +32,7 @@ from operations.output.ordering import name_order
 from operations.read.classless import classless_name
 from operations.read.conditions import find_condition, is_current
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.objects import StoredZone, parse_meta
+from operations.read.objects import SharedZone, StoredZone, parse_meta
 from operations.read.reader import Reader, fetch_zones, is_partial
 from operations.read.routing import format_health, format_routing, weighted_values
 from operations.read.values import REVERSE_SUFFIXES, InputError, parse_domain, parse_name
@@ -400,8 +400,8 @@ async def get_zone(
         subject = key.name if key else text
         hint = await _access_hint(client)
         raise InputError("zone", f"no Zones match {subject}", hint.strip(), cli_fix=f"see `dns-api zone list`{hint}")
-    if not zone.is_readable and not partial:
-        raise CommandError(f"you cannot read Zone {zone.key}; ask its owner to run this command")
+    if isinstance(zone, SharedZone) and not partial:
+        raise zone.unreadable_error()
     return zone
 
 

@@ -11,10 +11,7 @@ import dns.zonefile
 from controllers.api.group import SECRETS
 from controllers.providers.hosted.dnssec.bind import SUPPORTED_ALGORITHMS, bind_to_pem
 from controllers.providers.hosted.dnssec.keys import Key, KeyRing, KeyState, Role, load_private_key
-from controllers.providers.hosted.dnssec.secret import (
-    KeySecret,
-    build_secret,
-)
+from controllers.providers.hosted.dnssec.secret import KeySecret, build_secret
 from kube import system
 from kube.client import Client
 from kube.errors import NotFound

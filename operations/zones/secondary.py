@@ -20,12 +20,7 @@ from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_required
 from operations.read.waiting import wait_for
 from operations.zones.connection import ServerConnection, parse_connection
-from operations.zones.lifecycle import (
-    ZoneRequest,
-    create_zone,
-    delete_generated_secret,
-    is_dedicated,
-)
+from operations.zones.lifecycle import ZoneRequest, create_zone, delete_generated_secret, is_dedicated
 from operations.zones.primaries import allow_list, find_disallowed, parse_primaries
 from operations.zones.tsig import build_secret, parse_primary_key, store_generated
 

@@ -67,6 +67,11 @@ def _crd_kinds(document: Document) -> list[tuple[str, str]]:
         return []
 
 
+def _may_lack_records(dry_run: DryRun) -> bool:
+    """Return whether a shared zone can have records that the user cannot read. The audit would report them missing."""
+    return dry_run.is_filtered and any(each.spec.allowed_record_sets for each in dry_run.before.zones.values())
+
+
 async def build_report(
     dry_run: DryRun,
     documents: list[Document],
@@ -96,9 +101,7 @@ async def build_report(
     errors = [*unserved, *(each for each in outcomes if isinstance(each, DocumentError))]
     rejections = [*map(Rejection, load_errors), *_assign_to_zones(errors, documents, namespace)]
     derived = predict_derived(before, dry_run.after, plan)
-    # The records of other namespaces would seem to be missing.
-    lacks_records = dry_run.is_filtered and any(each.spec.allowed_record_sets for each in before.zones.values())
-    findings = () if lacks_records else audit_plan(before, dry_run.after, plan)
+    findings = () if _may_lack_records(dry_run) else audit_plan(before, dry_run.after, plan)
     return PlanReport(
         plan, admitted, ignored, rejections, _find_replaced_glue(plan, before), derived, findings, unchecked
     )

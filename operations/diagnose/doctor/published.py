@@ -10,20 +10,14 @@ from kube.ratelimit import map_concurrently
 from kube.text import format_list, pluralize
 from operations.diagnose.doctor.zones import scan_records, scan_zones
 from operations.diagnose.finding import Finding, Origin, Status
-from operations.diagnose.observation import (
-    ZoneObservation,
-)
+from operations.diagnose.observation import ZoneObservation
 from operations.diagnose.observer import Observer
 from operations.diagnose.rules import evaluate
 from operations.diagnose.rules.servers import CHECK as SERVERS
-from operations.diagnose.zone_servers import (
-    published_names,
-)
+from operations.diagnose.zone_servers import published_names
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
-from operations.read.store import (
-    Record,
-)
+from operations.read.store import Record
 from zonemodel.name import ancestors
 
 CONCURRENT_ZONES: Final = 32

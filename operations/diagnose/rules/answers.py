@@ -12,26 +12,12 @@ from kube.text import format_list
 from operations.diagnose.comparison import compare_answer, desired_record_set
 from operations.diagnose.directory import ZoneRecords, advise, owner_of
 from operations.diagnose.finding import Finding, Status
-from operations.diagnose.observation import (
-    NEGATIVE,
-    Answers,
-    Chain,
-    Lookup,
-    data_of,
-    is_usable,
-)
+from operations.diagnose.observation import NEGATIVE, Answers, Chain, Lookup, data_of, is_usable
 from operations.diagnose.runbook import explain_status
-from operations.diagnose.zone_servers import (
-    is_example_name,
-)
+from operations.diagnose.zone_servers import is_example_name
 from operations.read.apex import is_hosted
 from operations.read.location import provider_of
-from operations.read.store import (
-    LIVE,
-    Record,
-    is_unpublished,
-    short_name,
-)
+from operations.read.store import LIVE, Record, is_unpublished, short_name
 
 MAX_LISTED: Final = 4
 

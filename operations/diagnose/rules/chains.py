@@ -10,16 +10,8 @@ from controllers.probe.answer import AnswerKind
 from operations.diagnose.directory import advise, owner_of
 from operations.diagnose.finding import Finding, Status
 from operations.diagnose.hidden import report_hidden
-from operations.diagnose.observation import (
-    MAX_REDIRECTIONS,
-    Chain,
-    EndlessChain,
-    Link,
-    Lookup,
-)
-from operations.read.store import (
-    LIVE,
-)
+from operations.diagnose.observation import MAX_REDIRECTIONS, Chain, EndlessChain, Link, Lookup
+from operations.read.store import LIVE
 from zonemodel.chain import ADDRESS_TYPES
 from zonemodel.name import ancestors
 

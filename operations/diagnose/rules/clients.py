@@ -10,15 +10,10 @@ from controllers.probe.answer import Answer, AnswerKind
 from controllers.providers.external.comparison import format_values
 from operations.diagnose.directory import ZoneRecords, advise
 from operations.diagnose.finding import Finding, Status
-from operations.diagnose.observation import (
-    ClientAnswers,
-    Lookup,
-)
+from operations.diagnose.observation import ClientAnswers, Lookup
 from operations.diagnose.rules.answers import has_fixed_values, summarize
 from operations.read.apex import is_hosted
-from operations.read.store import (
-    is_for_source,
-)
+from operations.read.store import is_for_source
 from operations.read.views import server_group_of
 from zonemodel.chain import ADDRESS_TYPES
 from zonemodel.name import is_at_or_below

@@ -10,20 +10,10 @@ from controllers.probe.answer import is_within
 from kube.text import format_list
 from operations.diagnose.directory import ZoneRecords, advise
 from operations.diagnose.finding import Finding, Origin, Status
-from operations.diagnose.observation import (
-    Authority,
-    Referral,
-    ZoneObservation,
-)
-from operations.diagnose.zone_servers import (
-    is_example_name,
-    published_names,
-)
+from operations.diagnose.observation import Authority, Referral, ZoneObservation
+from operations.diagnose.zone_servers import is_example_name, published_names
 from operations.read.objects import StoredZone
-from operations.read.store import (
-    describe_delegation,
-    short_name,
-)
+from operations.read.store import describe_delegation, short_name
 from operations.read.views import server_group_of
 
 MAX_LISTED: Final = 4

@@ -7,14 +7,8 @@ from dataclasses import replace
 
 from operations.diagnose.directory import advise
 from operations.diagnose.finding import Finding, Origin, Status
-from operations.diagnose.observation import (
-    Authority,
-    DnssecState,
-    ZoneObservation,
-)
-from operations.read.store import (
-    dnssec_status,
-)
+from operations.diagnose.observation import Authority, DnssecState, ZoneObservation
+from operations.read.store import dnssec_status
 
 
 def _report(seen: ZoneObservation, status: Status, message: str, owner: str = "", fix: str = "") -> Finding:

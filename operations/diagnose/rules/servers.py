@@ -11,26 +11,15 @@ from typing import Final
 from controllers.probe.address import DNS_PORT
 from operations.diagnose.directory import ZoneRecords, advise, owner_of
 from operations.diagnose.finding import Finding, Origin, Status
-from operations.diagnose.observation import (
-    Authority,
-    ZoneObservation,
-)
+from operations.diagnose.observation import Authority, ZoneObservation
 from operations.diagnose.rules.delegation import advise_delegation
 from operations.diagnose.runbook import explain_status
-from operations.diagnose.zone_servers import (
-    ServerState,
-    Target,
-    Verdict,
-    ZoneServers,
-)
+from operations.diagnose.zone_servers import ServerState, Target, Verdict, ZoneServers
 from operations.read.apex import is_hosted
 from operations.read.name_servers import NameServerInfo, format_add_command
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
-from operations.read.store import (
-    Record,
-    short_name,
-)
+from operations.read.store import Record, short_name
 from operations.read.views import server_group_of
 
 CHECK: Final = "servers"

@@ -24,14 +24,9 @@ from operations.diagnose.observation import (
     is_usable,
 )
 from operations.diagnose.observer import Observer
-from operations.diagnose.zone_servers import (
-    Target,
-    is_example_name,
-)
+from operations.diagnose.zone_servers import Target, is_example_name
 from operations.read.objects import StoredZone
-from operations.read.store import (
-    Record,
-)
+from operations.read.store import Record
 from operations.read.values import REVERSE_SUFFIXES
 from zonemodel.chain import ADDRESS_TYPES
 from zonemodel.name import ancestors

@@ -7,12 +7,7 @@ from dataclasses import dataclass, replace
 
 from kube.text import format_list
 from operations.diagnose.finding import Finding
-from operations.diagnose.observation import (
-    Chain,
-    ClientAnswers,
-    Lookup,
-    Observation,
-)
+from operations.diagnose.observation import Chain, ClientAnswers, Lookup, Observation
 from operations.diagnose.rules import evaluate
 from operations.diagnose.rules.answers import MAX_LISTED, format_data
 from operations.diagnose.rules.chains import ABSENT, lacks_only_address
