@@ -162,7 +162,7 @@ def _transfer_warnings(spec: Mapping[str, Any]) -> Iterator[str]:
     with suppress(ValueError):  # A Provider can turn off the validation of a body.
         bodies = RecordBodies.model_validate(spec)
         if problem := find_transfer_problem(provider, RecordType(spec["type"]), bodies, spec.get("options")):
-            yield f"the record set {problem}; raise max-records-per-type on such secondaries"
+            yield f"the record set {problem.clause}; {problem.owner_fix}"
 
 
 def describe_failure(error: Exception) -> str:

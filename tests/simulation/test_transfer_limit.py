@@ -1,4 +1,4 @@
-"""Record sets that are too large for a BIND secondary with its default limits."""
+"""Record sets that a BIND secondary with its default settings refuses."""
 
 from __future__ import annotations
 
@@ -35,6 +35,30 @@ def test_author_is_warned(fields: dict[str, Any], is_too_large: bool) -> None:
     spec = {"provider": {"name": HOSTED}, "name": "shop", "type": "A", **fields}
     warnings = record_set_warnings({"spec": spec}, "example.com")
     assert ["max-records-per-type" in each for each in warnings] == [True] * is_too_large
+
+
+@pytest.mark.parametrize(
+    ("kind", "text", "is_rejected"),
+    [
+        ("NAPTR", '1 1 "s" "SIP+D2T" "" sip.example.net.', False),
+        ("NAPTR", r'1 1 "u" "E2U+sip" "!^\\+(44|1)([0-9]{3,9})$!sip:\\2@example.net!i" .', False),
+        *(
+            ("NAPTR", f'1 1 "u" "E2U+sip" "{each}" .', True)
+            for each in ("bad", "!^.*$!a", "!(!a!", r"!a!\\1!", "![9-0]!a!", "!a{3,2}!a!", "!^+44!a!")
+        ),
+        ("HTTPS", "1 . alpn=h2", False),
+        ("SVCB", '1 . alpn=h2 key7="/dns-query{?dns}"', False),
+        ("SVCB", '1 . alpn=h2 key7="/dns-query"', True),
+        ("HTTPS", "1 . key7", True),
+        ("DS", r"\# 4 00010d09", True),
+        ("TLSA", r"\# 3 030100", True),
+        ("DHCID", r"\# 0", True),
+    ],
+)
+def test_data_that_bind_cannot_parse_is_found(kind: str, text: str, is_rejected: bool) -> None:
+    spec = {"provider": {"name": HOSTED}, "name": "shop", "type": kind, "rdata": [text]}
+    warnings = record_set_warnings({"spec": spec}, "example.com")
+    assert ["can stop BIND" in each for each in warnings] == [True] * is_rejected
 
 
 def test_alias_has_no_more_addresses_than_a_secondary_accepts() -> None:

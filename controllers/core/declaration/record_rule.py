@@ -133,7 +133,8 @@ def _check_transferable(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> Con
     if problem is None:
         return ACCEPTED
     return condition_false(
-        Reason.NOT_ALLOWED_BY_ZONE, f"The record set {problem}. Remove some, or ask the Zone's owner to publish it."
+        Reason.NOT_ALLOWED_BY_ZONE,
+        f"The record set {problem.clause}. {problem.tenant_fix}, or ask the Zone's owner to publish it.",
     )
 
 
