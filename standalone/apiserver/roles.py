@@ -121,6 +121,7 @@ _NOTES: Final = frozenset({DESCRIPTION, RECONCILE_REQUEST, f"{GROUP}/dismiss-fin
 _NAMESPACES: Final = ("", "namespaces")
 _ZONES: Final = (GROUP, "zones")
 _RECORD_SETS: Final = (GROUP, "recordsets")
+_UPDATE_KEYS: Final = (GROUP, "updatekeys")
 
 RULES: Final[Mapping[tuple[str, str], Rule]] = {
     # Without the annotation deleted-by, which would choose the name under which the history shows the owner's deletion.
@@ -131,7 +132,7 @@ RULES: Final[Mapping[tuple[str, str], Rule]] = {
     (GROUP, "recordwithdrawals"): Rule(_ADMIN, _refers_to, metadata=_NOTES | {f"{GROUP}/address"}),
     (GROUP, "recordwithdrawalwaivers"): Rule(_READ, _is_waiver_of),
     # A key can name any Secret of its namespace, and it would outlive the token that created it.
-    (GROUP, "updatekeys"): Rule(_READ | {"delete": Role.ADMIN}, _refers_to),
+    _UPDATE_KEYS: Rule(_READ | {"delete": Role.ADMIN}, _refers_to),
     # A ZoneClass selects credentials, and the servers that the manager contacts.
     (GROUP, "zoneclasses"): Rule(_READ, _is_class_of),
     (GROUP, "zoneunits"): Rule(_READ, _is_unit_of),
@@ -212,8 +213,19 @@ def build_filter(store: Store, user: UserInfo, verb: str, target: RequestTarget)
 def check_stored(store: Store, user: UserInfo, verb: str, target: RequestTarget, record: Record) -> None:
     """Raise ApiError 403 if an object is out of scope. Call it first: even a failed patch would reveal content."""
     is_permitted = build_filter(store, user, verb, target)
-    if is_permitted is not None and not is_permitted(record):
+    if is_permitted is None:
+        return
+    if not is_permitted(record):
         raise _denial(user, verb, target)
+    revokes_key = verb == "delete" and target.resource.storage_key == _UPDATE_KEYS
+    if revokes_key and not all(map(is_permitted, _list_key_parts(store, record))):
+        raise _denial(user, verb, target, "the key also covers other zones; ask an admin of the namespace to revoke it")
+
+
+def _list_key_parts(store: Store, key: Record) -> list[Record]:
+    """Return the UpdateKeys whose clients use the name and the Secret of `key`."""
+    neighbors = store.records(*_UPDATE_KEYS, key.key.namespace)
+    return [each for each in neighbors if _at(each.object(), "spec", "partOf") == key.key.name]
 
 
 def check_change(store: Store, user: UserInfo, target: RequestTarget, new: JsonObject, old: JsonObject | None) -> None:

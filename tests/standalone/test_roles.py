@@ -25,6 +25,7 @@ from controllers.api.group import (
     GROUP,
     SECRETS,
 )
+from controllers.api.update_key import UPDATE_KEYS
 from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.registry import REGISTRATIONS
 from kube import system
@@ -461,3 +462,14 @@ async def test_one_user_cannot_occupy_all_connections(up: Installation) -> None:
 def test_secret_without_a_namespace_is_no_token_for_all_of_them() -> None:
     assert parse_secret(Token("team", Binding(Role("admin"), "team", None)).to_secret()) is not None
     assert parse_secret(Token("all", Binding(Role("admin"), "", None)).to_secret()) is None
+
+
+@pytest.mark.parametrize(("whole", "part", "code"), [(OWN, SIBLING, 403), (SIBLING, OWN, 200)])
+async def test_zone_admin_cannot_revoke_a_key_for_other_zones(
+    up: Installation, whole: ObjectKey, part: ObjectKey, code: int
+) -> None:
+    keys = up.resource("updatekeys")
+    spec = {"partOf": whole.name, "secretRef": {"name": "shared"}, "names": ["*"], "types": ["A"]}
+    await up.client.patch_merge(UPDATE_KEYS, {"spec": spec}, namespace=part.namespace, name=part.name)
+    assert (await send(await up.sign_in(ADMIN_ZONE), "delete", keys, OWN)).code == code
+    assert (await send(await up.sign_in(ADMIN_NAMESPACE), "delete", keys, OWN)).code == 200

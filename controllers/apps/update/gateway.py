@@ -155,7 +155,11 @@ class UpdateGateway:
                 key = await self._confirm_password(key, matches)
                 confirm = partial(self._confirm_part, key, matches)
                 apply = partial(self._replace_once, request.client)
-                keys = {domain: each for domain, each in self._keys.by_domain(key).items() if each.spec.powerdns}
+                keys = {
+                    domain: usable
+                    for domain, parts in self._keys.by_domain(key).items()
+                    if (usable := [each for each in parts if each.spec.powerdns])
+                }
                 return await ApiCall(request, key, keys, self._context, self._scheduler, confirm, apply).run()
         except (RejectedError, KubeError) as error:
             self.log_rejection(request.client, str(error), **fields)

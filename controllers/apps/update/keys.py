@@ -117,6 +117,14 @@ def parse_credentials(key: UpdateKey, stored: Mapping[str, Any]) -> Credentials:
     return Credentials(key, secret if len(secret) >= MIN_SECRET_BYTES else b"", password, api_password)
 
 
+def choose_part(keys: Mapping[str, list[UpdateKey]], domain: str) -> UpdateKey:
+    """Return the one key for a domain. Raises RejectedError if a request could not say which of two it is for."""
+    first, *others = keys[domain]
+    if others:
+        raise RejectedError(f"UpdateKeys {first.key} and {others[0].key} are both for {domain}. Delete one.")
+    return first
+
+
 class KeyStore:
     """The UpdateKeys of all namespaces."""
 
@@ -185,24 +193,22 @@ class KeyStore:
         name, _, namespace = key_name.lower().rpartition(".")
         return self.informer.get(ObjectKey(namespace, name))
 
-    def by_domain(self, key: UpdateKey) -> dict[str, UpdateKey]:
+    def by_domain(self, key: UpdateKey) -> dict[str, list[UpdateKey]]:
         """Return a key and its parts by the domain of their Zones, without those that cannot use their Zone.
 
         Raises:
-            RejectedError: There are too many, or a request could not say which of two it is for.
+            RejectedError: There are too many.
         """
         parts = self.informer.by_index(_PART_INDEX, key.key)
         if len(parts) >= MAX_KEY_ZONES:
             raise RejectedError(f"The key covers more than {MAX_KEY_ZONES} zones. Remove spec.partOf from some keys.")
-        found: dict[str, UpdateKey] = {}
+        found: dict[str, list[UpdateKey]] = {}
         for each in (key, *(part for part in parts if is_part_of(part, key))):
             try:
                 domain = ZoneView(self._context, Scope.of(each)).zone.spec.domain_name
             except RejectedError:
                 continue
-            if domain in found:
-                raise RejectedError(f"UpdateKeys {found[domain].key} and {each.key} are both for {domain}. Delete one.")
-            found[domain] = each
+            found.setdefault(domain, []).append(each)
         return found
 
     def for_name(self, key: UpdateKey, name: str) -> UpdateKey:
@@ -214,7 +220,7 @@ class KeyStore:
             return key
         keys, name = self.by_domain(key), name.lower().removesuffix(".")
         enclosing = [domain for domain in keys if is_at_or_below(name, domain)]
-        return keys[max(enclosing, key=len)] if enclosing else key
+        return choose_part(keys, max(enclosing, key=len)) if enclosing else key
 
     async def authenticate(self, request: Request) -> UpdateKey:
         """Verify a signature with cached data. Raises RejectedError or KubeError."""

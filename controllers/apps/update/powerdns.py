@@ -21,6 +21,7 @@ from dns.rdatatype import RdataType
 
 from controllers.api.update_key import UpdateKey
 from controllers.apps.update.controller import Update
+from controllers.apps.update.keys import choose_part
 from controllers.apps.update.message import RateLimitedError, RejectedError, relative_name
 from controllers.apps.update.plan import Content, RRsetKey, type_name
 from controllers.apps.update.powerdns_content import format_content
@@ -114,7 +115,7 @@ class ApiCall:
 
     request: ApiRequest
     key: UpdateKey
-    keys: Mapping[str, UpdateKey]
+    keys: Mapping[str, list[UpdateKey]]
     context: UpdateContext
     scheduler: FairScheduler
     confirm: Callable[[UpdateKey], Awaitable[UpdateKey]]
@@ -158,13 +159,14 @@ class ApiCall:
 
     def domains(self) -> list[str]:
         """Return the domains of the key's usable zones. Raises RejectedError with the reason if there are none."""
-        return sorted(self.keys) or [self.view().zone.spec.domain_name]
+        unambiguous = [domain for domain, parts in self.keys.items() if len(parts) == 1]
+        return sorted(unambiguous) or [self.view().zone.spec.domain_name]
 
     async def in_zone(self, domain: str) -> ApiCall:
         """Return the call for one of the key's zones. Answer alike for every other, whether or not it exists."""
         if domain not in self.keys:
             raise RejectedError(f"Not Found. The key is for {format_list(self.domains(), 10)}.", Rcode.NOTZONE)
-        return replace(self, key=await self.confirm(self.keys[domain]))
+        return replace(self, key=await self.confirm(choose_part(self.keys, domain)))
 
 
 def _constant(value: object) -> Callable[[ApiCall], Awaitable[ApiResponse]]:

@@ -353,6 +353,8 @@ async def test_credential_covers_the_parts_of_its_key_each_with_its_own_scope(ha
     assert "outside spec.names" in await part.refusal("mail A 192.0.2.1")
     await create_api(harness, "twin", zoneRef={"name": "part"}, **parts["part"])
     assert "are both for" in await part.refusal("www A")
+    assert await api.patch("mail A 192.0.2.1") == 204
+    assert [each["name"][:-1] for each in (await api.call("GET", f"{SERVER}/zones"))[1]] == [api.domain]
     for name in ("twin", "part"):
         await harness.delete(UPDATE_KEYS, name)
     assert await part.patch("www A") in (401, 404)
