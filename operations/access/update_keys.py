@@ -34,7 +34,7 @@ from operations.read.objects import parse_each, parse_required
 from operations.read.reader import Reader
 from operations.read.store import Record, get_zone, is_gap_filler, list_records, require_writable
 from operations.read.switches import find_key_warnings, read_switches
-from operations.read.values import REVERSE_SUFFIXES, parse_name
+from operations.read.values import REVERSE_SUFFIXES, InputError, parse_name
 from operations.read.views import server_group_of
 from zonemodel.hostname import CHALLENGE_LABEL
 from zonemodel.name import APEX, validate_host_name
@@ -269,14 +269,27 @@ async def read_credentials(client: Client, name: ObjectKey) -> Credentials:
             raise CommandError(f'Secret {name.namespace}/{ref.name} has no entry "{entry}"; add it or replace the key')
         return escape_line(b64decode(data[entry]).decode(errors="replace").strip())
 
-    zone_keys = []
-    for each in (key, *await list_parts(client, key)):
-        zone = each.spec.zone_ref.resolve_key(name.namespace)
-        zone_keys.append(ZoneKey(each, (await _find_zone(client, str(zone), name.namespace, []))[1]))
+    zone_keys = await _find_domains(client, [key, *await list_parts(client, key)])
     password = read_entry(key.spec.dyndns.password_key) if key.spec.dyndns else ""
     api_password = read_entry(key.spec.powerdns.password_key) if key.spec.powerdns else ""
     url = (await read_switches(client)).client_url
     return Credentials(zone_keys[0], tuple(zone_keys[1:]), read_entry(ref.key), password, api_password, url)
+
+
+async def _find_domains(client: Client, keys: Sequence[UpdateKey]) -> list[ZoneKey]:
+    """Pair keys with their domains, or with the name of a deleted Zone. Raises CommandError if no Zone is left."""
+    found, errors = [], []
+    for each in keys:
+        zone = each.spec.zone_ref.resolve_key(each.meta.namespace)
+        try:
+            _, domain = await _find_zone(client, str(zone), each.meta.namespace, [])
+        except InputError as error:  # The credential still works for the other zones.
+            errors.append(error)
+            domain = zone.name
+        found.append(ZoneKey(each, domain))
+    if len(errors) == len(keys):
+        raise errors[0]
+    return found
 
 
 async def delete_key(client: Client, name: ObjectKey) -> list[ObjectKey]:

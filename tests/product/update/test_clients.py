@@ -147,5 +147,7 @@ def test_keys_for_a_router_and_for_kea(tmp_path: Path) -> None:
         assert (reverse["name"], reverse["key-name"]) == ("2.0.192.in-addr.arpa.", "dhcp-reverse.default")
         assert cli.ok("key", "show", "dhcp", "-o", "kea") == created.stdout
         assert {"stored", "dhcp-reverse", "DHCID", "--adopt"} <= set(cli.ok("key", "show", "dhcp").split())
+        cli.ok("zone", "delete", "2.0.192.in-addr.arpa", "--yes")
+        assert cli.ok("key", "show", "dhcp", "-o", "kea") == created.stdout
         assert cli.ok("key", "delete", "dhcp").count("deleted") == 2
     assert product.logged_errors() == ""
