@@ -53,7 +53,14 @@ def test_mx_behind_a_broken_cname_is_never_deleted(cli: Cli, served_zone: str, t
 def test_hidden_records_are_marked_but_glue_is_not(cli: Cli, domain: str) -> None:
     cli.ok("zone", "create", domain)
     cli.ok("zone", "create", f"lab.{domain}", "--no-delegate")
-    add(cli, domain, "db.lab A 10.0.0.1", "ns.sub A 192.0.2.1", f"sub NS ns.sub.{domain}.", "www.sub A 10.0.0.2")
+    add(
+        cli,
+        domain,
+        "db.lab A 10.0.0.1 --ttl 77",
+        "ns.sub A 192.0.2.1",
+        f"sub NS ns.sub.{domain}.",
+        "www.sub A 10.0.0.2",
+    )
     add(cli, domain, f"db CNAME db.lab.{domain}.")
     found = faults(cli, domain)
     assert {name: status for name, (status, _) in found.items()} == {
@@ -65,6 +72,16 @@ def test_hidden_records_are_marked_but_glue_is_not(cli: Cli, domain: str) -> Non
     for command in commands(found["db.lab"][1]):
         cli.ok(*command)
     assert set(faults(cli, domain)) == {"www.sub"}
+    assert " 77 " in cli.ok("record", "list", f"lab.{domain}")
+
+
+@pytest.mark.parametrize("command", ["record add lab.{} NS ns.example.net.", "zone create lab.{}"])
+def test_plan_names_the_records_that_manifests_would_hide(cli: Cli, domain: str, command: str) -> None:
+    cli.ok("zone", "create", domain)
+    add(cli, domain, "db.lab A 10.0.0.1", "sub NS ns.example.net.", "www.sub A 10.0.0.2")
+    manifests = cli.ok(*command.format(domain).split(), "--dry-run", "-o", "yaml")
+    report = json.loads(cli.run("plan", "-f", "-", "-o", "json", stdin=manifests).stdout)
+    assert [each["recordName"] for each in report["warnings"] if each["cause"] == "Hidden"] == [f"db.lab.{domain}"]
 
 
 def test_numbers_in_names_are_sorted_by_value(cli: Cli, served_zone: str) -> None:

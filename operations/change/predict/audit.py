@@ -2,25 +2,40 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from controllers.api.condition import ConditionStatus, ConditionType, find_condition
+from controllers.api.derived import derivation_of
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
-from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding, audit_change
+from controllers.audit.findings import AuditedRecord, AuditedZone, audit_change
 from controllers.audit.records import describe_failure, is_audited, read_record_set, read_zone
 from controllers.core.zoneunit.dry_run import ClusterState, DryRunPlan
 from controllers.core.zoneunit.inputs import class_key_of, zone_key_of
 from kube.objects import ObjectKey
+from operations.diagnose.hidden import HIDDEN, find_barriers
 from operations.output.notices import warn
 from operations.read.glue import header_of
 from zonemodel.name import Fqdn
 
 
-def audit_plan(before: ClusterState, after: ClusterState, plan: DryRunPlan) -> list[AuditFinding]:
-    """Return the findings for the RecordSets that a plan writes, and for the others that it breaks."""
+@dataclass(frozen=True, slots=True)
+class RecordWarning:
+    """Why a record would not work. `cause` is one of the audit's, or Hidden."""
+
+    record: AuditedRecord
+    cause: str
+    message: str
+    fix: str
+
+    def __str__(self) -> str:
+        return f"{self.record.name} {self.record.type}: {self.message}; {self.fix}"
+
+
+def audit_plan(before: ClusterState, after: ClusterState, plan: DryRunPlan) -> list[RecordWarning]:
+    """Return the findings for the RecordSets that a plan writes, and for the others that it breaks or hides."""
     zones = {each.key: each.result.accepted for each in plan.zones if each.result is not None}
     records = {
         each.key: each.result is None or each.result.status is not ConditionStatus.FALSE
@@ -28,11 +43,25 @@ def audit_plan(before: ClusterState, after: ClusterState, plan: DryRunPlan) -> l
         for each in zone.record_sets
     }
     try:
-        written, broken = audit_change(_read_state(before, {}, {}), _read_state(after, zones, records))
+        old, new = _read_state(before, {}, {}), _read_state(after, zones, records)
+        written, broken = audit_change(old, new)
+        hidden = list(_find_newly_hidden(old, new, after))
     except Exception as error:  # noqa: BLE001 - a defect in the audit must not block a plan
         warn(describe_failure(error))
         return []
-    return [*written, *broken]
+    problems = [(each.record, each.problem) for each in (*written, *broken)]
+    return [RecordWarning(record, each.cause.value, each.message, each.fix) for record, each in problems] + hidden
+
+
+def _find_newly_hidden(
+    old: Sequence[AuditedZone], new: Sequence[AuditedZone], state: ClusterState
+) -> Iterator[RecordWarning]:
+    hidden_before = find_barriers(old)
+    for key, barrier in find_barriers(new).items():
+        # The plan lists what becomes of derived records. Most move to the closest zone.
+        if key not in hidden_before and derivation_of(state.record_sets[key]) is None:
+            message = f"the zone {barrier.name} would answer for that name"
+            yield RecordWarning(barrier.record, HIDDEN, message, "move the record there")
 
 
 def _read_state(

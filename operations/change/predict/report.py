@@ -13,7 +13,6 @@ from typing import Any, Final
 from controllers.api.condition import ConditionResult, ConditionStatus
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
-from controllers.audit.findings import AuditFinding
 from controllers.core.zoneunit.dry_run import (
     DryRunPlan,
     FieldChange,
@@ -26,6 +25,7 @@ from controllers.core.zoneunit.dry_run import (
 from kube.documents import DocumentError
 from kube.objects import ObjectKey
 from kube.text import format_list
+from operations.change.predict.audit import RecordWarning
 from operations.change.predict.derived import DerivedChange
 from operations.change.predict.dry_run import AdmittedManifest, IgnoredManifest
 from operations.read.store import Record
@@ -114,7 +114,7 @@ class PlanReport:
     """The name server addresses of a ZoneClass that each new RecordSet replaces."""
     derived: Sequence[DerivedChange] = ()
     """The changes that the manager makes afterwards. They are not counted."""
-    findings: Sequence[AuditFinding] = ()
+    findings: Sequence[RecordWarning] = ()
     """The records that would not work. They affect neither the counts nor the exit code."""
     unchecked: Mapping[str, ObjectKey] = field(default_factory=dict)
     """By location, the Zone of each manifest whose effect cannot be predicted with the user's access."""
@@ -167,7 +167,7 @@ class PlanReport:
         for manifest in self.ignored:
             yield f"ignored: {manifest.document.location}, {manifest.document.kind}: this kind does not affect zones"
         for finding in self.findings:
-            yield f"warning: RecordSet {finding.record.owner}: {finding.problem.cause}: {finding}"
+            yield f"warning: RecordSet {finding.record.owner}: {finding.cause}: {finding}"
         yield _format_summary(self.counts)
 
     def format_derived(self) -> Iterator[str]:
@@ -202,9 +202,9 @@ class PlanReport:
         return [each for each in self.admitted if each.ref not in in_zones or each.document.location in self.unchecked]
 
 
-def _finding_to_json(finding: AuditFinding) -> dict[str, str]:
-    record, problem = finding.record, finding.problem
-    details = {"cause": problem.cause.value, "message": problem.message, "fix": problem.fix}
+def _finding_to_json(finding: RecordWarning) -> dict[str, str]:
+    record = finding.record
+    details = {"cause": finding.cause, "message": finding.message, "fix": finding.fix}
     return {**key_to_json(record.owner), "recordName": record.name, "type": str(record.type), **details}
 
 
