@@ -73,4 +73,4 @@ async def _await_state(outcome: Outcome, timeout_s: float) -> str:
         await outcome.wait(timeout_s)
     except (NotInEffectError, KubeError):  # The write succeeded even if the user cannot watch it.
         return "That has not taken effect yet; check the status below."
-    return "A delegation or DNAME hides the change." if outcome.plan.has(Severity.HIDDEN) else "The change is live."
+    return "The change is saved, but hidden." if outcome.plan.has(Severity.HIDDEN) else "The change is live."

@@ -12,18 +12,18 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
-from controllers.api.group import GROUP
+from controllers.api.group import GROUP, ZONES
 from controllers.api.server_group import group_in
 from kube.errors import Forbidden
 from kube.text import format_list
-from operations.change.occlusion import ZoneAfterChanges, find_answered_below
+from operations.change.occlusion import ZoneAfterChanges, find_answered_below, find_wildcard_above
 from operations.change.prediction import Prediction
 from operations.change.proposal import Effect, Fate
 from operations.change.records import ADDRESSES, Change
 from operations.read.apex import is_hosted
 from operations.read.classless import is_private_reverse_zone
 from operations.read.glue import read_zone_class, retains_records
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
 from operations.read.store import Owner, Record, derivation_in, is_refused, is_unpublished, list_records, short_name
 from operations.read.switches import find_health_warnings
@@ -127,16 +127,31 @@ def _list_changes(changes: Sequence[Change]) -> str:
 
 
 async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report the records that will be below a delegation or DNAME of their own zone."""
+    """Report the records that will be below a delegation or DNAME of their own zone, or inside a child zone."""
     for effect in evidence.having(Fate.KEPT, Fate.CREATED):
         if all(each.removes_records for each in effect.changes):
             continue
         after = ZoneAfterChanges(await evidence.read_records(effect.zone), effect.changes)
-        for record, occlusion in after.written_in_vain():
+        for record, occlusion in after.written_in_vain(await _read_children(evidence, effect)):
             text = f"{record} is not served, because it is {occlusion}; add it to the zone that answers for it"
             yield Concern(text, Severity.HIDDEN)
         if hidden := after.newly_hidden():
             yield Concern(f"this change hides {format_list(hidden, _MAX_LISTED)}", Severity.OUTAGE)
+
+
+async def _read_children(evidence: Evidence, parent: Effect) -> list[StoredZone]:
+    """Return the Zones for subdomains that the name servers of a hosted zone have too."""
+    zone = parent.zone
+    if not is_hosted(zone) or not zone.is_readable:
+        return []
+    try:
+        zones = parse_each(StoredZone.parse, await evidence.reader.list_visible(ZONES))
+    except Forbidden:
+        return []
+    group = parent.server_group or group_in(zone.provider_data)
+    below = [each for each in zones if each.domain != zone.domain and is_at_or_below(each.domain, zone.domain)]
+    served = [each for each in below if is_hosted(each) and each.status.name_servers]
+    return [each for each in served if group_in(each.provider_data) == group]
 
 
 async def names_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
@@ -149,6 +164,16 @@ async def names_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
             if hidden := [each for each in below if str(each) not in taken_over]:
                 problem = f"the new zone {child.zone.domain} hides {format_list(hidden, _MAX_LISTED)}"
                 yield Concern(f"{problem} of Zone {short_name(parent.key)}; add them to the new zone", Severity.OUTAGE)
+
+
+async def wildcards_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report a wildcard that stops answering for a new zone's names. Nothing tells whether any of them is in use."""
+    for child in evidence.having(Fate.CREATED):
+        domain = child.zone.domain
+        for parent in _find_parents(child, await evidence.read_zones()):
+            if found := find_wildcard_above(await evidence.read_records(parent), parent.domain, domain):
+                problem = f"{format_list(found, _MAX_LISTED)} will no longer answer for {domain} and the names below it"
+                yield Concern(f"{problem}; the new zone needs its own records for those that are in use")
 
 
 def _find_parents(child: Effect, zones: Sequence[StoredZone]) -> list[StoredZone]:
@@ -230,6 +255,7 @@ CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     name_server_addresses,
     hidden_records,
     names_of_parent,
+    wildcards_of_parent,
     likely_mistakes,
     broken_records,
     unchecked_health,

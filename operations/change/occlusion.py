@@ -1,4 +1,4 @@
-"""Records that are never answered, because a delegation or DNAME hides them."""
+"""Records that are never answered, because a delegation, DNAME or child zone hides them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from operations.change.records import Change
+from operations.read.objects import StoredZone
 from operations.read.store import Record, is_for_child_zone, is_gap_filler, is_unpublished
+from zonemodel.chain import ZoneContent
 from zonemodel.name import APEX, WireName, is_at_or_below, to_wire
 from zonemodel.records import RecordType
 from zonemodel.records.model import name_text
@@ -29,9 +31,12 @@ class OcclusionIndex:
         self._dnames = {each.owner for each in zone.rrsets if each.rdtype == _DNAME}
         self._servers = {rdata.lower() for each in delegations for rdata in each.rdatas}
 
+    def is_name_server(self, name: WireName) -> bool:
+        return name in self._servers
+
     def find_occlusion(self, rrset: RRset) -> str | None:
         """Describe what occludes an RRset, or return None if it is visible or is glue."""
-        glue = rrset.rdtype in _ADDRESS_TYPES and rrset.owner in self._servers
+        glue = rrset.rdtype in _ADDRESS_TYPES and self.is_name_server(rrset.owner)
         for ancestor in _ancestors(rrset.owner, self._apex):
             if ancestor in self._dnames:
                 return f"below the DNAME of {name_text(ancestor)}"
@@ -62,11 +67,24 @@ class ZoneAfterChanges:
         after = [*self._kept, *self._written]
         self._before, self._after = _index(records), _index(after)
 
-    def written_in_vain(self) -> Iterator[tuple[Record, str]]:
-        """Yield each written record that is hidden, with a text such as "below the delegation of sub.example.com"."""
+    def written_in_vain(self, children: Sequence[StoredZone]) -> Iterator[tuple[Record, str]]:
+        """Yield each written record that is hidden, with a text such as "below the delegation of sub.example.com".
+
+        `children` are the zones below this one that the same servers have. They answer even without a delegation.
+        """
         for record in self._written:
             if occlusion := _find(self._after, record):
                 yield record, occlusion
+            elif child := next((each for each in children if self._is_answered_by(each, record)), None):
+                yield record, f"inside the child zone {child.domain}"
+
+    def _is_answered_by(self, child: StoredZone, record: Record) -> bool:
+        if not is_at_or_below(record.fqdn, child.domain):
+            return False
+        if record.type.code in _ADDRESS_TYPES:  # Glue can be added before its NS record.
+            is_glue = self._after is not None and self._after.is_name_server(to_wire(record.fqdn))
+            return not is_glue and record.fqdn not in (child.status.name_servers or ())
+        return record.fqdn != child.domain or record.type.code not in _PARENT_SIDE_TYPES
 
     def newly_hidden(self) -> list[Record]:
         """Return the other records that are answered now, and that the changes hide."""
@@ -83,6 +101,17 @@ def find_answered_below(records: Sequence[Record], domain: str) -> list[Record]:
     below = [each for each in records if is_at_or_below(each.fqdn, domain) and not _find(index, each)]
     # A DS record belongs in the parent, and the manager moves delegations and automatic PTR records to the closest zone.
     return [each for each in below if (each.fqdn, each.type.code) != (domain, _DS) and not _follows_zone(each)]
+
+
+def find_wildcard_above(records: Sequence[Record], parent: str, domain: str) -> list[Record]:
+    """Return the wildcard records with which the zone `parent` answers for `domain` and all names below it (RFC 4592)."""
+    content = ZoneContent(parent)
+    for each in records:
+        content.add(each.fqdn, each.type)
+    if content.find_barrier(domain):
+        return []
+    wildcard = content.wildcard_for(domain)
+    return [each for each in records if each.fqdn == wildcard]
 
 
 def _follows_zone(record: Record) -> bool:

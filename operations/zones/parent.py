@@ -71,9 +71,8 @@ async def propose_delegation(
     """Propose to turn the automatic delegation on or off, or to set its TTL. Raises CommandError or KubeError."""
     step = await PatchZone.build(client, zone, build_delegation_patch(zone, enabled=enabled, ttl=ttl), force=force)
     if enabled is False:
-        return step.propose(
-            [f"The generated NS and glue records of {zone.domain} will be removed from its parent zone."]
-        )
+        removal = f"The generated NS and glue records of {zone.domain} will be removed from its parent zone."
+        return step.propose([removal, "Without NS records there, the zone may stop resolving."])
     step = replace(step, until=wait_for_delegation)
     return step.propose([f"The NS, glue and DS records of {zone.domain} will be maintained in its parent zone."])
 

@@ -84,7 +84,7 @@ class Operation:
 UNPREDICTED = checks.rejected_records, checks.guarded_zones
 FIELDS = {"name": "{name}", "type": "{type}", "values": "{value}"}
 OPERATIONS = {
-    "add": Operation("add", "record add {name}.z.test {type} {value}", "/record", FIELDS),
+    "add": Operation("add", "record add {name}.z.test {type} {value} --zone z", "/record", FIELDS),
     "set": Operation(
         "edit",
         "record set {name}.z.test {type} {value} --force",
@@ -174,6 +174,14 @@ SITUATIONS = [
     Situation("add", checks.hidden_records, "hides www.lab.z.test A", new=CUT, others=[record_set("www.lab")]),
     Situation("add", checks.hidden_records, "is not served", new=content("www.lab"), others=[record_set("lab", CUT)]),
     Situation("create", checks.names_of_parent, "hides db.z.test A", others=other_zone("test", content("db.z"))),
+    Situation("create", checks.wildcards_of_parent, "*.test A will no longer", others=other_zone("test", content("*"))),
+    Situation(
+        "add",
+        checks.hidden_records,
+        "inside the child zone",
+        new=content("db.lab"),
+        others=other_zone("lab.z.test", WWW),
+    ),
     Situation("add", checks.likely_mistakes, "p must be", new=content("_dmarc", "v=DMARC1; p=rejct", "TXT")),
     Situation("add", checks.broken_records, "gone.z.test does not exist", new=content("www", "gone.z.test", "CNAME")),
     Situation(
@@ -398,6 +406,13 @@ async def test_new_zone_hides_nothing(site: Site, others: list[Manifest], new: M
     await site.arrange(OPERATIONS["import zone"], Situation("create", new=new, others=others))
     text = await site.preview(OPERATIONS["import zone"], "cli")
     assert ("Plan:" in text, "hides" in text) == (True, False)
+
+
+@pytest.mark.parametrize(("new", "group"), [(CUT, ""), (content("slab"), ""), (content("db.lab"), "inner")])
+async def test_child_zone_hides_nothing(site: Site, new: Manifest, group: str) -> None:
+    await site.arrange(OPERATIONS["add"], Situation("add", new=new, others=other_zone("lab.z.test", WWW, group)))
+    text = await site.preview(OPERATIONS["add"], "cli")
+    assert ("would change" in text, "is not served" in text) == (True, False)
 
 
 @pytest.mark.parametrize(
