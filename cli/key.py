@@ -150,7 +150,8 @@ async def _create_and_print(client: Client, request: KeyRequest, output: KeyForm
     credentials = created.credentials
     for each in (credentials.main, *credentials.parts):
         names, types = ",".join(each.key.spec.names), ",".join(each.key.spec.types)
-        typer.echo(f"created UpdateKey {short_name(each.key.key)} for names {names} and types {types}", err=True)
+        scope = f"names {names} and types {types} in {each.domain}"
+        typer.echo(f"created UpdateKey {short_name(each.key.key)} for {scope}", err=True)
     for warning in created.warnings:
         typer.echo(_format_warning(warning), err=True)
     if not await find_up_address(client):

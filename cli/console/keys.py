@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
 
 from cli.console.changes import collect_errors, namespace_for_records
@@ -14,7 +15,7 @@ from kube.objects import ObjectKey
 from operations.access.key_formats import KeyFormat, format_key
 from operations.access.update_keys import KeyRequest, create_key, delete_key, find_server
 from operations.output.errors import CommandError
-from operations.read.manifests import zone_ref_key
+from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
 from operations.read.switches import find_key_warnings
 from operations.read.values import InputError
@@ -34,8 +35,24 @@ async def keys(request: Request) -> Page | Redirect:
             return Redirect(f"{zone_path(zone)}/keys", "Revoked the key. Its records are kept.")
     has_http = any(uses_http(each["spec"]) for each in found.values())
     off = await find_key_warnings(request.cluster.client, http=has_http)
-    shown = {"keys": found, "off": off, "revoked": revoked, "formats": list(KeyFormat)}
+    shown = {
+        "keys": found,
+        "other_zones": _find_other_zones(listed),
+        "off": off,
+        "revoked": revoked,
+        "formats": list(KeyFormat),
+    }
     return Page("keys", 422 if errors else 200, zone=zone, errors=errors, **shown)
+
+
+def _find_other_zones(listed: Sequence[Manifest]) -> dict[str, list[str]]:
+    """Return the names of the Zones that a key covers through its parts, by NAMESPACE/NAME of the key."""
+    zones: dict[str, list[str]] = {}
+    for each in listed:
+        if whole := each["spec"].get("partOf"):
+            _, zone_name = zone_ref_key(each)
+            zones.setdefault(str(ObjectKey(each["metadata"]["namespace"], whole)), []).append(zone_name)
+    return zones
 
 
 async def _create(request: Request, zone: StoredZone) -> Page:

@@ -403,7 +403,7 @@ def _look_up(view: ZoneView, key: UpdateKey, name: str, code: int) -> list[dns.r
 
 def _require_zone(request: Request, view: ZoneView) -> None:
     if (request.name, request.rdclass) != (view.origin, IN):
-        raise RejectedError(f"The key is for the zone {view.origin}", Rcode.NOTAUTH)
+        raise RejectedError(f"The key is not for the zone {request.name}", Rcode.NOTAUTH)
 
 
 def _as_rejection(error: Exception) -> RejectedError:

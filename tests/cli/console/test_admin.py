@@ -275,6 +275,21 @@ async def test_finding_is_listed_dismissed_and_restored(url: str, cli: Cli, serv
         assert (await session.send("/audit", form | {"name": "../zones"}))[0] == 422
 
 
+async def test_audit_lists_hidden_records(url: str, cli: Cli, served_zone: str) -> None:
+    await asyncio.to_thread(cli.ok, "record", "add", f"db.lab.{served_zone}", "A", "192.0.2.1")
+    await asyncio.to_thread(cli.ok, "record", "add", f"lab.{served_zone}", "NS", "ns.example.net.")
+    async with sign_in(url) as session:
+        assert f"lab.{served_zone} answers for that name" in (await session.send("/audit"))[1]
+
+
+async def test_key_shows_its_other_zones(url: str, cli: Cli, served_zone: str) -> None:
+    other, path = f"other-{served_zone}", f"/zones/{cli.namespace}/zone/keys"
+    await asyncio.to_thread(cli.ok, "zone", "create", other)
+    async with sign_in(url) as session:
+        await session.send(path, {"name": "both", "client": "nsupdate", "zones": other})
+        assert f"also for {other}" in (await session.send(path))[1]
+
+
 async def test_hostname_is_not_reported_again_with_the_problem_of_its_record(monkeypatch: pytest.MonkeyPatch) -> None:
     reasons = {"a.z.test": "ProviderConflict", "b.z.test": "ProviderConflict", "c.z.test": "NotAllowedByZone"}
     states = [{"hostname": name, "publication": {"state": "Refused", "reason": each}} for name, each in reasons.items()]
