@@ -85,7 +85,7 @@ def _advise_move(record: Record, zone: ZoneRecords, cut: str, child: ZoneRecords
     if child.find(record.fqdn, record.type):
         return advise(record, f"{cut} has its own, so compare the two and remove this one with {removal}")
     if record.options:  # A command with only the values would lose the health check, weights or proxy setting.
-        return advise(record, f"create it in {cut} with the same options, and then remove this one with {removal}")
+        return f"create it in {cut}, with the same options"
     ttl = ["--ttl", str(record.ttl)] if record.ttl else []
     creation = child.command("set", record.fqdn, record.type, *record.values, *ttl)
     delegation = zone.find(cut, "NS")
