@@ -174,7 +174,8 @@ async def test_each_role_can_do_exactly_what_the_table_says(
         # The stranger can write to its own namespace. The Zone has no grant for that.
         body = await send(self, method, path, query, **options)
         is_dry_run = "dryRun" in query or b"dryRun" in (options.get("body") or b"")
-        if method != "GET" and not is_dry_run and not re.search("selfsubject|/elsewhere/", path):
+        is_server_report = "/hostedzones/" in path and path.endswith("/status")  # The name server uses HTTP too.
+        if method != "GET" and not (is_dry_run or is_server_report or re.search("selfsubject|/elsewhere/", path)):
             writes.append(path)
         return body
 
