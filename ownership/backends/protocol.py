@@ -68,11 +68,11 @@ class LegacyDiscovery(Protocol):
 
 
 @runtime_checkable
-class AtomicDeletion(Protocol):
-    """A backend that can delete values at several names in one transaction."""
+class BatchDeletion(Protocol):
+    """A backend that can delete values at several names in one request."""
 
     async def delete_txts(self, texts: Collection[TxtRecord]) -> None:
-        """Delete all of the values that exist, or none. Raises OutcomeUnknownError if there is no response."""
+        """Delete the values that exist, none before those that precede it. Raises OutcomeUnknownError without a response."""
 
 
 async def add_and_verify(backend: Backend, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
@@ -90,7 +90,7 @@ async def delete_and_verify(backend: Backend, name: Fqdn, value: bytes) -> None:
 
 async def delete_all_and_verify(backend: Backend, texts: Sequence[TxtRecord]) -> None:
     """Delete values so that none is gone before those that precede it. Raises BackendError if one may still exist."""
-    if isinstance(backend, AtomicDeletion):
+    if isinstance(backend, BatchDeletion):
         await _write_and_verify(backend, texts, backend.delete_txts(texts), present=False)
         return
     for text in texts:

@@ -13,6 +13,7 @@ from typing import Final
 
 from controllers.providers.route53.client import Route53Api
 from controllers.providers.route53.codec import (
+    MAX_BATCH,
     ApiChange,
     ChangeAction,
     ObservedRecords,
@@ -34,6 +35,7 @@ from controllers.providers.route53.errors import (
 from controllers.providers.route53.identity.resource import IdentitySpec
 from controllers.providers.route53.importer import convert_record_sets
 from controllers.providers.route53.session import CredentialChain, SessionCache
+from controllers.providers.shared.lifecycle.model import BatchSize
 from controllers.providers.shared.source_zone import SourceZone
 from kube.objects import ObjectKey
 from kube.ratelimit import RateLimiter, RateLimitPolicy
@@ -51,7 +53,12 @@ OWNERSHIP_KEY: Final = ObjectKey("", "ownership")
 
 
 class Route53Backend:
-    """The Route 53 implementation of the ownership `Backend` protocol."""
+    """The Route 53 implementation of the ownership `Backend` protocol.
+
+    One search returns all manifests and pages, and answers the reads until the next write. So the search that verifies
+    a write also serves as the next listing of the manifests. A write needs no read of its own, because Route 53 rejects
+    a batch whose deletions and creations do not match the zone exactly.
+    """
 
     txt_value_bytes: Final = MAX_TXT_VALUE_BYTES
     enumerates: Final = True
@@ -63,8 +70,9 @@ class Route53Backend:
         """
         self._client = client
         self._zone_id = zone_id
-        self._observed = self._initial_listing = observed
-        self._listed: ObservedRecords | None = None
+        self._observed = observed
+        self._listed = observed
+        self._has_listed_states = False
         self.zone = zone
 
     async def list_all_records(self) -> ObservedRecords:
@@ -77,21 +85,19 @@ class Route53Backend:
         return convert_record_sets(self.zone, record_sets, self._zone_id.rpartition("/")[2])
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        """Search the zone again and return the TXT records of all ownership manifests."""
-        self._listed, self._initial_listing = self._initial_listing, None
-        return extract_txt(await self._listing(), lambda name: state_hash(name, self.zone) is not None)
+        """Return the TXT records of all ownership manifests, never twice from the same search."""
+        if self._has_listed_states:
+            self._listed = None
+        listed = await self._listing()
+        self._has_listed_states = True
+        return extract_txt(listed, lambda name: state_hash(name, self.zone) is not None)
 
     async def list_markers(self) -> Sequence[TxtRecord]:
         records = await self.list_all_records() if self._observed is None else self._observed
         return extract_txt(records, lambda name: is_marker_name(name, self.zone))
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
-        """Return the TXT values at a name, using the last listing unless a write invalidated it."""
-        if self._listed is not None and is_snapshot_name(name, self.zone):
-            records = self._listed.get(RecordKey(name, TXT), ())
-            return [octets for each in records for octets, _ in txt_values(each)]
-        record = await self._get_txt_record(name)
-        return [octets for octets, _ in txt_values(record)] if record is not None else []
+        return [octets for each in await self._get_txt_records(name) for octets, _ in txt_values(each)]
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
         """Add a TXT value. Raises ConflictError if the name has values that are not in `seen`."""
@@ -103,21 +109,38 @@ class Route53Backend:
             raise ConflictError(f"TXT values were added concurrently at {name}")
         # Keep the other values verbatim, which preserves their writers' formatting.
         others = raw_values(record) if record is not None else []
-        await self._replace(name, record, [*others, quote_octets(value)])
+        await self._submit(_build_replacement(name, record, [*others, quote_octets(value)]))
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
-        record = await self._get_txt_record(name)
-        if record is None or value not in {octets for octets, _ in txt_values(record)}:
-            return
-        await self._replace(name, record, [text for octets, text in txt_values(record) if octets != value])
+        await self.delete_txts([TxtRecord(name, value)])
 
-    async def _replace(self, name: Fqdn, record: Route53Record | None, texts: list[str]) -> None:
-        key = RecordKey(name, TXT)
-        self._listed = self._initial_listing = None
-        changes = [ApiChange(ChangeAction.DELETE, record)] if record is not None else []
-        if texts:
-            ttl_s = int(record.raw.get("TTL", TTL_S)) if record is not None else TTL_S
-            changes.append(ApiChange(ChangeAction.CREATE, build_record(key, ttl_s, texts)))
+    async def delete_txts(self, texts: Collection[TxtRecord]) -> None:
+        """Delete values in their order, in as few batches as the limits allow."""
+        batch: list[ApiChange] = []
+        for name in dict.fromkeys(text.name for text in texts):
+            changes = _build_removal(name, await self._get_txt_record(name), texts)
+            size = sum((change.size for change in (*batch, *changes)), BatchSize())
+            if batch and not size.fits(MAX_BATCH):
+                await self._submit_removals(batch)
+                batch = []
+            batch += changes
+        if batch:
+            await self._submit_removals(batch)
+
+    async def _submit_removals(self, changes: Sequence[ApiChange]) -> None:
+        listed = self._listed
+        await self._submit(changes)
+        if listed is None:
+            return
+        # Route 53 has confirmed these very changes. After any other outcome the names are read again.
+        changed = {change.record.key for change in changes}
+        remaining = group_by_key(change.record for change in changes if change.action is ChangeAction.CREATE)
+        self._listed = {**{key: records for key, records in listed.items() if key not in changed}, **remaining}
+        self._has_listed_states = True
+
+    async def _submit(self, changes: Sequence[ApiChange]) -> None:
+        name = changes[0].record.name
+        self._listed = None
         try:
             await self._client.submit_batch(self._zone_id, changes)
         except BatchRejectedError as rejection:
@@ -135,14 +158,36 @@ class Route53Backend:
         if self._listed is None:
             with translate_read_errors():
                 self._listed = group_by_key(await self._client.list_snapshots(self._zone_id, self.zone))
+            self._has_listed_states = False
         return self._listed
 
-    async def _get_txt_record(self, name: Fqdn) -> Route53Record | None:
+    async def _get_txt_records(self, name: Fqdn) -> Sequence[Route53Record]:
+        key = RecordKey(name, TXT)
+        if is_snapshot_name(name, self.zone):
+            return (await self._listing()).get(key, ())
         with translate_read_errors():
-            records = await self._client.get_records(self._zone_id, RecordKey(name, TXT))
+            return await self._client.get_records(self._zone_id, key)
+
+    async def _get_txt_record(self, name: Fqdn) -> Route53Record | None:
+        records = await self._get_txt_records(name)
         if len(records) > 1 or any("SetIdentifier" in record.raw for record in records):
             raise RejectedError(f"cannot store ownership records at {name}: its TXT record sets have a routing policy")
         return records[0] if records else None
+
+
+def _build_replacement(name: Fqdn, record: Route53Record | None, texts: list[str]) -> list[ApiChange]:
+    """Return the changes that give a name these quoted values, provided that it still has `record`."""
+    changes = [ApiChange(ChangeAction.DELETE, record)] if record is not None else []
+    if texts:
+        ttl_s = int(record.raw.get("TTL", TTL_S)) if record is not None else TTL_S
+        changes.append(ApiChange(ChangeAction.CREATE, build_record(RecordKey(name, TXT), ttl_s, texts)))
+    return changes
+
+
+def _build_removal(name: Fqdn, record: Route53Record | None, removed: Collection[TxtRecord]) -> list[ApiChange]:
+    values = list(txt_values(record)) if record is not None else []
+    kept = [text for octets, text in values if TxtRecord(name, octets) not in removed]
+    return _build_replacement(name, record, kept) if len(kept) < len(values) else []
 
 
 def extract_txt(observed: ObservedRecords, predicate: Callable[[Fqdn], bool]) -> list[TxtRecord]:

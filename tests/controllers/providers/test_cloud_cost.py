@@ -240,8 +240,7 @@ async def test_a_tracked_edit_takes_as_many_requests_in_twenty_pages_as_in_one(c
     for owner, address in (("www", "192.0.2.2"), ("new", "192.0.2.3"), ("new", None)):
         small = await cloud.count_edit("z0", owner, address)
         large = await cloud.count_edit("z1", owner, address)
-        print("FIG", type(cloud).__name__, small, large)
-        assert large == small
+        assert large == small <= 23
 
 
 @only(Route53)
@@ -287,6 +286,15 @@ async def test_drift_checks_of_many_zones_leave_room_for_edits_and_other_tools(c
         shares.append((cloud.requests() - before) / period_s / cloud.limit_per_s)
     assert max(shares) <= IDLE_SHARE
     assert cloud.addresses(f"z{count - 1}", "www") == ["192.0.2.1"]
+
+
+async def test_a_tracked_edit_goes_before_the_drift_checks_of_a_restart(cloud: Cloud) -> None:
+    await cloud.create_zones(8, TRACKED)
+
+    await cloud.restart()
+    await asyncio.sleep(3)
+
+    assert await cloud.time_edit("z7", "192.0.2.2") <= EDIT_WAIT_S
 
 
 async def test_drift_checks_of_large_zones_keep_to_their_share(cloud: Cloud) -> None:

@@ -10,7 +10,7 @@ from typing import Final
 from controllers.runtime.metrics import observe_provider_calls
 
 DRIFT_SHARE: Final = 1 / 3
-"""The part of an account's request rate that drift checks may use."""
+"""The part of an account's request rate that drift checks may use, after edits have taken theirs."""
 MIN_CHECK_REQUESTS: Final = 2
 """A check reads at least the zone and one page of records."""
 
@@ -21,10 +21,11 @@ class DriftPacer:
     Times are in monotonic seconds.
 
     Attributes:
-        overrun_s: By how much all turns so far have exceeded their reservations.
+        overrun_s: By how much requests without a reservation have delayed the turns so far.
     """
 
     def __init__(self, account_requests_per_s: float) -> None:
+        self._account_requests_per_s = account_requests_per_s
         self._requests_per_s = account_requests_per_s * DRIFT_SHARE
         self._free_at = 0.0
         self.overrun_s = 0.0
@@ -37,7 +38,13 @@ class DriftPacer:
 
     def postpone(self) -> None:
         """Make all turns that have not begun wait for a request that nobody had reserved."""
-        delay_s = 1 / self._requests_per_s
+        self._delay(1 / self._requests_per_s)
+
+    def give_way(self) -> None:
+        """Make all turns that have not begun wait for the time that one request of an edit occupies the account."""
+        self._delay(1 / self._account_requests_per_s)
+
+    def _delay(self, delay_s: float) -> None:
         self._free_at += delay_s
         self.overrun_s += delay_s
 

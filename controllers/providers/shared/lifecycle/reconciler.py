@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
@@ -31,6 +31,7 @@ from controllers.providers.shared.reporter import StatusReporter
 from controllers.providers.shared.status import StatusDelay
 from controllers.providers.shared.view import ItemCache, ZoneUnitPhase, ZoneUnitView, determine_phase, gather_zone_unit
 from controllers.runtime.controller import Requeue
+from controllers.runtime.metrics import observe_provider_calls
 from kube import system
 from kube.fencing import fenced
 from kube.objects import ObjectKey
@@ -137,7 +138,7 @@ class Lifecycle:
         # If this run fails, the next one must not be skipped as unchanged.
         schedule.inputs = None
         schedule.has_work = not is_idle
-        report = await self._take_steps(steps, schedule, checks_drift=check_wait_s <= 0)
+        report = await self._take_steps(steps, schedule, pacer, checks_drift=check_wait_s <= 0)
         if report is None:  # Finalization is complete.
             await self._remove_finalizers(view)
             return None
@@ -172,10 +173,16 @@ class Lifecycle:
             return None
         return self._pacers.setdefault(account_id, DriftPacer(requests_per_s))
 
-    async def _take_steps(self, steps: Steps, schedule: _Schedule, *, checks_drift: bool) -> Report | None:
+    async def _take_steps(
+        self, steps: Steps, schedule: _Schedule, pacer: DriftPacer | None, *, checks_drift: bool
+    ) -> Report | None:
+        counting: AbstractContextManager[object] = nullcontext()
         if checks_drift:
             schedule.memory.baseline = None
-        with schedule.check.take_turn() if checks_drift else nullcontext():
+            counting = schedule.check.take_turn()
+        elif pacer is not None:
+            counting = observe_provider_calls(pacer.give_way)
+        with counting:
             # Every call to a backend is among these steps, so no provider has to check the Lease itself.
             return await fenced(steps.finalize() if steps.main.deleting else steps.sync())
 

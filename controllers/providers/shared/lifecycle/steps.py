@@ -171,8 +171,10 @@ class Steps:
             self.store.observe_zone(cached.zone)
             return ZoneOutcome(zone=cached.zone)
         self.memory.cached_zone = None
-        outcome = await manager.ensure()
-        if self.provider.caches_zone and outcome.usable_zone is not None:
+        # An edit leaves the zone's own settings to the next drift check, which a cached result must not prevent.
+        checks_drift = self.memory.baseline is None
+        outcome = await manager.ensure(configure=checks_drift)
+        if checks_drift and self.provider.caches_zone and outcome.usable_zone is not None:
             until = self.now() + self.provider.intervals.resync_s
             self.memory.cached_zone = CachedZone(outcome.usable_zone, self._zone_inputs(), until)
         return outcome

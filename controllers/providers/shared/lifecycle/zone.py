@@ -70,8 +70,8 @@ class ZoneManager:
     events: ZoneEvents
     acquire: Callable[[str], bool]
 
-    async def ensure(self) -> ZoneOutcome:
-        """Observe the managed zone, or else adopt or create one."""
+    async def ensure(self, *, configure: bool) -> ZoneOutcome:
+        """Observe the managed zone, or else adopt or create one. `configure` also repairs settings such as its tags."""
         try:
             adopted_id = self._adopted_zone_id()
         except ValueError as error:
@@ -86,7 +86,7 @@ class ZoneManager:
         mismatch_reason = self.provider.mismatch_reason if adopted_id is None else Reason.EXTERNAL_RESOURCE_MISMATCH
         outcome = await self.observe(managed_id, mismatch_reason)
         if outcome.zone is not None:
-            return await self._maintain(outcome.zone)
+            return await self._maintain(outcome.zone, configure=configure)
         was_deleted = outcome.programmed.reason is Reason.EXTERNAL_RESOURCE_NOT_FOUND
         if was_deleted and self.store.zone.recreate and adopted_id is None:
             self.store.forget_zone()
@@ -193,12 +193,13 @@ class ZoneManager:
         self.store.observe_zone(zone)
         await self.store.save_zone(replace(state, zone_id=zone.id, account=self.backend.account_id))
 
-    async def _maintain(self, zone: RemoteZone) -> ZoneOutcome:
+    async def _maintain(self, zone: RemoteZone, *, configure: bool = True) -> ZoneOutcome:
         """Configure a managed zone, and wait for its creation to propagate."""
         self.store.observe_zone(zone)
         # The Go dns-api does not save the account.
         self.store.zone = state = replace(self.store.zone, account=self.backend.account_id)
-        await self.backend.configure_zone(zone, created=state.recreate)
+        if configure:
+            await self.backend.configure_zone(zone, created=state.recreate)
         if state.zone_change is not None:
             if await self.backend.is_pending(state.zone_change.change_id):
                 return self._pending(CREATING)

@@ -14,8 +14,10 @@ from controllers.providers.route53.session import CredentialChain, SessionCache
 from kube.objects import ObjectKey
 from kube.ratelimit import RateLimiter, RateLimitPolicy
 from kube.timestamp import utc_now
-from ownership.backends.protocol import Backend
+from ownership.backends.protocol import Backend, TxtRecord, add_and_verify, delete_all_and_verify
+from ownership.codec.encoding import compute_digest
 from ownership.errors import BackendError, ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
+from ownership.naming import Layout, OwnerID, owner_state_name, page_name
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, api_record_set
@@ -54,6 +56,31 @@ async def test_other_txt_values_keep_their_formatting(aws: FakeAws, backend: Bac
     assert stored["TTL"] == "77"
     await backend.delete_txt(NAME, b"ours\x00")
     assert list(await backend.read_txt(NAME)) == [b"in parts"]
+
+
+async def test_write_from_an_outdated_search_is_a_conflict(aws: FakeAws, backend: Backend) -> None:
+    (zone,) = aws.route53.zones.values()
+    name = owner_state_name(backend.zone, OwnerID("prod"), Layout.STANDARD)
+    await add_and_verify(backend, name, b"one", ())
+    zone.apply([("UPSERT", api_record_set(f"{name}.", "TXT", '"one"', '"theirs"'))])
+    with pytest.raises(ConflictError):
+        await backend.delete_txt(name, b"one")
+    assert sorted(await backend.read_txt(name)) == [b"one", b"theirs"]
+
+
+async def test_large_deletion_is_divided_into_batches(aws: FakeAws, backend: Backend) -> None:
+    values = [str(number).encode() * 3500 for number in range(10)]
+    pages = [
+        TxtRecord(page_name(backend.zone, OwnerID("prod"), compute_digest(value), Layout.STANDARD), value)
+        for value in values
+    ]
+    for page in pages:
+        await backend.add_txt(page.name, page.value, ())
+    before = aws.count(CHANGE)
+    await delete_all_and_verify(backend, pages)
+    (zone,) = aws.route53.zones.values()
+    assert [each for each in zone.records.values() if each.type == "TXT"] == []
+    assert aws.count(CHANGE) - before == 2
 
 
 async def test_concurrent_txt_write_is_a_conflict(aws: FakeAws, backend: Backend) -> None:
