@@ -26,6 +26,9 @@ def skip_to_snapshots(zone: str, name: str) -> str | None:
     leading_digits = len(label) - len(label.lstrip(_HEX_DIGITS))
     if leading_digits >= OWNER_HASH_DIGITS or label.startswith(_STATE_LABELS):
         return name
+    # A hyphen sorts before the dot that ends a label, so a skip from `_dnsweaver` to `_dnsweaver-state` would go back.
+    if any(each.startswith(f"{label}-") for each in _STATE_LABELS):
+        return name
     hash_prefixes = [label[:length] + digit for length in range(leading_digits + 1) for digit in _HEX_DIGITS]
     later = [start for start in (*hash_prefixes, *_STATE_LABELS) if start > label]
     return f"{min(later)}.{zone}" if later else None

@@ -11,6 +11,8 @@ from controllers.runtime.metrics import observe_provider_calls
 
 DRIFT_SHARE: Final = 1 / 3
 """The part of an account's request rate that drift checks may use, after edits have taken theirs."""
+GIVE_WAY_SHARE: Final = 0.9
+"""The part of an edit's time for which drift checks wait. At 1, a tenant that keeps editing would stop them all."""
 MIN_CHECK_REQUESTS: Final = 2
 """A check reads at least the zone and one page of records."""
 
@@ -41,8 +43,8 @@ class DriftPacer:
         self._delay(1 / self._requests_per_s)
 
     def give_way(self) -> None:
-        """Make all turns that have not begun wait for the time that one request of an edit occupies the account."""
-        self._delay(1 / self._account_requests_per_s)
+        """Make all turns that have not begun wait for most of the time that one request of an edit takes."""
+        self._delay(GIVE_WAY_SHARE / self._account_requests_per_s)
 
     def _delay(self, delay_s: float) -> None:
         self._free_at += delay_s
