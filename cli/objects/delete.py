@@ -23,6 +23,7 @@ from kube.errors import Forbidden, KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
 from operations.output.errors import CommandError, format_api_error
+from operations.output.notices import warn
 from operations.read.conditions import DeletionGoal
 from operations.read.discovery import ResourceMapper, complete_resource_type, parse_resource_args
 
@@ -122,7 +123,7 @@ async def _delete(client: Client, request: DeleteRequest, *, failed: bool) -> in
     kinds = await ResourceMapper.discover(client)
     deadline = system.monotonic() + request.timeout_s
     stages = await _plan_stages(client, kinds, request)
-    await _warn_about_dependents(client, request.namespace, [each for stage in stages for each in stage])
+    await _warn_about_effects(client, request.namespace, [each for stage in stages for each in stage])
     for number, stage in enumerate(stages, start=1):
         result = await _delete_stage(client, request, stage)
         failed |= bool(result.errors)
@@ -142,17 +143,17 @@ async def _delete(client: Client, request: DeleteRequest, *, failed: bool) -> in
     return int(failed)
 
 
-async def _warn_about_dependents(client: Client, namespace: str, targets: Sequence[ObjectRef]) -> None:
+async def _warn_about_effects(client: Client, namespace: str, targets: Sequence[ObjectRef]) -> None:
     from controllers.api.group import RECORD_SETS, ZONES
 
     record_sets, zones = ({each.key for each in targets if each.kind.ref == ref} for ref in (RECORD_SETS, ZONES))
     if not record_sets and not zones:
         return
-    from operations.change.audit import find_deletion_warnings
-    from operations.read.reader import Reader
+    from operations.change.deletions import check_deletions
+    from operations.read.reader import CachingReader
 
-    for warning in await find_deletion_warnings(Reader(client, namespace), record_sets=record_sets, zones=zones):
-        typer.echo(f"warning: {warning}", err=True)
+    for concern in await check_deletions(CachingReader(client, namespace), record_sets, zones):
+        warn(concern.text)
 
 
 async def _plan_stages(client: Client, kinds: ResourceMapper, request: DeleteRequest) -> list[list[ObjectRef]]:

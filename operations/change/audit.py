@@ -57,11 +57,9 @@ def _as_pending(manifest: Manifest) -> Manifest:
     return {name: value for name, value in manifest.items() if name != "status"}
 
 
-async def find_deletion_warnings(
-    reader: Reader, *, record_sets: Collection[ObjectKey] = (), zones: Collection[ObjectKey] = ()
-) -> list[str]:
-    """Return the other records that would stop working if these objects were deleted. This never fails."""
-    return await _preview(reader, dict.fromkeys(record_sets), zones, after_admission=False)
+async def find_deletion_warnings(reader: Reader, *, zones: Collection[ObjectKey]) -> list[str]:
+    """Return the other records that would stop working if these Zones were deleted. This never fails."""
+    return await _preview(reader, {}, zones, after_admission=False)
 
 
 async def _preview(

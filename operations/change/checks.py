@@ -266,6 +266,10 @@ CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
 )
 
 
+async def run_checks(evidence: Evidence) -> list[Concern]:
+    return [concern for check in CHECKS async for concern in check(evidence)]
+
+
 def describe_override(subject: str, owner: Owner) -> str:
     """Return the warning for a change to an object that something else manages."""
     return f"{subject} is managed by {owner.name}, which may undo this change; {owner.hint}"

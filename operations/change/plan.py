@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property, partial
 
-from operations.change.checks import CHECKS, Concern, Evidence, Severity
+from operations.change.checks import Concern, Evidence, Severity, run_checks
 from operations.change.diff import Section
 from operations.change.prediction import Prediction, predict_changes
 from operations.change.proposal import Proposal, Wait, WriteContext
@@ -81,8 +81,7 @@ async def review(reader: Reader, proposal: Proposal, *, is_thorough: bool) -> Pl
 
     evidence = Evidence(reader, proposal.effects, prediction, proposal.is_linted)
     concerns = [Concern(each) for each in proposal.warnings]
-    for check in CHECKS:
-        concerns += [each async for each in check(evidence)]
+    concerns += await run_checks(evidence)
     plan = Plan(proposal, list(dict.fromkeys(concerns)), prediction.derived)
     with omit_repeats(plan.warnings):
         report_warnings(headers)

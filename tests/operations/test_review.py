@@ -26,14 +26,17 @@ from cli.console.cluster import Cluster
 from cli.console.command import VIEWS
 from cli.console.server import Console, Page, Request
 from cli.main import build_app
-from controllers.api.group import CORE_FINALIZER, NAMESPACES, PROVIDERS
+from controllers.api.group import CORE_FINALIZER, NAMESPACES, PROVIDERS, RECORD_SETS
 from controllers.api.switches import HEALTH_CHECKS, UP_SETTINGS_ANNOTATION
 from controllers.providers.hosted.contract import provider_manifest
 from kube.client import Client
-from operations.change import checks, plan
+from kube.objects import ObjectKey
+from operations.change import checks
 from operations.change.checks import Concern, Evidence, Severity
+from operations.change.deletions import check_deletions
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
+from operations.read.reader import Reader
 from operations.zones.saved import copy_id, save_zone
 from tests.kube.fake_api import FakeApi
 from tests.operations.zone.conftest import api, client, write_kubeconfig
@@ -299,7 +302,7 @@ class Site:
             for each in reported:
                 yield each
 
-        self.monkeypatch.setattr(plan, "CHECKS", (*checks.CHECKS, check))
+        self.monkeypatch.setattr(checks, "CHECKS", (*checks.CHECKS, check))
         return reported
 
 
@@ -430,6 +433,15 @@ async def test_only_a_replacement_removes_a_retained_record(
     await site.arrange(OPERATIONS["prune"], situation)
     text = await site.preview(OPERATIONS["prune"], "cli")
     assert ("1 to delete" in text, "keeps serving" in text) == (True, is_retained)
+
+
+async def test_deleting_a_record_set_as_an_object_gets_the_same_checks(site: Site, client: Client) -> None:
+    situation = next(each for each in SITUATIONS if each.check is checks.retained_records)
+    await site.arrange(OPERATIONS["prune"], situation)
+    reader = Reader(client, "own")
+    keys = [ObjectKey.parse(each) for each in await reader.list_objects(RECORD_SETS)]
+    assert any("keeps serving" in each.text for each in await check_deletions(reader, keys, ()))
+    assert await check_deletions(reader, (), ()) == []
 
 
 def test_only_the_review_makes_a_plan_and_only_apply_writes_a_step() -> None:
