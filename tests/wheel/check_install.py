@@ -78,7 +78,9 @@ def test_installed_wheel_runs_up_with_the_extension_and_the_console(tmp_path: Pa
         run("zone", "create", "example.org")
         run("record", "add", "www.example.org", "A", "192.0.2.1")
         assert dns.query("www.example.org", "A").answer
-        assert any(name.read_text().startswith("dns-udp-") for name in Path(f"/proc/{up.pid}/task").glob("*/comm"))
+        children = [pid for each in Path(f"/proc/{up.pid}/task").glob("*/children") for pid in each.read_text().split()]
+        threads = [each.read_text() for pid in children for each in Path(f"/proc/{pid}/task").glob("*/comm")]
+        assert any(name.startswith("dns-udp-") for name in threads)
 
         (login_url,) = re.findall(r"http://\S+token=\S+", up.output())
         browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
