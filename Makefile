@@ -184,6 +184,17 @@ docs: $(PRODUCT) $(DEV) ## Build the documentation site in build/site
 test-docs: docs ## Check in Chromium that the site's search leads to the right pages
 	@$(BIN)/python -m pytest -q tests/readme/check_search.py
 
+CONTAINER_TOOL ?= docker
+TAG ?= $(shell sed -n 's/^appVersion: *//p' helm/Chart.yaml | tr -d '"')
+
+.PHONY: push-images
+push-images: ## Build the chart's images and push them to REGISTRY; accepts TAG, CONTAINER_TOOL and BUILD_FLAGS
+	$(if $(REGISTRY),,$(error Set REGISTRY, as in: make push-images REGISTRY=registry.example.com/platform))
+	@for target in manager server; do image=$(REGISTRY)/dns-api-$$target:$(TAG); \
+		echo "==> $$image"; \
+		$(CONTAINER_TOOL) build $(BUILD_FLAGS) --target $$target --tag $$image .; \
+		$(CONTAINER_TOOL) push $$image; done
+
 .PHONY: test-images
 test-images: tools ## Build the images with buildah and run their entry points (needs root)
 	@tools/build-images server,manager,standalone $(BIN)/python -m pytest -q -p no:cacheprovider tests/images/check_images.py

@@ -54,6 +54,7 @@ nav:
   - Install and operate:
     - guides/standalone.md
     - guides/team.md
+    - guides/production.md
     - guides/kubernetes.md
     - guides/cluster-dns.md
     - guides/backup-and-upgrade.md

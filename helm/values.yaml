@@ -1,3 +1,19 @@
+# Zones to create in the release namespace, with their ZoneClass and identity. Removing a domain or the release keeps them.
+zones:
+  # hosted, route53, cloudflare, rfc2136 or webhook. It must be enabled under `providers`.
+  provider: ""
+  # Marks this cluster's records at the provider. Give each cluster its own. Required, except for hosted zones.
+  ownerID: ""
+  # The spec of the provider's identity, such as {accountID: "123456789012"} for Route 53, where the region defaults to us-east-1.
+  identity: {}
+  # The parameters of the ZoneClass, such as nameServers for hosted zones.
+  parameters: {}
+  # Who may publish, as in a Zone's spec. [{namespaces: {from: All}}] allows every namespace, and [] only that of the release.
+  # Required unless each domain has its own.
+  allowedRecordSets: null
+  # Each has a name, and optionally the zoneID of an existing cloud zone, adoptRecords, allowedRecordSets, sources and annotations.
+  domains: []
+
 # DNS providers. A disabled provider has no controllers, webhooks or RBAC permissions. Its CRDs are still installed.
 providers:
   route53:

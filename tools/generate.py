@@ -11,12 +11,14 @@ from tools.identity_list import render_identities
 from tools.json_schemas import schema_files
 from tools.kustomization import kustomize_files
 from tools.runbook import render_page
+from tools.values_schema import VALUES_SCHEMA, render_values_schema
 
 
 def files() -> Iterator[tuple[Path, str]]:
     """Yield each generated path and its content. Chart files come first because the kustomizations depend on them."""
     for name, text in chart_files():
         yield CHART / name, text
+    yield VALUES_SCHEMA, render_values_schema()
     for name, text in kustomize_files():
         yield KUSTOMIZE / name, text
     for name, text in schema_files():

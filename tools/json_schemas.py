@@ -44,7 +44,7 @@ def schema_files() -> Iterator[tuple[str, str]]:
 
 
 def _build_schema(kind: KindDefinition, providers: list[Schema]) -> Schema:
-    spec = _convert(structural_schema(kind.spec, strict=True))
+    spec = convert_schema(structural_schema(kind.spec, strict=True))
     for path, constraints in _CONSTRAINTS.get(kind.ref.kind, {}).items():
         node = spec
         for name in path.split("."):
@@ -75,7 +75,9 @@ def _payload_rules(kind: str, spec: Schema, provider: Schema) -> Iterator[Schema
     for version in provider["spec"]["versions"]:
         schemas = version.get(kind[0].lower() + kind[1:], {}).get("schemas", {})
         payloads = {
-            name: _convert(each["openAPIV3Schema"]) for name, each in schemas.items() if name in spec["properties"]
+            name: convert_schema(each["openAPIV3Schema"])
+            for name, each in schemas.items()
+            if name in spec["properties"]
         }
         if payloads:
             ref = {
@@ -85,15 +87,15 @@ def _payload_rules(kind: str, spec: Schema, provider: Schema) -> Iterator[Schema
             yield {"if": condition, "then": {"properties": payloads}}
 
 
-def _convert(node: Schema) -> Schema:
+def convert_schema(node: Schema) -> Schema:
     """Convert a structural schema to JSON Schema, rejecting the fields that the API server would prune."""
     out = {key: value for key, value in node.items() if not key.startswith("x-kubernetes-")}
     if node.get("x-kubernetes-list-type") == "set":
         out["uniqueItems"] = True
     for key in ("items", "additionalProperties"):
         if isinstance(node.get(key), dict):
-            out[key] = _convert(node[key])
+            out[key] = convert_schema(node[key])
     if "properties" in node:
-        out["properties"] = {name: _convert(child) for name, child in node["properties"].items()}
+        out["properties"] = {name: convert_schema(child) for name, child in node["properties"].items()}
         out["additionalProperties"] = node.get("x-kubernetes-preserve-unknown-fields", False)
     return out

@@ -19,7 +19,8 @@ app.kubernetes.io/name: {{ include "dns-api.name" . | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
+{{- /* Flux adds build metadata to the version, and a label cannot contain its plus sign. */}}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- /* The CLI reads this label to find renamed objects. */}}
 {{- with .Values.fullnameOverride | default .Values.nameOverride }}
 dns.appthrust.io/name-prefix: {{ . | quote }}

@@ -39,8 +39,9 @@ FILES: Final = (
     "sidecars",
     "uninstall",
     "lifecycle",
+    "one_install",
 )
-"""The test files in the order in which they run. All but the last share one release, which `uninstall` removes."""
+"""The test files in the order in which they run. They share one release until `uninstall` removes it."""
 TARGETS: Final = ("server", "manager")
 OUTPUT: Final = ROOT / "build" / "pods"
 SANDBOX_PID: Final = OUTPUT / "sandbox.pid"

@@ -16,10 +16,9 @@ import pytest
 
 from tests.cluster.site import new_object, object_path, wait_until
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, HOST, KEY_NAME, SECRET, Bind
-from tests.pods.cluster import DEPLOYMENTS, Cluster, on_node, setting
-from tests.standalone.kubectl.command import Command
+from tests.pods.cluster import Cluster, namespace, on_node
 from tools import node
-from tools.chart import BIN, CHART, NAMESPACE, Manifest
+from tools.chart import CHART, NAMESPACE
 from tools.process import ManagedProcess
 
 pytestmark = pytest.mark.skipif(
@@ -107,15 +106,10 @@ class NodeBind(Bind):
         return super()._configuration().replace(f"{{ {HOST}; }}", f"{{ {HOST}; {node.ADDRESS}; }}")
 
 
-def namespace(name: str) -> Manifest:
-    return new_object("v1", "Namespace", None, name)
-
-
 @dataclass(frozen=True, slots=True)
 class Platform:
     cluster: Cluster
     bind: Bind
-    cli: Command
 
     def install(self) -> None:
         """Install the chart as the guides to Kubernetes and cluster DNS say, and apply the platform's manifests."""
@@ -140,38 +134,20 @@ class Platform:
         self.wait_for_zones()
 
     def wait_for_zones(self) -> None:
-        result = self.cli.run("wait", "zones", "-n", PLATFORM, "--timeout=80s")  # It reports progress on stderr.
+        result = self.cluster.cli.run(
+            "wait", "zones", "-n", PLATFORM, "--timeout=80s"
+        )  # It reports progress on stderr.
         assert result.code == 0, result
 
     def uninstall(self) -> None:
         """Follow docs/guides/backup-and-upgrade.md, up to the deletion of the CRDs."""
         self.cluster.helm.ok("uninstall", "dns-api")
-        self.cli.ok("uninstall")
-
-    def delete_definitions(self) -> None:
-        result = self.cluster.kubectl.run("delete", "--ignore-not-found", "-f", str(CHART / "crds"))
-        assert result.code == 0, result.stderr
+        self.cluster.cli.ok("uninstall")
 
     def deploy(self, name: str, address: str) -> None:
         """Create a namespace with an application that has its name in both zones."""
         self.cluster.api.create(namespace(name))
-        self.add_ingress(name, "web", [f"{name}.{HOSTED}", f"{name}.{OUTSIDE}"], address)
-
-    def add_ingress(self, team: str, name: str, hosts: list[str], address: str) -> None:
-        spec = {"rules": [{"host": each} for each in hosts]}
-        ingress = new_object("networking.k8s.io/v1", "Ingress", team, name, spec=spec)
-        self.cluster.api.create(ingress)
-        # No Ingress controller runs here.
-        status = {"loadBalancer": {"ingress": [{"ip": address}]}}
-        self.cluster.api.patch(f"{object_path(ingress)}/status", {"status": status})
-
-    def delete_namespaces(self, *names: str) -> None:
-        api = self.cluster.api
-        for name in names:
-            api.delete(namespace(name))
-        wait_until(
-            lambda: not any(api.exists(object_path(namespace(each))) for each in names), f"{names} to be deleted", 180
-        )
+        self.cluster.add_ingress(name, "web", [f"{name}.{HOSTED}", f"{name}.{OUTSIDE}"], address)
 
     def outside_addresses(self) -> dict[str, str]:
         """Return the addresses on BIND, by first label."""
@@ -223,13 +199,8 @@ def platform(tmp_path: Path) -> Iterator[Platform]:
         coredns.start()
         stack.callback(coredns.stop)
 
-        made = Platform(cluster, bind, Command(BIN / "dns-api", Path(setting("HOME"))))
-        if cluster.api.exists(f"{DEPLOYMENTS}/dns-api-manager"):
-            cluster.helm.ok("uninstall", "dns-api")
-        made.cli.ok("uninstall")
-        made.delete_definitions()
-        leftovers = (PLATFORM, SHOP, *PREVIEWS)  # A kept cluster has them after a failure.
-        made.delete_namespaces(*(each for each in leftovers if cluster.api.exists(object_path(namespace(each)))))
+        made = Platform(cluster, bind)
+        cluster.reset(PLATFORM, SHOP, *PREVIEWS)
         yield made
 
 
@@ -255,7 +226,7 @@ def previews_come_and_go(platform: Platform) -> None:
         platform.deploy(name, address)
     platform.wait_until_published({SHOP: OLD_ADDRESS, **previews})
 
-    platform.delete_namespaces(*PREVIEWS)
+    platform.cluster.delete_namespaces(*PREVIEWS)
     assert platform.outside_addresses() == {SHOP: OLD_ADDRESS}
     assert platform.hosted_addresses([SHOP, *PREVIEWS]) == {SHOP: OLD_ADDRESS}
     platform.wait_for_zones()
@@ -264,7 +235,7 @@ def previews_come_and_go(platform: Platform) -> None:
 def developer_sees_why_a_name_is_refused(platform: Platform) -> None:
     kubectl = platform.cluster.kubectl.with_namespace(SHOP)
     kubectl.ok("create", "rolebinding", "developer", "--clusterrole=edit", "--user=developer")
-    platform.add_ingress(SHOP, "apex", [HOSTED], OLD_ADDRESS)
+    platform.cluster.add_ingress(SHOP, "apex", [HOSTED], OLD_ADDRESS)
 
     def warnings() -> list[str]:
         described = kubectl.run("describe", "ingress", "apex", "--as=developer").stdout
@@ -276,15 +247,15 @@ def developer_sees_why_a_name_is_refused(platform: Platform) -> None:
 def outage_spares_unrelated_namespaces(platform: Platform) -> None:
     platform.cluster.scale("manager", 0)
     platform.cluster.api.create(namespace("unrelated"))
-    platform.delete_namespaces("unrelated")
-    assert "still exists" in platform.cli.fails("uninstall")
+    platform.cluster.delete_namespaces("unrelated")
+    assert "still exists" in platform.cluster.cli.fails("uninstall")
 
 
 def rebuilt_cluster_updates_its_names(platform: Platform) -> None:
     """Nothing of the first installation survives, and its managers get no chance to clean up."""
     platform.uninstall()
-    platform.delete_definitions()
-    platform.delete_namespaces(SHOP, PLATFORM, NAMESPACE)
+    platform.cluster.delete_definitions()
+    platform.cluster.delete_namespaces(SHOP, PLATFORM, NAMESPACE)
     assert platform.outside_addresses() == {SHOP: OLD_ADDRESS}
 
     platform.install()
@@ -302,9 +273,9 @@ def records_outlive_the_installation(platform: Platform) -> None:
     api.delete(namespace(SHOP))
     wait_until(lambda: "dns.appthrust.io/core" in str(api.get(object_path(namespace(SHOP)))), "a finalizer to block")
 
-    platform.cli.ok("uninstall")
+    platform.cluster.cli.ok("uninstall")
     wait_until(lambda: not api.exists(object_path(namespace(SHOP))), f"{SHOP} to be deleted", 180)
-    platform.delete_namespaces(PLATFORM, NAMESPACE)
-    platform.delete_definitions()
+    platform.cluster.delete_namespaces(PLATFORM, NAMESPACE)
+    platform.cluster.delete_definitions()
     assert platform.outside_addresses() == {SHOP: NEW_ADDRESS}
     assert platform.bind.records(OUTSIDE) == records

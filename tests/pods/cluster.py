@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
-from tests.cluster.site import Api, ApiError, Site, condition, new_object, wait_until
+from tests.cluster.site import Api, ApiError, Site, condition, new_object, object_path, wait_until
 from tests.product.claim import zone_class
 from tests.standalone.kubectl.command import Command
 from tools.chart import BIN, CHART, NAMESPACE, Manifest
@@ -68,6 +68,10 @@ def is_ready(pod: Manifest) -> bool:
     return condition(pod, "Ready").get("status") == "True"
 
 
+def namespace(name: str) -> Manifest:
+    return new_object("v1", "Namespace", None, name)
+
+
 @dataclass(frozen=True, slots=True)
 class Cluster:
     """A cluster that starts with one node. `site` reaches the name servers' Service on port 53 of the node's address."""
@@ -86,6 +90,10 @@ class Cluster:
         return cls(kubectl, helm, Site(api, address, 53))
 
     @property
+    def cli(self) -> Command:
+        return Command(BIN / "dns-api", self.kubectl.home)
+
+    @property
     def api(self) -> Api:
         return self.site.api
 
@@ -100,9 +108,9 @@ class Cluster:
         return replace(self.site, dns_host=pod["status"]["podIP"], dns_port=port)
 
     def enforce_pod_security(self, level: str) -> None:
-        namespace = new_object("v1", "Namespace", None, NAMESPACE)
-        namespace["metadata"]["labels"] = {POD_SECURITY: level}
-        self.api.apply(namespace)
+        labeled = namespace(NAMESPACE)
+        labeled["metadata"]["labels"] = {POD_SECURITY: level}
+        self.api.apply(labeled)
 
     def deploy(self, *values: str) -> None:
         """Install or upgrade the release as docs/guides/backup-and-upgrade.md says, and wait for its pods."""
@@ -116,6 +124,33 @@ class Cluster:
         result = self.helm.run("upgrade", "--install", "dns-api", str(CHART), *(f"--set={each}" for each in settings))
         assert result.code == 0, result.stderr
         self.wait_until_available()
+
+    def reset(self, *namespaces: str) -> None:
+        """Remove the release, the CRDs and those of the namespaces that an earlier test has left."""
+        self.helm.ok("uninstall", "dns-api", "--ignore-not-found")
+        self.cli.ok("uninstall")
+        self.delete_definitions()
+        self.delete_namespaces(*(each for each in namespaces if self.api.exists(object_path(namespace(each)))))
+
+    def delete_definitions(self) -> None:
+        result = self.kubectl.run("delete", "--ignore-not-found", "-f", str(CHART / "crds"))
+        assert result.code == 0, result.stderr
+
+    def add_ingress(self, team: str, name: str, hosts: list[str], address: str) -> None:
+        spec = {"rules": [{"host": each} for each in hosts]}
+        ingress = new_object("networking.k8s.io/v1", "Ingress", team, name, spec=spec)
+        self.api.create(ingress)
+        # No Ingress controller runs here.
+        status = {"loadBalancer": {"ingress": [{"ip": address}]}}
+        self.api.patch(f"{object_path(ingress)}/status", {"status": status})
+
+    def delete_namespaces(self, *names: str) -> None:
+        api = self.api
+        for name in names:
+            api.delete(namespace(name))
+        wait_until(
+            lambda: not any(api.exists(object_path(namespace(each))) for each in names), f"{names} to be deleted", 180
+        )
 
     def wait_until_available(self, components: Iterable[str] = COMPONENTS) -> None:
         self.wait_for_rollout(*components)

@@ -10,6 +10,8 @@
 {{- $manifest := $.Files.Get (printf "files/%s/capability.yaml" $name) | fromYaml }}
 {{- $_ := set $own "endpointprovidercapabilities" (append $own.endpointprovidercapabilities $manifest.metadata.name) }}
 {{- end }}
+{{- $declared := include "dns-api.declared" . | fromJson }}
+{{- $mayDisableWebhooks := printf "authorizer.group('admissionregistration.k8s.io').resource('validatingwebhookconfigurations').name('%s').check('patch').allowed()" (include "dns-api.fullname" $) }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
@@ -29,12 +31,26 @@ webhooks:
 {{- if not $.Values.webhook.certManager.enabled }}
 {{- $_ := set $hook.clientConfig "caBundle" $.Values.webhook.tls.caBundle }}
 {{- end }}
-{{- with get $own (index (index $hook.rules 0).resources 0) }}
+{{- $resource := index (index $hook.rules 0).resources 0 }}
+{{- with get $own $resource }}
 {{- $conditions := list (dict "name" "not-what-stays-the-same" "expression" "request.operation == 'CREATE' || object.spec != oldObject.spec") }}
 {{- range $name := . }}
 {{- $conditions = append $conditions (dict "name" $name "expression" (printf "request.operation != 'CREATE' || request.name != '%s'" $name)) }}
 {{- end }}
 {{- $_ := set $hook "matchConditions" $conditions }}
+{{- end }}
+{{- /*
+The objects of `zones` are installed before a manager is ready. A second entry validates them if it reaches one, and admits
+them otherwise. It applies only to users who could switch these webhooks off anyway.
+*/}}
+{{- with get $declared $resource }}
+{{- $byInstaller := printf "request.namespace == '%s' && request.?name.orValue('') in %s && %s" $.Release.Namespace (toJson .) $mayDisableWebhooks }}
+{{- $lenient := deepCopy $hook }}
+{{- $_ := set $lenient "name" (print "chart-" $hook.name) }}
+{{- $_ := set $lenient "failurePolicy" "Ignore" }}
+{{- $_ := set $lenient "matchConditions" (list (dict "name" "by-installer" "expression" $byInstaller)) }}
+{{- $_ := set $hook "matchConditions" (list (dict "name" "not-by-installer" "expression" (printf "!(%s)" $byInstaller))) }}
+{{ list $lenient | toYaml }}
 {{- end }}
 {{ list $hook | toYaml }}
 {{- end }}

@@ -35,7 +35,7 @@ DEFAULT_PER_PAGE = 100
 class FakeCloudflare:
     """An async context manager that serves the fake API and records requests in `calls`."""
 
-    def __init__(self, *, strict: bool = False) -> None:
+    def __init__(self, *, strict: bool = False, host: str = "127.0.0.1") -> None:
         self.state = State()
         self.calls: list[Call] = []
         self.bodies: list[tuple[Call, Any]] = []
@@ -43,6 +43,7 @@ class FakeCloudflare:
         self.faults: list[Fault] = []
         self.before_write: Callable[[Call], None] = lambda _: None
         self.url = ""
+        self._host = host
         self._strict = strict
         self._runner: web.AppRunner | None = None
 
@@ -65,7 +66,7 @@ class FakeCloudflare:
         )
         self._runner = web.AppRunner(app, shutdown_timeout=0.1)
         await self._runner.setup()
-        await web.TCPSite(self._runner, "127.0.0.1", 0).start()
+        await web.TCPSite(self._runner, self._host, 0).start()
         host, port = self._runner.addresses[0][:2]
         self.url = f"http://{host}:{port}{PREFIX}"
         return self

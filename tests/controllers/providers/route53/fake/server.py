@@ -108,12 +108,12 @@ class FakeAws:
 
 
 @contextmanager
-def serving(fake: FakeAws) -> Iterator[FakeAws]:
+def serving(fake: FakeAws, host: str = "127.0.0.1") -> Iterator[FakeAws]:
     """Serve the fake from a thread on a free port, and set `fake.url`."""
     loop = asyncio.new_event_loop()
     thread = threading.Thread(target=loop.run_forever, daemon=True)
     thread.start()
-    runner = asyncio.run_coroutine_threadsafe(_start(fake), loop).result(START_S)
+    runner = asyncio.run_coroutine_threadsafe(_start(fake, host), loop).result(START_S)
     try:
         yield fake
     finally:
@@ -123,16 +123,16 @@ def serving(fake: FakeAws) -> Iterator[FakeAws]:
         loop.close()
 
 
-async def _start(fake: FakeAws) -> web.AppRunner:
+async def _start(fake: FakeAws, host: str) -> web.AppRunner:
     app = web.Application(client_max_size=2**24)
     handler = _Handler(fake)
     app.router.add_route("*", "/{path:.*}", handler.handle)
     runner = web.AppRunner(app, shutdown_timeout=0.1)
     await runner.setup()
-    site = web.TCPSite(runner, "127.0.0.1", 0)
+    site = web.TCPSite(runner, host, 0)
     await site.start()
     port = runner.addresses[0][1]
-    fake.url = f"http://127.0.0.1:{port}"
+    fake.url = f"http://{host}:{port}"
     return runner
 
 

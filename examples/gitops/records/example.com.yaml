@@ -1,0 +1,22 @@
+# Removing a RecordSet from this file deletes its records.
+apiVersion: dns.appthrust.io/v1alpha1
+kind: RecordSet
+metadata: {namespace: dns-api-system, name: mail}
+spec:
+  zoneRef: {name: example.com}
+  provider: {name: route53.dns.appthrust.io, version: v1alpha1}
+  name: "@"
+  type: MX
+  ttl: 3600
+  mx: {records: [{preference: 10, exchange: mail.example.net}]}
+---
+apiVersion: dns.appthrust.io/v1alpha1
+kind: RecordSet
+metadata: {namespace: dns-api-system, name: authorities}
+spec:
+  zoneRef: {name: example.com}
+  provider: {name: route53.dns.appthrust.io, version: v1alpha1}
+  name: "@"
+  type: CAA
+  ttl: 3600
+  caa: {records: [{flags: 0, tag: issue, value: letsencrypt.org}]}

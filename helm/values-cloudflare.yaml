@@ -1,0 +1,7 @@
+# Publishes Ingresses and Services to Cloudflare. It replaces values-recommended.yaml.
+# Declare your domains in a second file: see docs/guides/production.md.
+providers:
+  cloudflare: {enabled: true, endpoint: {conversionAPI: {enabled: false}}}
+  route53: {enabled: false}
+endpoint: {ingressSource: {enabled: true}}
+zones: {provider: cloudflare}

@@ -1,0 +1,8 @@
+# Publishes Ingresses and Services to the built-in name servers. It replaces values-recommended.yaml.
+# Declare your domains in a second file: see docs/guides/production.md.
+providers:
+  hosted: {enabled: true, endpoint: {conversionAPI: {enabled: false}}}
+  route53: {enabled: false}
+  cloudflare: {enabled: false}
+endpoint: {ingressSource: {enabled: true}}
+zones: {provider: hosted}

@@ -1,0 +1,144 @@
+"""The identity, ZoneClass and Zones that the `zones` values declare. tests/pods/check_one_install.py installs them."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+import yaml
+
+from controllers.api.endpoint_group import ADOPTION_ANNOTATION
+from controllers.api.provider import Provider, parse_provider
+from controllers.core.webhook.handler import AdmissionHandlers, NullReader
+from controllers.registry import REGISTRATIONS
+from tests.helm.chart import find_object, names
+from tests.helm.documented import PRESETS, documented_values, gitops_specs
+from tests.readme.shell import read_page
+from tests.standalone.kubectl.command import Command, Result
+from tools.chart import BIN, CHART, NAMESPACE, Manifest, helm
+from tools.chart_files import NO_PRUNE_ANNOTATIONS
+
+
+class BuiltInProviders(NullReader):
+    async def provider(self, name: str) -> Provider:
+        manifests = [each.provider_manifest() for each in REGISTRATIONS]
+        return parse_provider(find_object(manifests, "Provider", name))
+
+
+def template(home: Path, preset: str, zones: str = "") -> Result:
+    """Render the documented values, with some entries of `zones` replaced."""
+    values = yaml.safe_load(documented_values(preset))
+    replacements = yaml.safe_load(f"{{{zones}}}")
+    values["zones"] |= replacements
+    if replacements.get("provider") in ("rfc2136", "webhook"):
+        values["providers"] = {replacements["provider"]: {"enabled": True}}
+    arguments = ("template", "dns-api", str(CHART), f"--values={CHART}/values-{preset}.yaml", "--values=-")
+    return Command(BIN / "helm", home, NAMESPACE).run(*arguments, stdin=yaml.safe_dump(values))
+
+
+def parse(result: Result) -> list[Manifest]:
+    assert (result.code, result.stderr) == (0, "")
+    return [each for each in yaml.load_all(result.stdout, Loader=yaml.CSafeLoader) if each]
+
+
+@pytest.mark.parametrize(
+    ("preset", "zones", "count"),
+    [
+        ("route53", "", 3),
+        ("cloudflare", "", 3),
+        ("hosted", "", 2),
+        ("route53", "provider: rfc2136, identity: {server: 192.0.2.1, unsigned: true}, domains: [{name: a.test}]", 3),
+        ("route53", "provider: webhook, identity: {}, parameters: {endpoint: pdns}, domains: [{name: a.test}]", 2),
+    ],
+)
+async def test_declared_objects_are_valid_and_kept(tmp_path: Path, preset: str, zones: str, count: int) -> None:
+    manifests = parse(template(tmp_path, preset, zones))
+    webhooks = find_object(manifests, "ValidatingWebhookConfiguration", "dns-api")["webhooks"]
+    lenient = {each["clientConfig"]["service"]["path"] for each in webhooks if each["failurePolicy"] == "Ignore"}
+    handlers = AdmissionHandlers(BuiltInProviders(), [kind for each in REGISTRATIONS for kind in each.kinds])
+    hooks = {each.resource.kind: each for each in handlers.hooks() if each.path in lenient}
+    declared = [each for each in manifests if each["kind"] in hooks]
+    assert len(declared) == len(lenient) == count
+    for each in declared:
+        assert each["metadata"]["annotations"] == {"helm.sh/resource-policy": "keep", **NO_PRUNE_ANNOTATIONS}
+        request = {"uid": "1", "operation": "CREATE", "kind": {"kind": each["kind"]}, "object": each}
+        review = {"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request}
+        response = (await hooks[each["kind"]].handler(review))["response"]
+        assert response["allowed"], response
+    if not zones:
+        assert names(manifests, "Provider") == {f"{preset}.dns.appthrust.io"}
+        assert not names(manifests, "APIService")
+
+
+def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
+    own = "zoneID: Z1, adoptRecords: true, allowedRecordSets: [], sources: {excludeNetworks: [private]}"
+    manifests = parse(template(tmp_path, "route53", f"domains: [{{name: a.test, {own}}}, {{name: b.test}}]"))
+    first, second = (find_object(manifests, "Zone", name) for name in ("a.test", "b.test"))
+    assert first["metadata"]["annotations"][ADOPTION_ANNOTATION] == "enabled"
+    assert first["spec"]["adoption"] == {"hostedZoneId": "Z1"}
+    assert first["spec"]["allowedRecordSets"] == []
+    assert first["spec"]["sources"] == {"excludeNetworks": ["private"]}
+    assert ADOPTION_ANNOTATION not in second["metadata"]["annotations"]
+    assert second["spec"]["allowedRecordSets"] == [{"namespaces": {"from": "All"}}]
+    assert second["spec"].keys().isdisjoint({"adoption", "sources"})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("preset", "zones", "message"),
+    [
+        ("route53", "provider: ''", "zones.provider: is required"),
+        ("route53", "ownerID: ''", "zones.ownerID: is required"),
+        ("route53", "ownerID: 'a=b'", "/zones/ownerID"),
+        ("route53", "identity: {}", "accountID"),
+        ("route53", "identity: {accountID: 123456789012}", "/zones/identity/accountID"),
+        ("route53", "parameters: {recordDeletionPolcy: Retain}", "recordDeletionPolcy"),
+        ("route53", "parameters: {ownership: {mode: Disabled}}", "set zones.ownerID instead"),
+        ("route53", "domains: [{name: Example.com.}]", "/zones/domains/0/name"),
+        ("route53", "domains: [{name: a.test, zoneID: /hostedzone/Z1}]", "/zones/domains/0/zoneID"),
+        ("route53", "domains: [{name: a.test}, {name: a.test}]", "a.test is repeated"),
+        ("route53", "domains: [{name: a.test, annotations: {helm.sh/resource-policy: x}}]", "managed by the chart"),
+        ("route53", "allowedRecordSets: null", "who may publish in example.com"),
+        ("route53", "allowedRecordSets: [{namespaces: {selector: {}}}]", "[0].namespaces: needs a selector"),
+        ("route53", "allowedRecordSets: [{namespaces: {from: All, selector: {}}}]", "cannot be combined"),
+        ("route53", "allowedRecordSets: [{namespaces: {selector: {matchLabels: {a: b}}}}]", "records: is required"),
+        (
+            "route53",
+            "allowedRecordSets: [{namespaces: {from: All}, records: [{name: {pattern: '*.a'}, types: [A]}]}]",
+            "*.a is not a valid RE2 pattern",
+        ),
+        ("cloudflare", "identity: {accessToken: {secretRef: {name: a}}}", "'key'"),
+        ("hosted", "provider: route53, parameters: {}, identity: {accountID: '123456789012'}", "route53 is disabled"),
+        ("hosted", "parameters: {}", "nameServers"),
+        ("hosted", "parameters: {nameServers: [{name: ns.example.com}]}", "ns.example.com needs addresses"),
+        ("hosted", "ownerID: prod", "zones.ownerID: must not be set"),
+        ("hosted", "identity: {a: b}", "zones.identity: must not be set"),
+        ("hosted", "domains: [{name: a.test, zoneID: Z1}]", "zoneID: must not be set"),
+    ],
+)
+def test_invalid_values_are_rejected_by_name(tmp_path: Path, preset: str, zones: str, message: str) -> None:
+    result = template(tmp_path, preset, zones)
+    assert result.code != 0
+    assert message in result.stderr
+
+
+def test_documented_values_are_short_and_match_the_readme() -> None:
+    assert max(len(documented_values(each).splitlines()) for each in PRESETS) <= 10
+    assert documented_values("route53") in read_page("README.md")
+
+
+def test_flux_and_argo_cd_examples_install_the_same() -> None:
+    chart, records = (each["source"] for each in gitops_specs("argocd"))
+    _, release, kustomization = gitops_specs("flux")
+    files = [f"{chart['path']}/{each}" for each in ("values.yaml", *chart["helm"]["valueFiles"])]
+    assert release["chart"]["spec"]["valuesFiles"] == files
+    assert release["values"] == chart["helm"]["valuesObject"]
+    assert kustomization["path"] == records["path"]
+
+
+def test_chart_label_is_valid_when_flux_adds_build_metadata(tmp_path: Path) -> None:
+    chart = shutil.copytree(CHART, tmp_path / "chart")
+    metadata = yaml.safe_load((chart / "Chart.yaml").read_text())
+    (chart / "Chart.yaml").write_text(yaml.safe_dump(metadata | {"version": "1.0.0+2"}))
+    assert "helm.sh/chart: dns-api-1.0.0_2\n" in helm("template", str(chart)).stdout

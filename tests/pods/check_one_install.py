@@ -1,0 +1,232 @@
+"""The installations of docs/guides/production.md, each on a cluster without the CRDs. The clouds are fakes."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+import boto3
+import pytest
+import yaml
+
+from tests.cluster.site import ApiError, collection_path, condition, new_object, wait_until
+from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
+from tests.controllers.providers.cloudflare.harness import TOKEN
+from tests.controllers.providers.route53.fake.server import FakeAws, serving
+from tests.controllers.providers.route53.harness import KEY_ID, SECRET, runtime_credentials
+from tests.helm.documented import documented_values, gitops_specs
+from tests.helm.rbac_proxy import background_loop
+from tests.pods.cluster import Cluster, namespace
+from tests.standalone.kubectl.command import Result
+from tools import node
+from tools.chart import CHART, NAMESPACE, ROOT
+
+pytestmark = pytest.mark.skipif(not os.environ.get("DNS_API_PODS_CAN_ADD_NODE"), reason="the fakes run on the node")
+
+DOMAIN, SHOP = "example.com", "shop"
+HOST: Final = f"shop.{DOMAIN}"
+ADDRESS, NEW_ADDRESS = "192.0.2.20", "192.0.2.220"
+
+
+@dataclass(frozen=True, slots=True)
+class Route53:
+    """An existing hosted zone. `flag` is the Helm argument that leads the manager to it."""
+
+    client: Any
+    zone_id: str
+    flag: str
+
+    def records(self) -> dict[tuple[str, str], list[str]]:
+        found = self.client.list_resource_record_sets(HostedZoneId=self.zone_id)["ResourceRecordSets"]
+        return {(each["Name"][:-1], each["Type"]): [one["Value"] for one in each["ResourceRecords"]] for each in found}
+
+
+def environment_flag(**variables: str) -> str:
+    entries = [{"name": name, "value": value} for name, value in variables.items()]
+    return f"--set-json=manager.extraEnv={json.dumps(entries)}"
+
+
+def fill_in(values: str, zone_id: str) -> str:
+    """Replace the placeholders that a reader would."""
+    return re.sub(r"zoneID: \w+", f'zoneID: "{zone_id}"', values).replace("registry.example.com", "docker.io/library")
+
+
+def helm(cluster: Cluster, verb: str, provider: str, zone_id: str, *flags: str) -> Result:
+    files = (f"--values={CHART}/values-{provider}.yaml", "--values=-")
+    values = fill_in(documented_values(provider), zone_id)
+    return cluster.helm.run(verb, "dns-api", str(CHART), "--create-namespace", *files, *flags, stdin=values)
+
+
+def succeeds(result: Result) -> None:
+    assert result.code == 0, result.stderr
+
+
+def eventually(cluster: Cluster, predicate: Callable[[], object], what: str) -> None:
+    """Wait long enough for certificates, pods and a leader, and show the cluster's state on a timeout."""
+    try:
+        wait_until(predicate, what, 300)
+    except AssertionError as error:
+        state = cluster.kubectl.run("get", "pods,zoneclasses,zones,recordsets,events", "--all-namespaces").stdout
+        raise AssertionError(f"{error}\n{state}") from None
+
+
+def programmed(cluster: Cluster, zone: str = DOMAIN) -> dict[str, str]:
+    found = cluster.api.get(f"/apis/dns.appthrust.io/v1alpha1/namespaces/{NAMESPACE}/zones/{zone}")
+    return dict(condition(found, "Programmed"))
+
+
+def wait_for_state(cluster: Cluster, state: str) -> None:
+    path = f"/apis/endpoint.dns.appthrust.io/v1alpha1/namespaces/{SHOP}/endpointrecordsets"
+
+    def states() -> set[str]:
+        hosts = [
+            host for each in cluster.api.get(path)["items"] for host in each.get("status", {}).get("hostnames", ())
+        ]
+        return {each.get("publication", {}).get("state") for each in hosts}
+
+    eventually(cluster, lambda: states() == {state}, f"the hostnames to be {state}")
+
+
+@pytest.fixture
+def cluster() -> Iterator[Cluster]:
+    """A cluster with an Ingress and without dns-api."""
+    made = Cluster.connect()
+    with made.api.pool:
+        made.reset(SHOP, NAMESPACE)
+        made.api.create(namespace(SHOP))
+        made.add_ingress(SHOP, "web", [HOST], ADDRESS)
+        yield made
+
+
+@pytest.fixture
+def route53() -> Iterator[Route53]:
+    with serving(FakeAws(), node.ADDRESS) as fake:
+        fake.identities.add_user(KEY_ID, SECRET, "123456789012")
+        client = boto3.Session(KEY_ID, SECRET, region_name="us-east-1").client("route53", endpoint_url=fake.url)
+        zone = client.create_hosted_zone(Name=DOMAIN, CallerReference="existing")["HostedZone"]
+        flag = environment_flag(AWS_ENDPOINT_URL=fake.url, **runtime_credentials())
+        yield Route53(client, zone["Id"].removeprefix("/hostedzone/"), flag)
+
+
+@pytest.fixture
+def cloudflare() -> Iterator[FakeCloudflare]:
+    fake = FakeCloudflare(host=node.ADDRESS)
+    with background_loop() as loop:
+        yield asyncio.run_coroutine_threadsafe(fake.__aenter__(), loop).result(30)
+        asyncio.run_coroutine_threadsafe(fake.__aexit__(), loop).result(30)
+
+
+def test_one_install_publishes_on_the_built_in_servers(cluster: Cluster) -> None:
+    load_balancer = f"--set=providers.hosted.server.service.externalIPs={{{node.ADDRESS}}}"
+    succeeds(helm(cluster, "install", "hosted", "", load_balancer))
+    wait_for_state(cluster, "Live")
+    cluster.site.wait_for_answer(HOST, [ADDRESS])
+
+
+def test_one_install_publishes_on_cloudflare(cluster: Cluster, cloudflare: FakeCloudflare) -> None:
+    account = cloudflare.state.add_account()
+    cloudflare.state.add_token(TOKEN, account)
+    zone_id = cloudflare.state.add_zone(account, DOMAIN)
+    cloudflare.state.add_record(zone_id, type="A", name=f"other.{DOMAIN}", content="192.0.2.9", ttl=300)
+
+    succeeds(helm(cluster, "install", "cloudflare", zone_id, environment_flag(CLOUDFLARE_API_URL=cloudflare.url)))
+    cluster.kubectl.ok("create", "secret", "generic", "cloudflare", f"--from-literal=token={TOKEN}")
+    wait_for_state(cluster, "Live")
+    records = list(cloudflare.state.records[zone_id].values())
+    addresses = {each["name"]: each["content"] for each in records if each["type"] == "A"}
+    assert addresses == {HOST: ADDRESS, f"other.{DOMAIN}": "192.0.2.9"}
+
+
+def test_release_comes_and_goes_without_deleting_records(cluster: Cluster, route53: Route53) -> None:
+    def release(verb: str, *flags: str) -> Result:
+        return helm(cluster, verb, "route53", route53.zone_id, route53.flag, *flags)
+
+    succeeds(release("install"))
+    wait_for_state(cluster, "Live")
+    assert route53.records()[HOST, "A"] == [ADDRESS]
+
+    # A running manager validates the chart's objects. Only admission knows this rule.
+    policies = "--set=zones.parameters.zoneDeletionPolicy=Delete,zones.parameters.recordDeletionPolicy=Retain"
+    assert "must not be Retain" in release("upgrade", policies).stderr
+
+    # Add a domain that exists already, first without its ID.
+    other = route53.client.create_hosted_zone(Name="example.org", CallerReference="other")["HostedZone"]["Id"]
+    added = "--set=zones.domains[1].name=example.org"
+    succeeds(release("upgrade", added))
+    eventually(cluster, lambda: programmed(cluster, "example.org").get("reason") == "ProviderConflict", "a conflict")
+    succeeds(release("upgrade", added, f"--set=zones.domains[1].zoneID={other.removeprefix('/hostedzone/')}"))
+    eventually(cluster, lambda: programmed(cluster, "example.org")["status"] == "True", "the adoption")
+
+    records = route53.records()
+    succeeds(release("upgrade", "--set-json=zones.allowedRecordSets=[]"))
+    wait_for_state(cluster, "Frozen")
+    succeeds(release("upgrade", "--set-json=zones.domains=[]"))
+    kept = cluster.kubectl.json("get", "zones,zoneclasses,route53identities")["items"]
+    assert [each["metadata"].get("deletionTimestamp") for each in kept] == [None] * 4
+    succeeds(release("upgrade"))
+    wait_for_state(cluster, "Live")
+    cluster.helm.ok("uninstall", "dns-api")
+    cluster.cli.ok("uninstall")
+    assert route53.records() == records
+
+    # The new release changes an object that was kept, while no manager runs.
+    status = {"status": {"loadBalancer": {"ingress": [{"ip": NEW_ADDRESS}]}}}
+    cluster.api.patch(f"/apis/networking.k8s.io/v1/namespaces/{SHOP}/ingresses/web/status", status)
+    succeeds(release("install", "--set=zones.parameters.tags.team=dns,manager.nodeSelector.absent=label"))
+    only_the_installer_skips_admission(cluster)
+    succeeds(release("upgrade"))
+    eventually(cluster, lambda: route53.records()[HOST, "A"] == [NEW_ADDRESS], "the new address")
+
+    wait_for_state(cluster, "Live")
+    succeeds(release("upgrade", "--set-json=zones.domains=[]"))
+    succeeds(cluster.cli.run("zone", "delete", DOMAIN, "-n", NAMESPACE, "--keep-records", "--yes"))
+    assert route53.records()[HOST, "A"] == [NEW_ADDRESS]
+
+
+def only_the_installer_skips_admission(cluster: Cluster) -> None:
+    installer = cluster.api
+    path = f"/apis/dns.appthrust.io/v1alpha1/namespaces/{NAMESPACE}/zones/{DOMAIN}?dryRun=All"
+    change: dict[str, Any] = {"spec": {"allowedRecordSets": []}}
+    installer.patch(path, change)
+    with pytest.raises(ApiError, match="failed calling webhook"):
+        installer.with_role(NAMESPACE, "cluster-admin").patch(path, change)
+    for team, name in ((SHOP, DOMAIN), (NAMESPACE, "undeclared.example")):
+        zone = new_object("dns.appthrust.io/v1alpha1", "Zone", team, name, spec={"domainName": name})
+        with pytest.raises(ApiError, match="failed calling webhook"):
+            installer.send("POST", f"{collection_path(zone)}?dryRun=All", zone)
+
+
+def test_gitops_example_works_as_rendered_manifests(cluster: Cluster, route53: Route53) -> None:
+    kubectl = cluster.kubectl
+    chart, records = (each["source"] for each in gitops_specs("argocd"))
+    folder = ROOT / chart["path"]
+    files = [f"--values={folder / each}" for each in chart["helm"]["valueFiles"]]
+    values = fill_in(yaml.safe_dump(chart["helm"]["valuesObject"]), route53.zone_id)
+    rendered = cluster.helm.ok("template", "dns-api", str(folder), *files, "--values=-", route53.flag, stdin=values)
+    cluster.add_ingress(SHOP, "apex", [DOMAIN], ADDRESS)
+
+    kubectl.ok("create", "namespace", NAMESPACE)
+    succeeds(kubectl.run("apply", "--server-side", "-f", str(folder / "crds")))
+    succeeds(kubectl.run("wait", "--for=condition=Established", "-f", str(folder / "crds")))
+    anywhere = replace(kubectl, namespace=None)  # Each rendered object names its own.
+    try:
+        for _ in range(2):  # A tool can synchronize again before a manager is ready.
+            succeeds(anywhere.run("apply", "--server-side", "-f", "-", stdin=rendered))
+        wait_for_state(cluster, "Live")
+        succeeds(kubectl.run("apply", "-f", str(ROOT / records["path"])))
+        kubectl.ok("wait", "recordsets", "--all", "--for=condition=Programmed", "--timeout=80s")
+        expected = {(HOST, "A"), (DOMAIN, "A"), (DOMAIN, "MX"), (DOMAIN, "CAA")}
+        assert expected <= route53.records().keys()
+
+        # kubectl prunes without regard to the annotations.
+        kubectl.ok("delete", "route53identities,zoneclasses,zones", "--all", "--wait=false")
+        eventually(cluster, lambda: "confirm" in programmed(cluster)["message"], "deletion protection")
+    finally:
+        anywhere.run("delete", "--ignore-not-found", "--wait=false", "-f", "-", stdin=rendered)
+    cluster.cli.ok("uninstall")
+    assert expected <= route53.records().keys()
