@@ -315,7 +315,17 @@ def _describe_deleted(deletion: Deletion) -> str:
     return f"{deletion.subject} and {pluralize(len(deletion.records), 'record set')}"
 
 
-def undelete_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
+def _ask_to_restore(plan: Plan) -> str:
+    is_verified = all(each.copy.is_sealed for each in plan.proposal.steps_of(RestoreZone))
+    return "" if is_verified else "Restore the zone with these settings?"
+
+
+def undelete_command(
+    name: ZoneArgument,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask if the copy cannot be verified.")] = False,
+    *,
+    flags: WriteFlags,
+) -> None:
     """Bring back a zone that `zone delete` removed in the last 7 days, or cancel a deletion that is in progress.
 
     The zone gets its records, settings, history and DNSSEC keys back. Use --dry-run to see them first.
@@ -331,7 +341,7 @@ def undelete_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
         flags.require_namespace(proposal.effects[0].zone.manifest, f"zone {found.domain}")
         return proposal
 
-    proposal = run_change(flags, propose).proposal
+    proposal = run_change(flags, propose, ask=None if yes else _ask_to_restore).proposal
     detail = f"and {pluralize(len(proposal.changes), 'deleted record set')}"
     if restorations := proposal.steps_of(RestoreZone):
         detail = f"as of {format_time(restorations[0].saved.deleted_at)}"

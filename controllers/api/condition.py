@@ -176,6 +176,7 @@ class Reason(StrEnum):
     HEALTH_CHECK_DENIED = "HealthCheckDenied"
     HEALTH_UNKNOWN = "HealthUnknown"
     HIDDEN_BY_DELEGATION = "HiddenByDelegation"
+    ADOPTION_IGNORED = "AdoptionIgnored"
     SHARED_HOSTNAME = "SharedHostname"
     TTL_ADJUSTED = "TTLAdjusted"
     DELEGATED = "Delegated"
@@ -295,7 +296,9 @@ DELEGATED_REASONS: Final = {
 """The additional condition of a Zone that has a parent Zone, or asks for a delegation."""
 
 WARNING_REASONS: Final = {
-    (AdvisoryType.WARNING, _T): frozenset({R.HIDDEN_BY_DELEGATION, R.SHARED_HOSTNAME, R.TTL_ADJUSTED})
+    (AdvisoryType.WARNING, _T): frozenset(
+        {R.HIDDEN_BY_DELEGATION, R.SHARED_HOSTNAME, R.ADOPTION_IGNORED, R.TTL_ADJUSTED}
+    )
 }
 """The core controller's own remark on an accepted Zone or RecordSet. It is present only while it applies."""
 

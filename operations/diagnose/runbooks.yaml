@@ -15,6 +15,9 @@ AccessTokenUnavailable:
 AccountMismatch:
   meaning: The AWS credentials belong to a different account than `spec.accountID`.
   action: Correct `spec.accountID` or the assumed role. No changes were made in the other account.
+AdoptionIgnored:
+  meaning: The RecordSet asks to adopt records, but its grant covers only names that are unused at the provider.
+  action: Remove `spec.adoption`, or ask the Zone's owner for a grant that lists the name and type in `records`.
 AllUnhealthy:
   meaning: Every value of the RecordSet fails its health check, so the answer stays as it was before they all failed.
   action: Check the servers. If they are up, check the port, path, host and expected statuses of the check, and that the manager can reach them.

@@ -5,6 +5,7 @@ its TSIG key and its history. DNSSEC keys are not copied, because deleting a Zon
 
 Whoever can write a namespace's Secrets can forge a copy, so one is trusted only with its own zone and namespace.
 Its ID is bound to the Zone's key, and the part in the Zone's namespace has the digests of the other parts.
+That part has the Zone and its ZoneClass, so its own digest is kept out of reach (see `seal`).
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ import orjson
 
 from controllers.api.condition import Reason
 from controllers.api.delegation import DELEGATION_EXPIRES_ANNOTATION, DELEGATION_TTL_ANNOTATION
+from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.group import (
     CONFIRM_CHANGE,
     DELETED_BY_ANNOTATION,
@@ -36,6 +38,7 @@ from controllers.api.group import (
     ZONE_CLASSES,
     ZONES,
 )
+from controllers.api.undeletion import FORMER_HOLDERS
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from controllers.core.providercontract.field import is_subdomain
 from kube.client import Client
@@ -50,6 +53,8 @@ from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
 from operations.read.store import Record
 from operations.zones.connection import uses_own_server
+from operations.zones.holders import list_holders
+from operations.zones.seal import read_seal, seal_annotation, write_seal
 from operations.zones.tsig import secret_key_of
 from zonemodel.name import validate_domain_name
 
@@ -82,7 +87,12 @@ class SavedZone:
 
 @dataclass(frozen=True, slots=True)
 class SavedObjects:
-    """The manifests of a copy. `dependencies` are created before the Zone, and `problems` say what is missing."""
+    """The manifests of a copy. `dependencies` are created before the Zone, and `problems` say what is missing.
+
+    Attributes:
+        holders: The result of `list_holders` at the deletion.
+        is_sealed: Whether the copy is known to be unaltered.
+    """
 
     zone: StoredZone
     dependencies: Sequence[tuple[ResourceRef, Manifest]]
@@ -90,6 +100,8 @@ class SavedObjects:
     histories: Sequence[Manifest]
     namespaces: Sequence[str]
     problems: Sequence[str]
+    holders: Sequence[str]
+    is_sealed: bool
 
 
 def copy_id(zone: StoredZone) -> str:
@@ -110,7 +122,7 @@ def as_new(ref: ResourceRef, obj: Mapping[str, Any]) -> Manifest:
     old = obj["metadata"]
     metadata = {name: old[name] for name in ("namespace", "name", "labels", "ownerReferences") if name in old}
     dropped: tuple[str, ...] = (UNDELETE, CONFIRM_CHANGE, KEEP_RECORDS, MOVE_TO, DELETED_BY_ANNOTATION)
-    dropped += (DELEGATION_TTL_ANNOTATION, DELEGATION_EXPIRES_ANNOTATION)
+    dropped += (DELEGATION_TTL_ANNOTATION, DELEGATION_EXPIRES_ANNOTATION, FORMER_HOLDERS)
     metadata["annotations"] = {name: text for name, text in old.get("annotations", {}).items() if name not in dropped}
     body = "data" if ref == SECRETS else "spec"
     return {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata, body: obj[body]}
@@ -168,7 +180,8 @@ async def save_zone(
         if namespace not in unsaved:
             contents[namespace] = {"recordSets": [_saved_record(each, adoption, keeps_records) for each in own]}
     main = contents.pop(key.namespace) | {
-        "zone": as_new(ZONES, zone.manifest),
+        "zone": _saved_zone(zone, adoption),
+        "holders": list_holders(records),
         "zoneClass": await _read_generated(client, ZONE_CLASSES, zone.class_key),
         "tsig": await _read_generated(client, SECRETS, _tsig_key(zone))
         if zone.spec.secondary is not None or uses_own_server(zone)
@@ -186,6 +199,7 @@ async def save_zone(
         except (AlreadyExists, Forbidden) as error:  # A tenant's Secrets or quota must not prevent the deletion.
             warn(f"the records of namespace {namespace} cannot be undeleted: {error.message}")
     marks = {_NAME: key.name, _UID: zone.meta.uid, _DOMAIN: zone.domain}
+    await write_seal(client, key, _digest(orjson.dumps(main)), utc_now() + RETENTION)
     await _write(client, key.namespace, identifier, main, now | marks)
 
 
@@ -194,6 +208,13 @@ def _find_adoption(zone: StoredZone) -> Manifest | None:
 
     provider = find_registration(zone.spec.provider.name)
     return dict(provider.record_adoption) if provider and provider.record_adoption else None
+
+
+def _saved_zone(zone: StoredZone, adoption: Manifest | None) -> Manifest:
+    manifest = as_new(ZONES, zone.manifest)
+    if adoption:  # Generated RecordSets are not saved. Their successors will find the records at the provider.
+        manifest["metadata"]["annotations"][ADOPTION_ANNOTATION] = "enabled"
+    return manifest
 
 
 def _saved_record(record: Record, adoption: Manifest | None, keeps_records: bool) -> Manifest:
@@ -291,7 +312,9 @@ async def load_zone(client: Client, saved: SavedZone) -> SavedObjects:
     """Read a copy. Another namespace's part fails alone. Raises CommandError or KubeError."""
     key = saved.key
     try:
-        main = orjson.loads(await _read(client, key.namespace, saved.id))
+        main_text = await _read(client, key.namespace, saved.id)
+        main = orjson.loads(main_text)
+        holders = list(map(str, main.get("holders", ())))
         zone = StoredZone.parse(_require_key(as_new(ZONES, main["zone"]), key))
         if zone.domain != saved.domain:
             raise ValueError("it has another domain")
@@ -310,6 +333,7 @@ async def load_zone(client: Client, saved: SavedZone) -> SavedObjects:
             raise ValueError("it has an invalid namespace")
     except _DAMAGED as error:
         raise CommandError(f"the copy of zone {saved.domain} is damaged ({error}); restore it from a backup") from error
+    is_sealed = await _verify_seal(client, saved, main_text)
     problems = []
     for namespace, digest in tenants.items():
         try:
@@ -319,7 +343,20 @@ async def load_zone(client: Client, saved: SavedZone) -> SavedObjects:
             record_sets += _record_sets_of(orjson.loads(text), namespace, key)
         except (Forbidden, *_DAMAGED) as error:
             problems.append(f"the records of namespace {namespace} are not restored: {error}")
-    return SavedObjects(zone, dependencies, record_sets, histories, [*tenants, key.namespace], problems)
+    return SavedObjects(
+        zone, dependencies, record_sets, histories, [*tenants, key.namespace], problems, holders, is_sealed
+    )
+
+
+async def _verify_seal(client: Client, saved: SavedZone, text: bytes) -> bool:
+    """Return whether a copy has a seal. Raises CommandError if that is for other content."""
+    seal = await read_seal(client, saved.key)
+    if seal not in (None, _digest(text)):
+        raise CommandError(
+            f"the copy of zone {saved.domain} was changed or replaced after the deletion; restore it from a backup",
+            f"to review it anyway, remove the annotation {seal_annotation(saved.key)} of namespace {saved.key.namespace}",
+        )
+    return seal is not None
 
 
 async def _read(client: Client, namespace: str, identifier: str) -> bytes:

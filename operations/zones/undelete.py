@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -23,10 +23,11 @@ from operations.output.notices import warn
 from operations.read.conditions import DeletionGoal
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_required
-from operations.read.reader import is_partial
+from operations.read.reader import fetch_zone, is_partial
 from operations.read.store import Record, get_zone, list_records, short_name
 from operations.read.values import InputError, parse_domain
 from operations.read.waiting import wait_for
+from operations.zones.holders import end_undeletion, is_being_undeleted, with_holders
 from operations.zones.lifecycle import read_future_group
 from operations.zones.saved import (
     RETENTION,
@@ -35,10 +36,13 @@ from operations.zones.saved import (
     as_new,
     copy_id,
     discard_copy,
+    find_unsaved_namespaces,
     list_saved_zones,
     load_zone,
     read_histories,
+    save_zone,
 )
+from operations.zones.seal import remove_seal
 
 
 async def annotate_zone(client: Client, zone: StoredZone, annotation: str) -> None:
@@ -83,14 +87,22 @@ class CancelDeletion(Step):
     async def write(self, context: WriteContext) -> None:
         client = context.client
         histories = await read_histories(client, self.zone.key)
+        # The objects are about to exist only in this process, so an interrupted command needs a copy to continue from.
+        unsaved = await find_unsaved_namespaces(client, self.zone, self.terminating)
+        await save_zone(client, self.zone, self.terminating, unsaved, keeps_records=False)
         await _release(client, self.zone, context.timeout_s)
+        manifest = with_holders(as_new(ZONES, self.zone.manifest), self.copy.holders if self.copy else ())
         with suppress(AlreadyExists):  # A GitOps tool may be faster.
-            await _create_with_history(client, as_new(ZONES, self.zone.manifest), histories)
+            await _create_with_history(client, manifest, histories)
         terminating = [each.manifest for each in self.terminating]
         await wait_for(client, RECORD_SETS, terminating, DeletionGoal().evaluate, context.timeout_s)
         await self._create_record_sets(client, dry_run=False)
-        if self.copy and not self.copy.problems:  # Otherwise the copy has the only trace of some records.
-            await discard_copy(client, copy_id(self.zone), self.copy.namespaces)
+        await end_undeletion(client, await fetch_zone(client, self.zone.key), context.timeout_s)
+        if self.copy is None:
+            namespaces = {self.zone.key.namespace, *(each.key.namespace for each in self.terminating)}
+            await _discard(client, self.zone.key, copy_id(self.zone), sorted(namespaces))
+        elif not self.copy.problems:  # Otherwise the copy has the only trace of some records.
+            await _discard(client, self.zone.key, copy_id(self.zone), self.copy.namespaces)
 
     async def _create_record_sets(self, client: Client, *, dry_run: bool) -> None:
         for manifest in self.record_sets:
@@ -98,12 +110,71 @@ class CancelDeletion(Step):
                 await client.create(RECORD_SETS, manifest, dry_run=dry_run)
 
 
+@dataclass(frozen=True, slots=True)
+class FinishUndeletion(Step):
+    """Create the RecordSets that an interrupted undeletion has left `missing`, and open the zone to all tenants."""
+
+    zone: StoredZone
+    missing: Sequence[Manifest] = ()
+    saved: SavedZone | None = None
+    copy: SavedObjects | None = None
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone, _as_creations(self.missing, self.zone))]
+
+    def sections(self) -> Sequence[Section]:
+        return [Section(compare_changes(_as_creations(self.missing, self.zone)))]
+
+    def manifests(self) -> Sequence[Manifest]:
+        return self.missing
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        return ()  # Each RecordSet fails alone.
+
+    async def write(self, context: WriteContext) -> Wait | None:
+        client = context.client
+        records = await list_records(client, [self.zone], self.zone.key.namespace)
+        terminating = [each.manifest for each in records if _awaits_cleanup(each.meta)]
+        await wait_for(client, RECORD_SETS, terminating, DeletionGoal().evaluate, context.timeout_s)
+        failures = await _create_each(client, self.missing, dry_run=False)
+        await end_undeletion(client, self.zone, context.timeout_s)
+        _require_all_restored(failures)
+        if self.saved is None or self.copy is None:
+            return None
+        if not self.copy.problems:
+            await _discard(client, self.saved.key, self.saved.id, self.copy.namespaces)
+        return as_wait(partial(_wait_until_restored, client, self.zone, self.copy))
+
+
+async def _propose_finish(client: Client, zone: StoredZone, records: Sequence[Record]) -> Proposal:
+    copies = await list_saved_zones(client, zone.key.namespace)
+    saved = next((each for each in copies if (each.key, each.domain) == (zone.key, zone.domain)), None)
+    if saved is None:
+        return Proposal([FinishUndeletion(zone)], warnings=["no copy of the zone was found, so no records return"])
+    copy = await load_zone(client, saved)
+    present = {each.key for each in records if not each.meta.deleting}
+    missing = [each for each in copy.record_sets if ObjectKey.parse(each) not in present]
+    return Proposal([FinishUndeletion(zone, missing, saved, copy)], warnings=copy.problems)
+
+
+async def _discard(client: Client, zone: ObjectKey, identifier: str, namespaces: Sequence[str]) -> None:
+    await discard_copy(client, identifier, namespaces)
+    await remove_seal(client, zone)
+
+
+def _require_all_restored(failures: Mapping[ObjectKey, str]) -> None:
+    if failures:
+        raise CommandError("\n  ".join(["the zone is restored, except for these records:", *failures.values()]))
+
+
 def _as_creations(record_sets: Sequence[Manifest], zone: StoredZone) -> list[Change]:
     return [Change(None, Record(each, zone.domain)) for each in record_sets]
 
 
 async def propose_cancellation(client: Client, zone: StoredZone, records: Sequence[Record]) -> Proposal:
-    """Propose to cancel a Zone's deletion. Raises CommandError if it is not terminating."""
+    """Propose to cancel a Zone's deletion, or to finish its undeletion. Raises CommandError if there is neither."""
+    if is_being_undeleted(zone):
+        return await _propose_finish(client, zone, records)
     if not zone.deleting:
         raise CommandError(f"Zone {zone.key} is not being deleted")
     terminating = [each for each in records if _awaits_cleanup(each.meta)]
@@ -169,7 +240,7 @@ async def find_undeletable(client: Client, text: str, namespace: str) -> StoredZ
     deleted = own or deleted
     try:
         zone = await get_zone(client, text, namespace)
-        if zone.meta.deleting or not deleted:
+        if zone.meta.deleting or is_being_undeleted(zone) or not deleted:
             return zone
     except InputError as error:
         if not deleted:
@@ -209,6 +280,8 @@ class RestoreZone(Step):
         objects = [(ZONES, self.copy.zone.manifest), *self.copy.dependencies]
         rows = [Row(ref.kind, "", [], [short_name(ObjectKey.parse(each))]) for ref, each in objects]
         rows += [Row("Grant", "", [], [json.dumps(each.dump())]) for each in self.zone.spec.allowed_record_sets or ()]
+        if not self.copy.is_sealed:
+            rows += [Row(ref.kind, "spec", [], [json.dumps(each["spec"])]) for ref, each in objects if "spec" in each]
         return [Section(rows + compare_changes(_as_creations(self.record_sets, self.zone)))]
 
     def manifests(self) -> Sequence[Manifest]:
@@ -223,12 +296,14 @@ class RestoreZone(Step):
         client = context.client
         await self._create_dependencies(client, dry_run=False)
         failures = await _create_each(client, self.record_sets, dry_run=False)
-        zone = await _create_with_history(client, self.copy.zone.manifest, self.copy.histories)
-        if failures:
-            raise CommandError("\n  ".join(["the zone is restored, except for these records:", *failures.values()]))
+        zone = await _create_with_history(
+            client, with_holders(self.copy.zone.manifest, self.copy.holders), self.copy.histories
+        )
+        await end_undeletion(client, StoredZone.parse(zone), context.timeout_s)
+        _require_all_restored(failures)
         is_complete = not self.copy.problems and len(self.record_sets) == len(self.copy.record_sets)
         if is_complete:  # Otherwise the copy has the only trace of some records.
-            await discard_copy(client, self.saved.id, self.copy.namespaces)
+            await _discard(client, self.saved.key, self.saved.id, self.copy.namespaces)
         return as_wait(partial(_wait_until_restored, client, StoredZone.parse(zone), self.copy))
 
     async def _create_dependencies(self, client: Client, *, dry_run: bool) -> None:
@@ -245,7 +320,13 @@ async def propose_restoration(client: Client, saved: SavedZone) -> Proposal:
     accepted = [each for each in copy.record_sets if ObjectKey.parse(each) not in failures]
     group = await read_future_group(client, zone, [each for ref, each in copy.dependencies if ref == ZONE_CLASSES])
     skipped = [CommandError(each) for each in (*copy.problems, *failures.values())]
-    return Proposal([RestoreZone(saved, copy, zone, accepted, group)], skipped=skipped)
+    warnings = []
+    if not copy.is_sealed:
+        writers = f"anyone who can write Secrets in namespace {saved.key.namespace}"
+        warnings.append(
+            f"{writers} could have forged this copy; check each spec, which is created with your permissions"
+        )
+    return Proposal([RestoreZone(saved, copy, zone, accepted, group)], warnings=warnings, skipped=skipped)
 
 
 async def _create_each(client: Client, record_sets: Sequence[Manifest], *, dry_run: bool) -> dict[ObjectKey, str]:

@@ -243,6 +243,12 @@ def test_views_and_consent() -> None:
         assert {name for name, kind in generated(cluster, public) if kind == "NS"} == {LABEL}
         assert {name for name, kind in generated(cluster, internal) if kind == "NS"} == {LABEL, "lan"}
 
+        # The view has no grants of its own.
+        tenants = replace(child_of(site), name="cart", domain=f"cart.{site.domain}")
+        cluster.apply(tenants.zone_class(), tenants.zone(delegation={}))
+        wait_for_reason(tenants, "Delegated")
+        assert ("cart", "NS") in generated(cluster, internal)
+
         # The owner's generated NS records point to the parent's own servers, as those that give consent do.
         shared = replace(child, name="shared", domain=f"a.b.{site.domain}")
         cluster.apply(shared.zone(zoneClassRef={"name": public.name}, delegation={}))

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from itertools import chain
 from typing import Any, Final
 
+from controllers.api.adoption import generated_adoption
 from controllers.api.condition import ConditionStatus, ConditionType, find_condition
 from controllers.api.endpoint import (
     CONVERSION_KIND,
@@ -31,7 +32,6 @@ from controllers.api.endpoint import (
     are_too_large,
 )
 from controllers.api.endpoint_group import (
-    ADOPTION_ANNOTATION,
     ENDPOINT_MANAGER,
     HOSTNAME_ANNOTATION,
     MANAGED_BY_LABEL,
@@ -432,17 +432,10 @@ def _select_name(hostname: str, zone: Zone, fragment: Fragment, inputs: Endpoint
 
 
 def _adoption(zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> dict[str, Any] | None:
-    """Return `spec.adoption` if the Zone opts in, with the fields that its Provider supports."""
-    if zone.meta.annotations.get(ADOPTION_ANNOTATION) != "enabled":
-        return None
-    if _check_grant(zone, fragment, inputs, adopts=True):
+    adoption = generated_adoption(zone, inputs.provider_version(zone.spec.provider))
+    if adoption is not None and _check_grant(zone, fragment, inputs, adopts=True):
         return None  # The namespace may still have the name if it is unused.
-    version = inputs.provider_version(zone.spec.provider)
-    schema = version.record_set.schemas.adoption if version is not None else None
-    fields = schema.open_apiv3_schema.get("properties", {}) if schema is not None else {}
-    if "enabled" not in fields:
-        return None
-    return {"enabled": True, "match": "Targets"} if "match" in fields else {"enabled": True}
+    return adoption
 
 
 def record_set_name(owner: ObjectKey, hostname: str, zone: Zone, fragment: Fragment) -> str:

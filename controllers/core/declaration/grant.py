@@ -110,11 +110,11 @@ def evaluate_grants(
 
 
 def find_held_cut(children: Mapping[str, str], namespace: str, name: str, record_type: str) -> str | None:
-    """Return the child Zone of `namespace` for which a record set can be glue or a DS record, by its relative name.
+    """Return the child Zone of `namespace` for which a record set can be NS, glue or DS records, by its relative name.
 
     A grant of type NS for that name covers the generated ones, because the namespace controls these names already.
     """
-    if record_type == RecordType.DS:
+    if record_type in (RecordType.NS, RecordType.DS):
         names = [name]
     elif record_type in (RecordType.A, RecordType.AAAA):
         names = [name, *ancestors(name)]
@@ -151,7 +151,7 @@ class GrantUsage:
     """The number of record sets that namespaces have under the grants that set `maxRecordSets`.
 
     `items` is a live view of the zone's items. Pass each item that joins them to `add`. `children` is as in
-    `find_held_cut`.
+    `find_held_cut`. The grants of the `included` Zone count for their delegations.
     """
 
     def __init__(
@@ -160,7 +160,9 @@ class GrantUsage:
         labels_of: Callable[[str], Mapping[str, str] | None],
         items: Iterable[UnitRecordSet],
         children: Mapping[str, str],
+        included: Zone | None = None,
     ) -> None:
+        self._included = included
         self._children = children
         self._zone = zone
         self._labels_of = labels_of
@@ -203,9 +205,14 @@ class GrantUsage:
             return {}
         labels = self._labels_of(item.tenant) or {}
         limits = grant_limits(self._zone, labels, item.name, item.type)
-        if not limits and (cut := find_held_cut(self._children, item.tenant, item.name, item.type)) is not None:
-            return grant_limits(self._zone, labels, cut, RecordType.NS)
-        return limits
+        if limits or (cut := find_held_cut(self._children, item.tenant, item.name, item.type)) is None:
+            return limits
+        limits = grant_limits(self._zone, labels, cut, RecordType.NS)
+        if limits or self._included is None:
+            return limits
+        first_index = len(self._zone.spec.allowed_record_sets)
+        inherited = grant_limits(self._included, labels, cut, RecordType.NS)
+        return {first_index + index: limit for index, limit in inherited.items()}
 
 
 def _grants_for(zone: Zone, labels: Mapping[str, str]) -> list[AllowedRecordSets]:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Any, Final
 
+from controllers.api.adoption import generated_adoption
 from controllers.api.condition import (
     ACCEPTED,
     RECORD_SET_REASONS,
@@ -24,6 +25,7 @@ from controllers.api.zone_unit import PART_NAME
 from controllers.core.declaration.eviction import EVICTED, is_claim_evicted
 from controllers.core.declaration.grant import evaluate_grants, evaluate_record_set_grant, find_held_cut, may_adopt
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_record_set, evaluate_record_set_payload
+from controllers.core.declaration.undeletion import is_former_holder
 from controllers.core.providercontract.field import format_errors, validate_reference
 from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
 from zonemodel.field import Field, require_string
@@ -39,10 +41,21 @@ def evaluate_record_set(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> Acc
     for rule in RULES:
         if not (result := rule(claim, zone, inputs)).accepted:
             return result
-    if claim.spec.adoption is not None and not may_adopt(claim, zone, inputs.labels_of(claim.meta.namespace)):
-        # This is no rejection, because a move or an undeletion sets the field on every tenant's RecordSets.
-        claim = replace(claim, spec=claim.spec.model_copy(update={"adoption": None}))
+    adoption = _find_adoption(claim, zone, inputs)
+    if adoption != claim.spec.adoption:
+        claim = replace(claim, spec=claim.spec.model_copy(update={"adoption": adoption}))
     return convert_record_set(claim, zone, inputs, *contracts_of(inputs))
+
+
+def _find_adoption(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> dict[str, Any] | None:
+    """Return the adoption that applies. One that is not granted gets a warning, because the name may be unused."""
+    adoption = claim.spec.adoption
+    is_returning = is_former_holder(claim, zone)
+    if adoption is None and (is_returning or derivation_of(claim) is not None):
+        adoption = generated_adoption(zone, contracts_of(inputs)[0].version)
+    if adoption is None or is_returning or may_adopt(claim, zone, inputs.labels_of(claim.meta.namespace)):
+        return adoption
+    return adoption if _is_granted_delegation(claim, [zone], inputs) else None
 
 
 def evaluate_zone_ref(claim: RecordSet) -> ConditionResult:
@@ -110,14 +123,23 @@ def _check_name(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionRe
 
 
 def _check_grant(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
+    result = evaluate_record_set_grant(claim, zone, inputs.labels_of(claim.meta.namespace))
+    # A grant of the included Zone is the view's consent to a child, so it covers that child's delegation too.
+    if result.accepted or _is_granted_delegation(claim, [zone, inputs.included_zone], inputs):
+        return ACCEPTED
+    return result
+
+
+def _is_granted_delegation(claim: RecordSet, zones: Sequence[Zone | None], inputs: ZoneInputs) -> bool:
+    """Return whether a RecordSet belongs to the delegation of a child for which one of the `zones` grants type NS."""
     namespace = claim.meta.namespace
     labels = inputs.labels_of(namespace)
-    result = evaluate_record_set_grant(claim, zone, labels)
-    if result.accepted or labels is None or derivation_of(claim) not in (DELEGATION, CHILD_DS):
-        return result
+    if labels is None or derivation_of(claim) not in (DELEGATION, CHILD_DS):
+        return False
     cut = find_held_cut(inputs.authority.children, namespace, claim.spec.name, claim.spec.type)
-    is_granted = cut is not None and evaluate_grants(zone, labels, cut, RecordType.NS).accepted
-    return ACCEPTED if is_granted else result
+    if cut is None:
+        return False
+    return any(evaluate_grants(zone, labels, cut, RecordType.NS).accepted for zone in zones if zone is not None)
 
 
 def _check_payload(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:

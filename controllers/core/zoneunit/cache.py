@@ -9,11 +9,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
+from controllers.api.adoption import adopts_generated
 from controllers.api.condition import ConditionResult
 from controllers.api.derived import possible_tenants
 from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
 from controllers.api.ttl import minimum_ttl_s
+from controllers.api.undeletion import read_former_holders
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.declaration.name_servers import name_server_names
@@ -197,13 +199,14 @@ class CompositionCache:
             del self._pairs[pair]
 
     def _invalidate_if_changed(self, zone: Zone, inputs: ZoneInputs) -> None:
-        """Clear the cached evaluations if the Zone, its class's settings, its evictions or its Provider have changed."""
+        """Clear the cached evaluations if the Zone, its class's settings, the included Zone or its Provider have changed."""
         versions, provider = inputs.versions, inputs.provider
         provider_revision = (provider.meta.uid, provider.meta.generation) if provider is not None else None
         class_settings = (name_server_names(zone, inputs.zone_class), minimum_ttl_s(inputs.zone_class))
-        zone_revision = (zone.meta.uid, zone.meta.generation, class_settings)
-        included_evictions = inputs.included_zone.spec.evictions if inputs.included_zone is not None else None
-        cache_key = (zone_revision, included_evictions, versions.served, versions.storage, provider_revision)
+        adoption_rule = (adopts_generated(zone), read_former_holders(zone.meta) or None)
+        zone_revision = (zone.meta.uid, zone.meta.generation, class_settings, adoption_rule)
+        included_spec = inputs.included_zone.spec if inputs.included_zone is not None else None
+        cache_key = (zone_revision, included_spec, versions.served, versions.storage, provider_revision)
         if cache_key != self._cache_key:
             self._cache_key = cache_key
             self._zone = None

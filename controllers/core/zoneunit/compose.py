@@ -32,6 +32,7 @@ from controllers.core.declaration.hostname import HostnameIndex
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
 from controllers.core.declaration.payload_rule import resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result
+from controllers.core.declaration.undeletion import check_undeletion, is_former_holder
 from controllers.core.declaration.zone_rule import (
     check_zone_unit_binding,
     describe_finalizers,
@@ -624,8 +625,12 @@ class _ZoneComposer:
             evaluated = self.cache.evaluate(claim, self.zone, self.draft.inputs)
             if isinstance(evaluated, ConditionResult):
                 self.draft.results[claim.key] = evaluated
+            elif not (waiting := check_undeletion(claim, self.zone)).accepted:
+                self.draft.results[claim.key] = waiting
             else:
                 valid.append((claim, evaluated))
+        # The Zone's namespace can join a tenant's hostname, but not the other way around.
+        valid.sort(key=lambda pair: not is_former_holder(pair[0], self.zone))
         return sorted(valid, key=lambda pair: (gives_way(pair[0]), hostnames.is_newcomer(pair[1])))
 
     def _admit(
@@ -638,7 +643,10 @@ class _ZoneComposer:
         related = self._find_related(additions)
         owners = self._build_owner_index(related)
         occlusion = OcclusionIndex(self.zone, draft.inputs, (draft.items[key] for key in related))
-        usage = GrantUsage(self.zone, draft.inputs.labels_of, draft.items.values(), draft.inputs.authority.children)
+        children = draft.inputs.authority.children
+        usage = GrantUsage(
+            self.zone, draft.inputs.labels_of, draft.items.values(), children, draft.inputs.included_zone
+        )
         all_displaced = []
         for claim, evaluated in self._order_valid(additions, hostnames):
             conflicting = [] if gives_way(claim) else owners.find_conflicting(evaluated)

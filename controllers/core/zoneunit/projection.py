@@ -85,7 +85,10 @@ def project_record_set(
     merged = _with_healthy(merge_conditions(before, desired, now), in_unit, generation, now)
     is_published = programmed is not None and programmed.status is ConditionStatus.TRUE
     ttl_change = _find_ttl_change(claim, in_unit) if in_unit is not None else None
-    warning = _find_warning(acceptance, hidden_by if is_published else None, ttl_change)
+    ignores_adoption = acceptance.accepted and _ignores_adoption(claim, zone_key, item)
+    warning = _find_warning(
+        acceptance, hidden_by if is_published else None, ttl_change, ignores_adoption=ignores_adoption
+    )
     merged = _with_warning(merged, warning, generation, now)
     status = RecordSetStatus(
         observed_generation=generation,
@@ -199,8 +202,18 @@ def _find_ttl_change(claim: RecordSet, in_unit: _StoredRecords) -> _TtlChange | 
     return _TtlChange(ttl_s, f"The TTL is {ttl_s} instead of {declared_s}, because {cause}.")
 
 
+def _ignores_adoption(claim: RecordSet, zone_key: ObjectKey, item: UnitRecordSet | None) -> bool:
+    if claim.spec.adoption is None or claim.meta.namespace == zone_key.namespace:
+        return False
+    return item is not None and item.adoption is None and item_matches_claim(claim, item)
+
+
 def _find_warning(
-    acceptance: ConditionResult | None, hidden_by: UnitRecordSet | None = None, ttl_change: _TtlChange | None = None
+    acceptance: ConditionResult | None,
+    hidden_by: UnitRecordSet | None = None,
+    ttl_change: _TtlChange | None = None,
+    *,
+    ignores_adoption: bool = False,
 ) -> ConditionResult | None:
     """Return the core controller's warning. It has a condition of its own, because the provider's messages stay unchanged.
 
@@ -214,6 +227,11 @@ def _find_warning(
         )
     if acceptance is not None and acceptance.accepted and acceptance.message:
         remarks[Reason.SHARED_HOSTNAME] = acceptance.message
+    if ignores_adoption:
+        remarks[Reason.ADOPTION_IGNORED] = (
+            "spec.adoption is ignored, because no grant of the Zone lists this name and type in its records. "
+            "Remove the field, or ask the Zone's owner for such a grant."
+        )
     if ttl_change is not None:
         remarks[Reason.TTL_ADJUSTED] = ttl_change.message
     if not remarks:

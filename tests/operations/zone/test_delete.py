@@ -157,7 +157,7 @@ async def test_undeletion_restores_the_records_that_are_still_published(api: Fak
     assert UNDELETE not in stored(api, "Zone")["z"]["metadata"]["annotations"]
 
     def release(request: Request) -> web.Response | None:
-        if request.method != "PATCH" or "zonehistories" in request.path:
+        if request.method != "PATCH" or UNDELETE not in str(request.body):
             return None
         for plural, name in (("zones", "z"), ("recordsets", "www")):
             api.remove(f"/apis/{published['apiVersion']}/{plural}", "own", name)

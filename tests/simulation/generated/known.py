@@ -12,8 +12,6 @@ from dataclasses import dataclass
 from typing import Final
 
 from tests.simulation.generated.findings import Finding
-from tests.simulation.generated.installation import LOGIN
-from tests.simulation.site import ANCHOR, OUTSIDER
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,15 +59,6 @@ def child_answers_before_its_parent_has_the_cut(finding: Finding) -> bool:
     if finding.kind != "cut" or finding.promise != "signed_zone_validates":
         return False
     return finding.zones[0].exists.is_changing
-
-
-@_known(seed=8, steps=[])
-def view_refuses_delegation_of_a_tenant(finding: Finding) -> bool:
-    """A view without grants of its own does not delegate a child that the included Zone has allowed."""
-    if finding.kind != "delegation" or finding.promise != "everything_converges" or not finding.is_missing:
-        return False
-    child, parent = finding.zones
-    return parent.included is not None and child.namespace != parent.namespace
 
 
 # Moves
@@ -145,18 +134,3 @@ def refused_record_blocks_move(finding: Finding) -> bool:
     """A move cannot finish while a refused RecordSet has a finalizer of its own."""
     is_stuck = finding.promise == "command_can_be_repeated" and finding.kind == "zone move"
     return is_stuck and "blocked by finalizer" in finding.message and _after(finding, "attacked")
-
-
-# Deletion
-
-
-@_known(seed=26, steps=[8, 9])
-def tenant_takes_name_during_undelete(finding: Finding) -> bool:
-    """A RecordSet that was refused as a conflict gets the name while its zone is deleted and brought back."""
-    is_granted_name = finding.subject.removeprefix("_acme-challenge.").startswith(
-        (f"{ANCHOR}.", f"{LOGIN}.", "apps.", "second.")
-    )
-    has_grant = OUTSIDER not in finding.intruders
-    return (
-        finding.promise == "name_keeps_its_tenant" and is_granted_name and has_grant and _after(finding, "undeleting")
-    )

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from functools import partial
 
 from controllers.api.group import ZONE_CLASSES
+from controllers.api.undeletion import FORMER_HOLDERS
 from tests.simulation.cluster import Object
 from tests.simulation.generated.checks import REGISTRY
 from tests.simulation.generated.dice import Dice
@@ -157,23 +158,21 @@ def _undelete(run: Run, dice: Dice, zone: Zone, others: list[Record]) -> None:
     if "tenants" in zone.features and dice.chance("attack", 0.4):
         attack_zone(run, dice, zone)
         run.world.sleep(2.0)
-    zone.events.add("undeleting")
     zone.exists.turn(True)
     zone.shows_hidden.turn(False)
     edits.allow_unchecked_addresses(zone)
     for view in _including(run, zone):
         view.is_including.turn(True)
     interruption = edits.draw_interruption(run, dice, others, 8)
-    if interruption is not None and interruption.action is None:
-        zone.events.add("undelete killed")
 
     def has_zone() -> bool:
         stored = run.stored(zone)
-        return stored is not None and "deletionTimestamp" not in stored["metadata"]
+        if stored is None or "deletionTimestamp" in stored["metadata"]:
+            return False
+        return FORMER_HOLDERS not in stored["metadata"].get("annotations", {})
 
     if run.insist(zone, "zone undelete", interruption=interruption, is_done=has_zone):
         run.settle()
-        zone.events -= {"undeleting", "undelete killed"}
         zone.is_open = not zone.is_abandoned
 
 
