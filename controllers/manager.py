@@ -145,7 +145,7 @@ class Manager:
         self._config = config
         self._core = CoreInformers.from_client(client, WithdrawalInformers.from_client(client))
         self._recorder = EventRecorder(client, "dns-api", instance=config.identity)
-        shared = SharedInformers(self._core.providers, self._core.zone_classes, self._core.zone_units)
+        shared = SharedInformers(self._core.providers, self._core.zone_classes, self._core.all_units)
         shared.register_indexes()
         self._health = HealthMonitor(config.health)
         context = ProviderContext(client, shared, self._recorder, health=self._health)
@@ -159,7 +159,7 @@ class Manager:
         self._front_proxy = front_proxy_informer(client) if served else None
         extension_kinds = [*ENDPOINT_KINDS, *(kind for provider in config.providers for kind in provider.kinds)]
         reader = CachedReader(client, self._core)
-        self.admission = AdmissionHandlers(reader, extension_kinds, self._core.zone_units.get, reader.is_terminating)
+        self.admission = AdmissionHandlers(reader, extension_kinds, self._core.all_units.get, reader.is_terminating)
         self.synced = asyncio.Event()
         """Set when all required informers have synced."""
         self._stopping = False

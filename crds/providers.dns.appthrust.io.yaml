@@ -502,6 +502,10 @@ spec:
                           description: Whether the provider serves one Zone per domain and switches to the next without a
                             gap. If true, a ZoneUnit keeps the records that the next Zone also declares until the ZoneUnit
                             is deleted.
+                        places:
+                          type: boolean
+                          description: Whether a Zone can move to the provider. Its controller must treat ZoneUnits with different
+                            spec.zone.place as separate zones, and follow a change of spec.zone.zoneClassRef.
                         keepRecords:
                           type: boolean
                           description: Whether the provider leaves the zone and its records as they are when a ZoneUnit with

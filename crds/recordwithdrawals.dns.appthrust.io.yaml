@@ -97,6 +97,9 @@ spec:
                 type: object
                 description: Verification evidence from the provider.
                 properties:
+                  name:
+                    type: string
+                    description: Provider that reports this status, if the zone has moved from spec.provider.
                   data:
                     type: object
                     description: Data reported by the provider. The Provider defines the schema.

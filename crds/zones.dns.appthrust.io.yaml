@@ -43,7 +43,7 @@ spec:
                   message: is immutable; to change it, create a new object and delete this one
               zoneClassRef:
                 type: object
-                description: ZoneClass that the zone uses. Immutable.
+                description: ZoneClass that the zone uses, until it moves. Immutable.
                 properties:
                   namespace:
                     type: string
@@ -368,6 +368,51 @@ spec:
                 type: boolean
                 description: Makes this a catalog zone (RFC 9432), which lists the zones of its server group instead of RecordSets.
                   It must be in the namespace of the ZoneClass. Immutable.
+              moves:
+                type: array
+                description: Moves to other ZoneClasses, oldest first. The last finished one overrides zoneClassRef, provider
+                  and adoption, so keep the entries in the manifest.
+                x-kubernetes-list-type: atomic
+                items:
+                  type: object
+                  description: A move of the zone to another ZoneClass.
+                  properties:
+                    zoneClassRef:
+                      type: object
+                      description: ZoneClass of the destination.
+                      properties:
+                        namespace:
+                          type: string
+                          description: Namespace of the referenced object. Defaults to the local namespace.
+                        name:
+                          type: string
+                          description: Name of the referenced object.
+                    provider:
+                      type: object
+                      description: Provider and version of that ZoneClass.
+                      properties:
+                        name:
+                          type: string
+                          description: Name of the Provider, such as hosted.dns.appthrust.io.
+                        version:
+                          type: string
+                          description: Served version of the Provider, such as v1alpha1.
+                    adoption:
+                      type: object
+                      description: Existing zone to adopt at the destination. The Provider defines the schema.
+                      x-kubernetes-preserve-unknown-fields: true
+                    step:
+                      type: string
+                      description: Prepare publishes the zone at both places. Finish gives up the old place as soon as the
+                        new one is ready, so change the delegation at your registrar first. Cancel gives up the new place.
+                      default: Prepare
+                    recordAdoption:
+                      type: object
+                      description: The spec.adoption for the zone's records, if the destination already has some of them.
+                      x-kubernetes-preserve-unknown-fields: true
+                    deleteRecords:
+                      type: boolean
+                      description: Whether to delete the records at the place that is given up. By default they stay.
             x-kubernetes-validations:
             - rule: has(self.domainName) == has(oldSelf.domainName)
               message: domainName is immutable; to change it, create a new object and delete this one
@@ -432,6 +477,9 @@ spec:
                 type: object
                 description: Provider-specific status of the zone.
                 properties:
+                  name:
+                    type: string
+                    description: Provider that reports this status, if the zone has moved from spec.provider.
                   data:
                     type: object
                     description: Data reported by the provider. The Provider defines the schema.
@@ -457,6 +505,76 @@ spec:
                   message:
                     type: string
                     description: What is blocked, and why.
+              move:
+                type: object
+                description: State of the latest entry of spec.moves.
+                required:
+                - phase
+                - switched
+                - place
+                properties:
+                  phase:
+                    type: string
+                    description: Refused, Publishing, Ready, Switching, Draining, Retiring, Finished or Cancelled.
+                    enum:
+                    - Refused
+                    - Publishing
+                    - Ready
+                    - Switching
+                    - Draining
+                    - Retiring
+                    - Finished
+                    - Cancelled
+                  switched:
+                    type: integer
+                    description: Number of entries of spec.moves that have taken effect and cannot be cancelled.
+                    minimum: 0
+                  place:
+                    type: integer
+                    description: Number in the names of the active ZoneUnits.
+                    minimum: 0
+                  message:
+                    type: string
+                    description: What the move is waiting for.
+                  problems:
+                    type: array
+                    description: What someone must fix before the move can go on.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: string
+                  standby:
+                    type: object
+                    description: The other place, while there are two.
+                    required:
+                    - place
+                    - zoneClassRef
+                    properties:
+                      place:
+                        type: integer
+                        description: Number in the names of its ZoneUnits.
+                        minimum: 0
+                      zoneClassRef:
+                        type: object
+                        description: Its ZoneClass.
+                        required:
+                        - namespace
+                        - name
+                        properties:
+                          namespace:
+                            type: string
+                            description: Namespace of the object.
+                          name:
+                            type: string
+                            description: Name of the object.
+                      nameServers:
+                        type: array
+                        description: Its name servers.
+                        x-kubernetes-list-type: atomic
+                        items:
+                          type: string
+                  drainUntil:
+                    type: string
+                    description: When the delegation to the old place leaves the last cache (RFC 3339).
             default:
               observedGeneration: 0
     additionalPrinterColumns:
@@ -466,6 +584,10 @@ spec:
     - name: Provider
       type: string
       jsonPath: .spec.provider.name
+    - name: Move
+      type: string
+      jsonPath: .status.move.phase
+      priority: 1
     - name: Accepted
       type: string
       jsonPath: .status.conditions[?(@.type=="Accepted")].status

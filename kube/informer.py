@@ -181,7 +181,57 @@ def _is_older(version: str, other: str) -> bool:
     return version.isdecimal() and other.isdecimal() and int(version) < int(other)
 
 
-class Informer(Generic[T]):
+class ObjectCache(Generic[T]):
+    """Objects that can be looked up and subscribed to. A subclass keeps them current."""
+
+    def __init__(self, resource: str) -> None:
+        self._resource = resource
+        self._log = _log.bind(resource=resource)
+        self._store: Indexer[T] = Indexer()
+        self._handlers: list[EventHandler[T]] = []
+
+    def __len__(self) -> int:
+        return len(self._store)
+
+    def add_index(self, name: str, function: IndexFunction[T]) -> None:
+        """Add an index for `by_index`. Raises ValueError if the cache is not empty."""
+        self._store.add_index(name, function)
+
+    def subscribe(self, handler: EventHandler[T]) -> Callable[[], None]:
+        """Call `handler` for every cached object and every later change. Return a function that unsubscribes."""
+        self._handlers.append(handler)
+        for key, value in list(self._store.items()):
+            self._call_handler(handler, Change(key, None, value))
+        return lambda: self._handlers.remove(handler)
+
+    def get(self, key: ObjectKey) -> T | None:
+        """Return the cached object, or None if it does not exist or has never been decoded (see `undecodable`)."""
+        return self._store.get(key)
+
+    def items(self) -> Iterator[tuple[ObjectKey, T]]:
+        """Iterate over the cache in arbitrary order. Do not await during iteration."""
+        return self._store.items()
+
+    def by_index(self, name: str, value: Hashable) -> list[T]:
+        """Return the objects with the given index value, in arbitrary order."""
+        return self._store.by_index(name, value)
+
+    def keys_by_index(self, name: str, value: Hashable) -> list[ObjectKey]:
+        return self._store.keys_by_index(name, value)
+
+    def _notify_handlers(self, change: Change[T]) -> None:
+        for handler in tuple(self._handlers):
+            self._call_handler(handler, change)
+
+    def _call_handler(self, handler: EventHandler[T], change: Change[T]) -> None:
+        try:
+            handler(change)
+        except Exception:  # noqa: BLE001 - a failing handler must not affect the others
+            metrics.SUBSCRIBER_FAILURES.labels(self._resource).inc()
+            self._log.exception("event handler failed", key=str(change.key))
+
+
+class Informer(ObjectCache[T]):
     """A cache of one resource type that stores the result of `decode` for each object.
 
     Changes to a key are delivered in order but may be coalesced. Handlers run in the watch loop and must not
@@ -206,6 +256,7 @@ class Informer(Generic[T]):
 
         `other_versions` are tried in turn when the server does not serve the version of `ref`.
         """
+        super().__init__(f"{ref.plural}.{ref.group}" if ref.group else ref.plural)
         self._on_status = on_status
         self.synced = asyncio.Event()
         """Set once the initial list has been stored and delivered. Never cleared."""
@@ -229,10 +280,6 @@ class Informer(Generic[T]):
         }
         self._page_options: dict[str, Any] = self._list_options | {"allow_filtered": allow_filtered}
         self._policy = policy or WatchPolicy()
-        self._resource = f"{ref.plural}.{ref.group}" if ref.group else ref.plural
-        self._log = _log.bind(resource=self._resource)
-        self._store: Indexer[T] = Indexer()
-        self._handlers: list[EventHandler[T]] = []
         self._undecodable: dict[ObjectKey, str] = {}
         self._resume_from: str | None = None
         self._last_contact: float | None = None
@@ -255,36 +302,11 @@ class Informer(Generic[T]):
         """Decode errors by key. For these objects, `get` returns the last valid version, if any."""
         return self._undecodable
 
-    def __len__(self) -> int:
-        return len(self._store)
-
     def add_index(self, name: str, function: IndexFunction[T]) -> None:
         """Add an index for `by_index`. Raises ValueError if the informer has already synced."""
         if self._last_contact is not None:
             raise ValueError(f"index {name!r} must be added before the informer runs")
         self._store.add_index(name, function)
-
-    def subscribe(self, handler: EventHandler[T]) -> Callable[[], None]:
-        """Call `handler` for every cached object and every later change. Return a function that unsubscribes."""
-        self._handlers.append(handler)
-        for key, value in list(self._store.items()):
-            self._call_handler(handler, Change(key, None, value))
-        return lambda: self._handlers.remove(handler)
-
-    def get(self, key: ObjectKey) -> T | None:
-        """Return the cached object, or None if it does not exist or has never been decoded (see `undecodable`)."""
-        return self._store.get(key)
-
-    def items(self) -> Iterator[tuple[ObjectKey, T]]:
-        """Iterate over the cache in arbitrary order. Do not await during iteration."""
-        return self._store.items()
-
-    def by_index(self, name: str, value: Hashable) -> list[T]:
-        """Return the objects with the given index value, in arbitrary order."""
-        return self._store.by_index(name, value)
-
-    def keys_by_index(self, name: str, value: Hashable) -> list[ObjectKey]:
-        return self._store.keys_by_index(name, value)
 
     def contact_age_s(self) -> float:
         """Return the seconds since the cache was last known to be current, or infinity before it syncs. Thread-safe."""
@@ -495,17 +517,6 @@ class Informer(Generic[T]):
         metrics.DECODE_ERRORS.labels(self._resource).inc()
         self._log.error("cannot decode object; keeping its last valid version", key=str(key), error=problem)
         return problem
-
-    def _notify_handlers(self, change: Change[T]) -> None:
-        for handler in tuple(self._handlers):
-            self._call_handler(handler, change)
-
-    def _call_handler(self, handler: EventHandler[T], change: Change[T]) -> None:
-        try:
-            handler(change)
-        except Exception:  # noqa: BLE001 - a failing handler must not affect the others
-            metrics.SUBSCRIBER_FAILURES.labels(self._resource).inc()
-            self._log.exception("event handler failed", key=str(change.key))
 
     def _record_contact(self) -> None:
         self._rejected_since = self._persistent_error = None

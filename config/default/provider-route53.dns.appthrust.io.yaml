@@ -694,4 +694,5 @@ spec:
     zoneUnit:
       parts: true
       atomicReplacement: true
+      places: true
       keepRecords: true

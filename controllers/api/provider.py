@@ -244,6 +244,13 @@ class ZoneUnitContract(Model):
             "true, a ZoneUnit keeps the records that the next Zone also declares until the ZoneUnit is deleted."
         ),
     ] = None
+    places: Annotated[
+        bool | None,
+        Field(
+            description="Whether a Zone can move to the provider. Its controller must treat ZoneUnits with different "
+            "spec.zone.place as separate zones, and follow a change of spec.zone.zoneClassRef."
+        ),
+    ] = None
     keep_records: Annotated[
         bool | None,
         Field(

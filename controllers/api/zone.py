@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from dataclasses import replace
 from enum import StrEnum
 from typing import Annotated, Any, Final
 
-from pydantic import Field
+from pydantic import ConfigDict, Field, PrivateAttr
 
 from controllers.api.condition import Conditions
 from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser, selector_matches
+from controllers.api.move import Move, MoveStatus, MoveStep, Place, place_name
 from controllers.api.zone_sources import ZoneSources
+from kube.objects import ObjectKey
 from zonemodel.hostname import hostnames_of
 from zonemodel.model import Model
 
@@ -24,6 +27,9 @@ MAX_DELEGATION_TTL_S: Final = 7 * 86400
 class ProviderData(Model):
     """The provider-specific status of an object."""
 
+    name: Annotated[
+        str | None, Field(description="Provider that reports this status, if the zone has moved from spec.provider.")
+    ] = None
     data: Annotated[
         dict[str, Any] | None, Field(description="Data reported by the provider. The Provider defines the schema.")
     ] = None
@@ -218,7 +224,9 @@ class ZoneSpec(Model):
         str,
         Field(description="Domain name in lowercase ASCII, without a trailing dot. Use Punycode for IDNs. Immutable."),
     ]
-    zone_class_ref: Annotated[NamespacedRef, Field(description="ZoneClass that the zone uses. Immutable.")]
+    zone_class_ref: Annotated[
+        NamespacedRef, Field(description="ZoneClass that the zone uses, until it moves. Immutable.")
+    ]
     provider: Annotated[
         ProviderRef,
         Field(
@@ -276,11 +284,59 @@ class ZoneSpec(Model):
             "RecordSets. It must be in the namespace of the ZoneClass. Immutable."
         ),
     ] = None
+    moves: Annotated[
+        tuple[Move, ...] | None,
+        Field(
+            description="Moves to other ZoneClasses, oldest first. The last finished one overrides zoneClassRef, "
+            "provider and adoption, so keep the entries in the manifest.",
+            json_schema_extra=ATOMIC,
+        ),
+    ] = None
+
+    @property
+    def declared(self) -> ZoneSpec:
+        """The spec as it is stored, with the zone's first place."""
+        return self
+
+    @property
+    def places(self) -> tuple[Place, ...]:
+        """The zone's first place, followed by the destination of each move."""
+        spec = self.declared
+        first = Place(zone_class_ref=spec.zone_class_ref, provider=spec.provider, adoption=spec.adoption)
+        return first, *(self.moves or ())
+
+    @property
+    def finished_moves(self) -> int:
+        """The number of moves that the owner wants to be finished. Admission lets only the last have another step."""
+        return sum(each.step is MoveStep.FINISH for each in self.moves or ())
+
+    def accepts_provider(self, provider: ProviderRef) -> bool:
+        """Return whether the zone's RecordSets can name a provider."""
+        return provider == self.provider or any(each.provider == provider for each in self.places)
+
+    def at(self, place: Place) -> ZoneSpec:
+        """Return the spec with the class, provider and adoption of a place."""
+        fields = dict(self) | {name: getattr(place, name) for name in Place.model_fields}
+        placed = _PlacedSpec.model_construct(**fields)
+        placed._declared = self.declared
+        return placed
 
     @property
     def read_only_reason(self) -> str | None:
         """Why the zone does not publish RecordSets, or None if it does."""
         return describe_read_only(self.domain_name, self.secondary, is_catalog=bool(self.catalog))
+
+
+class _PlacedSpec(ZoneSpec):
+    """A spec whose place is not the stored one."""
+
+    model_config = ConfigDict(defer_build=True)
+
+    _declared: ZoneSpec = PrivateAttr()
+
+    @property
+    def declared(self) -> ZoneSpec:
+        return self._declared
 
 
 def is_following(secondary: Secondary | None) -> bool:
@@ -340,10 +396,46 @@ class ZoneStatus(Model):
     blocked_change: Annotated[
         BlockedChange | None, Field(description="Change that is held back until it is confirmed.")
     ] = None
+    move: Annotated[MoveStatus | None, Field(description="State of the latest entry of spec.moves.")] = None
 
 
 Zone = ApiObject[ZoneSpec, ZoneStatus]
-parse_zone = make_parser(ZoneSpec, ZoneStatus)
+_parse_declared = make_parser(ZoneSpec, ZoneStatus)
+
+
+def parse_zone(obj: Mapping[str, Any]) -> Zone:
+    """Parse a Zone, with the class, provider and adoption of its active place. Raises ValueError if it is malformed.
+
+    A switch changes these without a new generation. To write a spec back, use `spec.declared`.
+    """
+    zone = _parse_declared(obj)
+    return replace(zone, spec=active_spec(zone.spec, zone.status)) if zone.spec.moves else zone
+
+
+def active_spec(spec: ZoneSpec, status: ZoneStatus) -> ZoneSpec:
+    """Return a stored spec at the zone's active place."""
+    switched = count_switched(spec, status)
+    return spec.at(spec.places[switched]) if switched else spec
+
+
+def count_switched(spec: ZoneSpec, status: ZoneStatus) -> int:
+    """Return the number of moves that have taken effect, which is the index of the active one in `spec.places`."""
+    if status.move is not None:
+        return min(status.move.switched, len(spec.moves or ()))
+    # A new object, for example in a rebuilt cluster, starts where its manifest says that the zone has arrived.
+    return 0 if status.observed_generation else spec.finished_moves
+
+
+def pending_move(zone: Zone) -> Move | None:
+    """Return the move that has not taken effect yet, even if it is cancelled."""
+    remaining = (zone.spec.moves or ())[count_switched(zone.spec, zone.status) :]
+    return remaining[0] if remaining else None
+
+
+def place_key_of(zone: Zone) -> ObjectKey:
+    """Return the key of the first ZoneUnit, and of any HostedZone, at a Zone's active place."""
+    place = zone.status.move.place if zone.status.move is not None else 0
+    return ObjectKey(zone.meta.namespace, place_name(zone.meta.name, place))
 
 
 def format_provider_hint(zone: Zone) -> str:

@@ -7,6 +7,7 @@ The core controller writes the spec and the provider's controller writes the sta
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
@@ -16,6 +17,7 @@ from pydantic import Field
 
 from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
+from controllers.api.move import place_name
 from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
 from controllers.api.server_group import group_of_class
@@ -27,7 +29,8 @@ from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
 
-PART_NAME: Final = re.compile(r"(?P<zone>.+)\.part-(?P<part>[0-9]+)\Z")
+PART_NAME: Final = re.compile(r".+\.(part|place)-[0-9]+\Z")
+"""The names that only ZoneUnits can have."""
 ITEM_KEYS: Final = ["recordSetNamespace", "recordSetName"]
 
 
@@ -87,6 +90,19 @@ class UnitZone(Model):
             "whatever the deletion policies are."
         ),
     ] = None
+    place: Annotated[
+        int | None,
+        Field(ge=1, description="Set after a Zone's first place. ZoneUnits of different places are separate zones."),
+    ] = None
+    standby: Annotated[
+        bool | None,
+        Field(description="Whether this place has a copy of another's items, because the Zone is moving."),
+    ] = None
+
+    @property
+    def place_key(self) -> ObjectKey:
+        """The key of part 0, which identifies the zone at its provider. It is the Zone's key until that moves."""
+        return ObjectKey(self.ref.namespace, place_name(self.ref.name, self.place)) if self.place else self.ref.key
 
     @property
     def group(self) -> str:
@@ -299,6 +315,20 @@ class ZoneUnitStatus(Model):
 
 ZoneUnit = ApiObject[ZoneUnitSpec, ZoneUnitStatus]
 parse_zone_unit = make_parser(ZoneUnitSpec, ZoneUnitStatus, all_annotations=True)
+
+
+def select_active(units: Iterable[ZoneUnit]) -> list[ZoneUnit]:
+    """Return the ZoneUnits of each Zone's active place, which is the highest with a part that is not on standby.
+
+    So one write switches all parts of both places.
+    """
+    units = list(units)
+    active: dict[ObjectKey, int] = defaultdict(lambda: -1)
+    for unit in units:
+        zone = unit.spec.zone
+        if not zone.standby:
+            active[zone.ref.key] = max(active[zone.ref.key], zone.place or 0)
+    return [unit for unit in units if (unit.spec.zone.place or 0) == active[unit.spec.zone.ref.key]]
 
 
 def find_missing_part(units: Sequence[ZoneUnit]) -> int | None:

@@ -343,6 +343,7 @@ spec:
     zoneUnit:
       parts: true
       atomicReplacement: true
+      places: true
       keepRecords: true
       disableValidations:
       - name: forbid-cname-coexistence

@@ -132,6 +132,7 @@ spec:
                   type: string
     zoneUnit:
       parts: true
+      places: true
       keepRecords: true
     recordWithdrawal:
       schemas:

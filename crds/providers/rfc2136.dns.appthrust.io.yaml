@@ -271,4 +271,5 @@ spec:
     zoneUnit:
       parts: true
       atomicReplacement: true
+      places: true
       keepRecords: true

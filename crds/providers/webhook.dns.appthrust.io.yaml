@@ -264,4 +264,5 @@ spec:
                       description: Why the value is Unhealthy, Unknown or NotChecked.
     zoneUnit:
       parts: true
+      places: true
       keepRecords: true

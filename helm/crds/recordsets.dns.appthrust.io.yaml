@@ -415,6 +415,9 @@ spec:
                 type: object
                 description: Provider-specific status of the records.
                 properties:
+                  name:
+                    type: string
+                    description: Provider that reports this status, if the zone has moved from spec.provider.
                   data:
                     type: object
                     description: Data reported by the provider. The Provider defines the schema.

@@ -10,7 +10,7 @@ from pydantic import ValidationError
 
 from controllers.api.condition import Condition, find_condition
 from controllers.api.meta import ApiObject, NamespacedRef
-from controllers.api.zone import ZoneSpec, ZoneStatus
+from controllers.api.zone import ZoneSpec, ZoneStatus, active_spec
 from kube.objects import ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
@@ -37,7 +37,7 @@ class StoredZone(ApiObject[ZoneSpec, ZoneStatus]):
         """Parse a Zone that is stored or about to be. Raises ValueError if it is malformed."""
         spec = ZoneSpec.model_validate(manifest.get("spec") or {})
         status = ZoneStatus.model_validate(manifest.get("status") or {})
-        return StoredZone(parse_meta(manifest), spec, status, dict(manifest))
+        return StoredZone(parse_meta(manifest), active_spec(spec, status), status, dict(manifest))
 
     @property
     def is_readable(self) -> bool:

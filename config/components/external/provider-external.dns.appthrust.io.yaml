@@ -137,6 +137,7 @@ spec:
                   type: string
     zoneUnit:
       parts: true
+      places: true
       keepRecords: true
     recordWithdrawal:
       schemas:

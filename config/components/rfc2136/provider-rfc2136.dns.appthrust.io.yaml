@@ -276,4 +276,5 @@ spec:
     zoneUnit:
       parts: true
       atomicReplacement: true
+      places: true
       keepRecords: true

@@ -104,9 +104,6 @@ spec:
                       name:
                         type: string
                         description: Name of the object.
-                    x-kubernetes-validations:
-                    - rule: self == oldSelf
-                      message: is immutable; to change it, create a new object and delete this one
                   controllerName:
                     type: string
                     description: Controller of the ZoneClass when the zone was created. No other controller may manage it.
@@ -192,6 +189,13 @@ spec:
                     type: boolean
                     description: Set on part 0 just before it is deleted, if the zone and its records must stay at the provider
                       whatever the deletion policies are.
+                  place:
+                    type: integer
+                    description: Set after a Zone's first place. ZoneUnits of different places are separate zones.
+                    minimum: 1
+                  standby:
+                    type: boolean
+                    description: Whether this place has a copy of another's items, because the Zone is moving.
               part:
                 type: integer
                 description: Part number. Always 0, unless the Provider sets zoneUnit.parts.

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Final, NamedTuple
+from typing import NamedTuple
 
 from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.derived import INCLUDED, derivation_of, gives_way, tenant_of
@@ -16,19 +16,13 @@ from controllers.api.include import COPY_PREFIX, FOLLOWS_ANNOTATION, overrides
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
 from controllers.api.reverse import PTR_ANNOTATION
-from controllers.api.routing import ROUTING, Routing, WeightedRouting, parse_routing
-from controllers.api.ttl import DEFAULT_TTL_S
+from controllers.api.translation import translate_spec
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, find_missing_part, is_published, items_of
 from controllers.apps.endpoint.plan import hashed_name
 from controllers.generated.derived import DerivedPlan, DerivedRecord, RecordKey, plan_derived
 from kube.objects import ObjectKey
-from zonemodel.hosted_zone import GROUP as HOSTED
-from zonemodel.name import APEX
-from zonemodel.records import RecordBodies, RecordType
-
-_PORTABLE_OPTIONS: Final = frozenset({"proxied", "ttl", "comment", "tags"})
-"""Options of one provider without which the records mean the same at another, apart from the provider's proxy."""
+from zonemodel.records import RecordBodies
 
 
 @dataclass(frozen=True, slots=True)
@@ -219,34 +213,8 @@ def accepted_reason(record_set: RecordSet) -> str | None:
 
 def translate(spec: RecordSetSpec, zone: Zone) -> RecordSetSpec | None:
     """Return the spec of a copy in `zone`, or None if the Zone's provider cannot express the records."""
-    update: dict[str, Any] = {
-        "zone_ref": NamespacedRef(name=zone.meta.name),
-        "provider": zone.spec.provider,
-        "adoption": zone.spec.include.adoption if zone.spec.include else None,
-    }
-    if spec.provider == zone.spec.provider:
-        return spec.model_copy(update=update)
-    options = spec.options or {}
-    is_flattened = spec.type is RecordType.CNAME and spec.name == APEX
-    if is_flattened or not options.keys() <= _PORTABLE_OPTIONS | {"alias", ROUTING}:
+    translated = translate_spec(spec, zone.spec.provider)
+    if translated is None:
         return None
-    update |= {"ttl": spec.ttl or DEFAULT_TTL_S, "options": None}
-    if ROUTING in options:
-        if "alias" in options or not _supports_routing(zone, options[ROUTING]):
-            return None
-        update["options"] = {ROUTING: options[ROUTING]}
-    if "alias" in options:
-        target = options["alias"].get("dnsName")
-        if zone.spec.provider.name != HOSTED or not target:
-            return None
-        update["options"] = {"alias": {"dnsName": target}}
-    return spec.model_copy(update=update)
-
-
-def _supports_routing(zone: Zone, routing: Mapping[str, Any]) -> bool:
-    """Return whether another provider's routing means the same in `zone`: health checks do, and weights if hosted."""
-    try:
-        parse_routing(WeightedRouting if zone.spec.provider.name == HOSTED else Routing, routing)
-    except ValueError:
-        return False
-    return True
+    adoption = zone.spec.include.adoption if zone.spec.include else None
+    return translated.model_copy(update={"zone_ref": NamespacedRef(name=zone.meta.name), "adoption": adoption})

@@ -23,7 +23,7 @@ from controllers.runtime.recorder import EventRecorder
 from kube import system
 from kube.client import Client
 from kube.fairness import FairScheduler
-from kube.informer import Informer
+from kube.informer import Informer, ObjectCache
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from kube.timestamp import utc_now
 
@@ -59,7 +59,7 @@ class AppContext:
     is_denied: Callable[[Zone], bool]
     recorder: EventRecorder
     record_sets_of: Callable[[ObjectKey], Sequence[RecordSet]]
-    zone_units: Informer[ZoneUnit]
+    zone_units: ObjectCache[ZoneUnit]
     units_of: Callable[[ObjectKey], Sequence[ZoneUnit]]
     wall_clock: Callable[[], datetime] = utc_now
     clock: Callable[[], float] = system.monotonic

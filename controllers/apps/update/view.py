@@ -35,7 +35,7 @@ from controllers.apps.update.message import RejectedError
 from controllers.apps.update.notes import read_notes
 from controllers.apps.update.plan import EMPTY, Changes, Content, RRsetKey, Value, type_name
 from kube.client import Client
-from kube.informer import Informer
+from kube.informer import Informer, ObjectCache
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import SOA, HostedZoneSpec, NameServer
 from zonemodel.name import APEX, Fqdn, ancestors, relative_to
@@ -60,7 +60,7 @@ class UpdateContext:
     client: Client
     zones: Informer[Zone]
     record_sets: Informer[RecordSet]
-    zone_units: Informer[ZoneUnit]
+    zone_units: ObjectCache[ZoneUnit]
     namespaces: Informer[ObjectMeta]
     evaluate_grant: Callable[[Zone, Mapping[str, str], str, str], ConditionResult]
     has_grant: Callable[[Zone, Mapping[str, str]], bool]

@@ -190,6 +190,8 @@ class ZoneDirectory:
         # A delegation to third-party servers is not consent: our servers would answer from the child instead of
         # referring.
         servers = _name_servers(unit)
+        if child.status.move is not None and child.status.move.standby is not None:
+            servers.update(child.status.move.standby.name_servers)
         if child.spec.provider.name == parent.spec.provider.name:
             servers |= _name_servers(parent)
         # A delegation does not identify a namespace, so it must not override a grant to a specific namespace.

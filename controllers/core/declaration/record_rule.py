@@ -20,15 +20,18 @@ from controllers.api.condition import (
 from controllers.api.derived import CHILD_DS, DELEGATION, derivation_of
 from controllers.api.record_set import RecordSet
 from controllers.api.transfer_limit import find_transfer_problem
+from controllers.api.translation import translate_exactly
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import PART_NAME
 from controllers.core.declaration.eviction import EVICTED, is_claim_evicted
 from controllers.core.declaration.grant import evaluate_grants, evaluate_record_set_grant, find_held_cut, may_adopt
+from controllers.core.declaration.name_servers import find_name_server, name_server_names
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_record_set, evaluate_record_set_payload
 from controllers.core.declaration.undeletion import is_former_holder
 from controllers.core.providercontract.field import format_errors, validate_reference
-from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
+from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
 from zonemodel.field import Field, require_string
+from zonemodel.hostname import hostnames_of
 from zonemodel.name import Fqdn, OwnerName, validate_name_length
 from zonemodel.records import EXPECTED_OWNER, RecordType, validate_owner_field
 
@@ -38,9 +41,12 @@ _UNKNOWN_REASONS: Final = RECORD_SET_REASONS[ConditionType.ACCEPTED, ConditionSt
 
 def evaluate_record_set(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
     """Return the first failed rule, or else the payload conversion. The Zone must be accepted."""
+    declared, claim = claim, in_terms_of(zone, claim)
     for rule in RULES:
         if not (result := rule(claim, zone, inputs)).accepted:
             return result
+    if not (result := _check_standby(declared, inputs)).accepted:
+        return result
     adoption = _find_adoption(claim, zone, inputs)
     if adoption != claim.spec.adoption:
         claim = replace(claim, spec=claim.spec.model_copy(update={"adoption": adoption}))
@@ -58,6 +64,45 @@ def _find_adoption(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> dict[str
     return adoption if _is_granted_delegation(claim, [zone], inputs) else None
 
 
+def in_terms_of(zone: Zone, claim: RecordSet) -> RecordSet:
+    """Translate a RecordSet that names the provider of another of the Zone's places. Return any other as it is."""
+    provider = claim.spec.provider
+    if provider == zone.spec.provider or not zone.spec.accepts_provider(provider):
+        return claim
+    return replace(claim, spec=translate_exactly(claim.spec, zone.spec.provider) or claim.spec)
+
+
+def evaluate_at_place(claim: RecordSet, tenant: str, place: ZoneInputs) -> ConditionResult:
+    """Apply the rules that depend on where a zone is published. The place's Provider must be resolved."""
+    zone = place.zone
+    assert zone is not None, "only a Zone has places"
+    claim = in_terms_of(zone, claim)
+    for rule in (_check_provider_matches, _check_provider_support, _check_payload, _check_transferable):
+        if not (result := rule(claim, zone, place)).accepted:
+            return result
+    if tenant == zone.meta.namespace:
+        return ACCEPTED
+    name, kind = claim.spec.name, claim.spec.type
+    new_servers = set(name_server_names(zone, place.zone_class)).difference(name_server_names(zone, None))
+    if (server := find_name_server(new_servers, name, kind, hostnames_of(name, kind))) is not None:
+        return condition_false(Reason.NOT_ALLOWED_BY_ZONE, f"{server} is a name server there. Use another name.")
+    return ACCEPTED
+
+
+def _check_standby(claim: RecordSet, inputs: ZoneInputs) -> ConditionResult:
+    """Refuse what only one place of a moving zone could publish."""
+    standby = inputs.standby
+    if standby is None or standby.zone is None or not standby.versions.are_resolved:
+        return ACCEPTED
+    if standby.units[0].deleting:
+        return ACCEPTED
+    result = evaluate_at_place(claim, inputs.tenant_of(claim), standby)
+    if result.accepted:
+        return result
+    problem = f"The zone is moving, and ZoneClass {class_key_of(standby.zone)} cannot publish the records."
+    return condition_false(Reason.INVALID_PROVIDER_PAYLOAD, f"{problem} {result.message}")
+
+
 def evaluate_zone_ref(claim: RecordSet) -> ConditionResult:
     """Reject a `zoneRef` that can never refer to a Zone."""
     ref = claim.spec.zone_ref
@@ -67,7 +112,7 @@ def evaluate_zone_ref(claim: RecordSet) -> ConditionResult:
     if PART_NAME.fullmatch(ref.name):
         return condition_false(
             Reason.INVALID_ZONE_REF,
-            f'spec.zoneRef.name: must not end in .part-<digits>, which is reserved for ZoneUnits; got "{ref.name}".',
+            f'spec.zoneRef.name: must not end in .part-<digits> or .place-<digits>, which are reserved for ZoneUnits; got "{ref.name}".',
         )
     return ACCEPTED
 
@@ -85,13 +130,17 @@ def _check_eviction(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> Conditi
 
 
 def _check_provider_matches(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
-    if claim.spec.provider != zone.spec.provider:
-        expected, actual = zone.spec.provider, claim.spec.provider
-        return condition_false(
-            Reason.PROVIDER_MISMATCH,
-            f"spec.provider must match the Zone's provider {expected.name}/{expected.version}, got {actual.name}/{actual.version}.",
-        )
-    return ACCEPTED
+    expected, actual = zone.spec.provider, claim.spec.provider
+    if actual == expected:
+        return ACCEPTED
+    if zone.spec.accepts_provider(actual):  # It could not be translated.
+        features = ", ".join(f"spec.options.{name}" for name in claim.spec.options or ()) or "a CNAME at the apex"
+        message = f"{expected.name} has no equivalent of {features} of {actual.name}. Use plain records instead."
+        return condition_false(Reason.PROVIDER_MISMATCH, message)
+    return condition_false(
+        Reason.PROVIDER_MISMATCH,
+        f"spec.provider must match the Zone's provider {expected.name}/{expected.version}, got {actual.name}/{actual.version}.",
+    )
 
 
 def _check_provider_support(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:

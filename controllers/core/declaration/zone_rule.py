@@ -254,7 +254,7 @@ def _check_parts_complete(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
         return ACCEPTED
     return condition_unknown(
         Reason.OWNER_STATE_NOT_RESOLVED,
-        f"ZoneUnit {inputs.key.namespace}/{part_name(inputs.key.name, missing)} is missing, "
+        f"ZoneUnit {inputs.key.namespace}/{part_name(inputs.units[0].spec.zone.place_key.name, missing)} is missing, "
         "so record ownership cannot be determined.",
     )
 

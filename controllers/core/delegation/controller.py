@@ -317,7 +317,7 @@ def _describe_removal(hold: Hold) -> ConditionResult:
 
 
 def _revision_of(zone: Zone) -> tuple[object, ...]:
-    return zone.meta.uid, zone.meta.generation, zone.deleting
+    return zone.meta.uid, zone.meta.generation, zone.deleting, zone.spec.zone_class_ref
 
 
 def _state_of(zone: Zone | None) -> tuple[object, ...]:
@@ -332,7 +332,7 @@ def _request_of(unit: ZoneUnit | None) -> tuple[object, ...]:
     if unit is None or unit.status.zone is None:
         return ()
     data = current_data(unit)
-    return unit.status.zone.name_servers, read_cds(data), read_glue(data)
+    return unit.spec.zone.zone_class_ref, unit.status.zone.name_servers, read_cds(data), read_glue(data)
 
 
 def _changed_cuts(old: ZoneUnit | None, new: ZoneUnit | None) -> list[str]:

@@ -73,7 +73,7 @@ class Parent:
 
     @property
     def key(self) -> ObjectKey:
-        return self.unit.key
+        return self.unit.spec.zone.ref.key
 
     @property
     def group(self) -> str:
@@ -229,7 +229,7 @@ def _read_parent(lookups: Lookups, unit: ZoneUnit, name: str) -> Parent | None:
     manual_ns = generated_ns = None
     is_ns_included = has_manual_ds = False
     names = {name, *ancestors(name)}
-    items = [item for item in items_of(lookups.units_of(unit.key)) if item.name in names]
+    items = [item for item in items_of(lookups.units_of(unit.spec.zone.ref.key)) if item.name in names]
     # During a replacement, the item that stays comes last.
     for item in sorted(items, key=lambda each: not each.deletion_requested):
         claim = lookups.record_set(item.key)
@@ -244,7 +244,7 @@ def _read_parent(lookups: Lookups, unit: ZoneUnit, name: str) -> Parent | None:
         elif item.type is RecordType.DS and not item.deletion_requested:
             # The label alone is not enough: a DS RecordSet that names no child Zone is maintained for none.
             has_manual_ds = claim is not None and (derivation is not CHILD_DS or not source_of(claim))
-    zone, zone_class = lookups.zone(unit.key), _read_class(lookups, unit)
+    zone, zone_class = lookups.zone(unit.spec.zone.ref.key), _read_class(lookups, unit)
     return Parent(unit, zone, zone_class, name, manual_ns, is_ns_included, generated_ns, has_manual_ds)
 
 

@@ -104,11 +104,17 @@ def _asks(child: Child) -> bool:
     return child.zone.spec.delegation is not None and not child.zone.deleting
 
 
-def _is_live(record_set: RecordSet) -> bool:
+def is_live(record_set: RecordSet) -> bool:
     programmed = find_condition(record_set.status.conditions, ConditionType.PROGRAMMED)
     if programmed is None or record_set.deleting or record_set.spec.disabled:
         return False
     return programmed.status is ConditionStatus.TRUE and programmed.observed_generation == record_set.meta.generation
+
+
+def has_records(record_set: RecordSet, spec: RecordSetSpec) -> bool:
+    """Return whether a RecordSet declares the records of `spec`. It may name an earlier provider of its zone."""
+    ignored = {"provider": spec.provider, "adoption": spec.adoption}
+    return record_set.spec.model_copy(update=ignored) == spec
 
 
 def _find_failure(record_set: RecordSet) -> str:
@@ -147,7 +153,7 @@ class _ParentPlanner:
         """Report on each child, and return the records that the parent should have."""
         parent = self._parent
         self._hold_for_orphan()
-        if any(each.meta.generation > 1 and not _is_live(each) for each in self._referral):
+        if any(each.meta.generation > 1 and not is_live(each) for each in self._referral):
             self._plan.switching.update(child.key for child in self._family.children_of(parent))
         if parent.is_read_only:
             self._report_all(None)
@@ -235,7 +241,7 @@ class _ParentPlanner:
         except MissingGlueError as error:
             self._plan.report(child, condition_false(Reason.DELEGATION_FAILED, str(error)))
             return []
-        if self._ns is not None and _is_live(self._ns) and self._ns.spec == referral[0]:
+        if self._ns is not None and is_live(self._ns) and has_records(self._ns, referral[0]):
             return referral
         # The parent still refers to the previous name servers, which need their glue.
         wanted = {(each.name, each.type) for each in referral}
@@ -262,7 +268,7 @@ class _ParentPlanner:
             return []
         ttl_s: int | None
         if referral:
-            has_cut, ttl_s = self._ns is not None and _is_live(self._ns), delegation_ttl_s(child)
+            has_cut, ttl_s = self._ns is not None and is_live(self._ns), delegation_ttl_s(child)
         else:
             has_cut, ttl_s = True, parent.manual_ns.ttl if parent.manual_ns is not None else None
         if existing is None and not has_cut:
@@ -272,10 +278,9 @@ class _ParentPlanner:
         return [existing.spec] if existing is not None and self._has_keys_of(child, existing) else []
 
     def _has_keys_of(self, child: Child, ds: RecordSet) -> bool:
-        """Return whether DS records fit a Zone that asks for none. A move has checked that the keys are the same."""
-        include, owner = child.zone.spec.include, self._find_source(ds)
-        is_moved = include is not None and include.name == source_of(ds)
-        return owner is child or is_moved or (owner is not None and child.waits_to_replace(owner))
+        """Return whether DS records fit a Zone that asks for none."""
+        owner = self._find_source(ds)
+        return owner is child or (owner is not None and child.waits_to_replace(owner))
 
     # Conditions
 
@@ -324,7 +329,7 @@ class _ParentPlanner:
         key = self._parent.key
         for failure in filter(None, map(_find_failure, self._referral)):
             return condition_false(Reason.DELEGATION_FAILED, f"Zone {key} cannot delegate the zone. {failure}")
-        if self._incumbent is not child or not all(map(_is_live, self._referral)):
+        if self._incumbent is not child or not all(map(is_live, self._referral)):
             return condition_unknown(Reason.DELEGATION_PENDING, f"Waiting for Zone {key} to publish the delegation.")
         message = f"Zone {key} delegates the zone automatically. {self._describe_ds(child)}"
         return ConditionResult(ConditionStatus.TRUE, Reason.DELEGATED, message.strip())

@@ -111,7 +111,7 @@ def _find_glue(child: Child) -> Glue:
 
 def _provider_addresses(child: Child) -> Iterator[tuple[str, bytes]]:
     """Yield the addresses of name servers that the provider reports, or that a hosted ZoneClass has."""
-    is_hosted_primary = child.zone.spec.provider.name == HOSTED and child.zone.spec.secondary is None
+    is_hosted_primary = child.units[0].spec.provider.name == HOSTED and child.zone.spec.secondary is None
     with suppress(ValueError, LookupError, TypeError, AttributeError):  # Neither source has been validated here.
         pairs = read_glue(current_data(child.units[0]))
         if is_hosted_primary and child.zone_class is not None:

@@ -167,7 +167,7 @@ class HistoryRecorder:
         finally:
             for unsubscribe in subscriptions:
                 unsubscribe()
-            if writes_allowed() and informers.zone_units.listed.is_set():
+            if writes_allowed() and informers.all_units.listed.is_set():
                 with suppress(KubeError, TimeoutError):
                     async with asyncio.timeout(SHUTDOWN_S):
                         await run_concurrently(self._flush(key) for key, each in self._zones.items() if each.pending)

@@ -470,7 +470,7 @@ def validate_zone(new: Manifest, old: Manifest | None, resolution: Resolution) -
 def _validate_zone_name(name: Field) -> Iterator[FieldError]:
     """Reject a name that could collide with a ZoneUnit part of another Zone."""
     if name.text and PART_NAME.fullmatch(name.text):
-        yield name.error("a name that does not end in .part-<digits> (reserved for ZoneUnits)")
+        yield name.error("a name that does not end in .part-<digits> or .place-<digits> (reserved for ZoneUnits)")
 
 
 RECORD_SET_IMMUTABLE_FIELDS: Final = ("zoneRef", "provider", "type", "name")

@@ -17,6 +17,7 @@ import structlog
 
 from controllers.api.derived import has_source_beside_it
 from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.move import zone_name_of
 from controllers.api.provider import Provider
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.zone import Zone, format_provider_hint
@@ -36,6 +37,7 @@ from controllers.core.webhook.claims import (
     validate_zone,
     validate_zone_class,
 )
+from controllers.core.webhook.moves import validate_moves
 from controllers.core.webhook.provider import validate_provider
 from controllers.core.webhook.status import (
     StorageResolution,
@@ -254,10 +256,10 @@ class AdmissionHandlers:
             _spec_hook(PROVIDERS, _adapt_validator(lambda new, _: validate_provider(new))),
             _spec_hook(ZONE_CLASSES, _with_contract(validate_zone_class, served)),
             _status_hook(ZONE_CLASSES, _adapt_validator(lambda new, _: validate_zone_class_status(new))),
-            _spec_hook(ZONES, _with_contract(validate_zone, served)),
-            _status_hook(ZONES, _with_contract(validate_zone_status, storage)),
+            _spec_hook(ZONES, self._validate_zone),
+            _status_hook(ZONES, _with_contract(validate_zone_status, self._resolve_reporter)),
             AdmissionHook(RECORD_SETS, None, WRITES, partial(_handle_review, self._validate_record_set)),
-            _status_hook(RECORD_SETS, _with_contract(validate_record_set_status, storage)),
+            _status_hook(RECORD_SETS, _with_contract(validate_record_set_status, self._resolve_reporter)),
             AdmissionHook(ZONE_UNITS, None, WRITES | DELETES, self._unit_handler()),
             _status_hook(ZONE_UNITS, _with_contract(validate_zone_unit_status, storage)),
             # Withdrawals and waivers have metadata rules, so metadata-only updates are validated too.
@@ -278,12 +280,14 @@ class AdmissionHandlers:
         if request.operation is Operation.DELETE:
             old = Field("", request.old)
             name = old.at("spec.page.zone").text or old.at("metadata.name").text or ""
-            return await self._protect_from_namespace_deletion(request, ObjectKey(request.namespace, name))
+            return await self._protect_from_namespace_deletion(
+                request, ObjectKey(request.namespace, zone_name_of(name))
+            )
         domain, previous = (Field("", each).at("spec.domainName").text for each in (request.new, request.old))
         if domain in (None, previous):
             return allow(request.uid)
         key = ObjectKey(request.namespace, request.name)
-        zone = await self._reader.zone(key)
+        zone = await self._reader.zone(key._replace(name=zone_name_of(key.name)))
         problem = f"{request.kind} {key} requires an accepted Zone {key} for {domain}"
         if zone is None or zone.spec.domain_name != domain:
             return forbid(request, f"{problem}. Create that Zone; the manager generates the {request.kind}.")
@@ -292,6 +296,10 @@ class AdmissionHandlers:
             # Retryable, because this replica's cache may be behind the leader's.
             return deny_retryable(request, f"{problem}. Check the Zone's Accepted condition.")
         return allow(request.uid)
+
+    async def _validate_zone(self, request: AdmissionRequest) -> list[FieldError]:
+        errors = validate_zone(request.object, request.old, await self._resolve(request))
+        return errors + list(validate_moves(request.object, request.old))
 
     async def _validate_record_set(self, request: AdmissionRequest) -> dict[str, Any]:
         if _poses_as_generated(request):
@@ -357,6 +365,13 @@ class AdmissionHandlers:
     async def _resolve_storage(self, request: AdmissionRequest) -> StorageResolution:
         ref = provider_ref(request.object)
         return self._contracts.storage(await self._reader.provider(ref.name), ref.name) if ref else None
+
+    async def _resolve_reporter(self, request: AdmissionRequest) -> StorageResolution:
+        """Resolve the provider that a status comes from. After a move, that is not the one in the spec."""
+        name = Field("", request.object).at("status.provider.name").text
+        if not name or not is_subdomain(name):
+            return await self._resolve_storage(request)
+        return self._contracts.storage(await self._reader.provider(name), name)
 
     async def _lookup_zone(self, request: AdmissionRequest) -> Zone | None:
         """Return a RecordSet's Zone, or None if it does not exist."""

@@ -211,7 +211,7 @@ def _validate_zone(zone: Field, manifest: Manifest) -> Iterator[FieldError]:
 def _forbid_state(status: Field) -> Iterator[FieldError]:
     provider = status.child("provider")
     for name in provider.names():
-        if name != "data":
+        if name not in ("name", "data"):
             yield provider.child(name).error(
                 "no value (only data is allowed; internal state belongs in the ZoneUnit)", FieldErrorType.FORBIDDEN
             )

@@ -11,6 +11,7 @@ from collections.abc import Callable, Hashable, Iterator, Mapping
 from typing import Any, Final
 
 from controllers.api.condition import RECORD_SET_REASONS, ZONE_REASONS
+from controllers.api.move import place_name
 from controllers.api.record_withdrawal import (
     DIGEST_PATTERN,
     MAX_WITHDRAWALS,
@@ -182,8 +183,8 @@ def _withdrawal_key(item: Any) -> Hashable | None:
     return (namespace, name) if isinstance(namespace, str) and isinstance(name, str) else None
 
 
-IMMUTABLE_FIELDS: Final = ("zone.ref", "zone.domainName", "zone.zoneClassRef", "provider.name", "part")
-"""The fields that identify a ZoneUnit. The Zone fields that they come from are immutable too."""
+IMMUTABLE_FIELDS: Final = ("zone.ref", "zone.domainName", "zone.place", "provider.name", "part")
+"""The fields that identify a ZoneUnit. Its class changes when the Zone moves to another on the same servers."""
 MAX_PART_NUMBER: Final = 9999
 CONTROL_FIELDS: Final = frozenset({"observedGeneration", "tenantNamespace", "allowed", "deletionRequested"})
 """Item fields that control reconciliation, as opposed to record content."""
@@ -252,7 +253,8 @@ def validate_zone_unit_delete(unit: Manifest, zone_active: bool, *, names_uid: b
     emptied = bool(spec.child("part").integer) and not spec.child("recordSets").size
     merged = bool(spec.child("part").integer) and names_uid and not Field("", unit).at("metadata.finalizers").size
     terminating = Field("", unit).at("metadata.deletionTimestamp").present
-    if not zone_active or emptied or merged or terminating:
+    retired = names_uid and spec.at("zone.standby").value is True
+    if not zone_active or emptied or merged or terminating or retired:
         return None
     ref = spec.at("zone.ref")
     zone = f"{ref.child('namespace').text}/{ref.child('name').text}"
@@ -296,8 +298,9 @@ def _validate_object_name(new: Manifest) -> Iterator[FieldError]:
     root = Field("", new)
     ref, part = root.at("spec.zone.ref"), root.at("spec.part").integer or 0
     name, namespace = root.at("metadata.name"), root.at("metadata.namespace")
-    if ref.child("name").text and name.text != part_name(ref.child("name").text or "", part):
-        yield name.error(f'"{part_name(ref.child("name").text or "", part)}" for part {part} of this zone')
+    expected = part_name(place_name(ref.child("name").text or "", root.at("spec.zone.place").integer), part)
+    if ref.child("name").text and name.text != expected:
+        yield name.error(f'"{expected}" for part {part} of this zone')
     if ref.child("namespace").text and namespace.text != ref.child("namespace").text:
         yield namespace.error(f'"{ref.child("namespace").text}" (the namespace of the Zone)')
 

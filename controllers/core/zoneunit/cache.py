@@ -21,7 +21,7 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.declaration.name_servers import name_server_names
 from controllers.core.declaration.owner import PairRules, PairValidator, validate_cname_exclusivity
 from controllers.core.declaration.payload_rule import AcceptanceResult, resolve_conversion
-from controllers.core.declaration.record_rule import evaluate_record_set
+from controllers.core.declaration.record_rule import evaluate_record_set, in_terms_of
 from controllers.core.declaration.zone_rule import evaluate_and_convert_payload
 from controllers.core.providercontract.conversion import ConversionOutcome, ConversionRequest, Converted
 from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
@@ -60,6 +60,7 @@ class CompositionCache:
     pending: dict[ObjectKey, RecordSet] = field(default_factory=dict)
     converged: dict[ObjectKey, RecordSet] = field(default_factory=dict)
     progress: WriteProgress = field(default_factory=WriteProgress)
+    standby: MergedZoneUnit = field(default_factory=MergedZoneUnit.empty)
     _cache_key: CacheKey = ()
     _zone: tuple[Zone, AcceptanceResult] | None = None
     _entries: dict[ObjectKey, _CacheEntry] = field(default_factory=dict)
@@ -89,6 +90,7 @@ class CompositionCache:
             pending=self.pending.copy(),
             converged=self.converged.copy(),
             progress=WriteProgress.for_trial(),
+            standby=self.standby,
             _cache_key=self._cache_key,
             _zone=self._zone,
             _entries={key: replace(self._entries[key]) for key in self.pending if key in self._entries},
@@ -106,6 +108,8 @@ class CompositionCache:
         before = self._merged
         self._merged, changed = before.updated(inputs.units)
         self.mark_pending(changed)
+        self.standby, changed_copies = self.standby.updated(inputs.answering_standby)
+        self.mark_pending(changed_copies)
         if self.converged:
             self.mark_pending(_affected_by_delegations(before, self._merged, changed))
         if relabeled := {
@@ -153,7 +157,7 @@ class CompositionCache:
         if entry.result is None or entry.conversion_result is not outcome:
             resolved = resolve_conversion(entry.acceptance, inputs.conversion_results, contracts_of(inputs)[1])
             if isinstance(resolved, Converted):
-                item = build_item(claim, resolved.payloads, inputs.tenant_of(claim))
+                item = build_item(in_terms_of(zone, claim), resolved.payloads, inputs.tenant_of(claim))
                 entry.result = with_minimum_ttl(item, minimum_ttl_s(inputs.zone_class))
             else:
                 entry.result = resolved
@@ -206,7 +210,8 @@ class CompositionCache:
         adoption_rule = (adopts_generated(zone), read_former_holders(zone.meta) or None)
         zone_revision = (zone.meta.uid, zone.meta.generation, class_settings, adoption_rule)
         included_spec = inputs.included_zone.spec if inputs.included_zone is not None else None
-        cache_key = (zone_revision, included_spec, versions.served, versions.storage, provider_revision)
+        cache_key: CacheKey = (zone_revision, included_spec, versions.served, versions.storage, provider_revision)
+        cache_key += (inputs.place, zone.spec.zone_class_ref, place_revision(inputs.standby))
         if cache_key != self._cache_key:
             self._cache_key = cache_key
             self._zone = None
@@ -234,6 +239,15 @@ class CompositionCache:
         result = self._rules(first, other)
         self._pairs[first.key, other.key] = (first, other, result)
         return result
+
+
+def place_revision(place: ZoneInputs | None) -> CacheKey:
+    """Return what decides whether the other place of a moving zone can publish a record."""
+    if place is None:
+        return ()
+    zone_class = place.zone_class.spec if place.zone_class is not None else None
+    is_retired = bool(place.units) and place.units[0].deleting
+    return place.place, zone_class, place.versions.served, place.versions.storage, is_retired
 
 
 def _affected_by_delegations(

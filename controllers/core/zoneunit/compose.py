@@ -89,6 +89,7 @@ class Composition:
         write_error: The Zone's Programmed result if changes cannot be written, for example because the API server rejects them.
         postponed: The RecordSets whose changes exceed their namespace's share of this reconcile.
         awaits_delegation: Whether only a delegation to the zone keeps its ZoneUnits from being deleted.
+        retires_standby: Whether only the other place of a moving zone does.
     """
 
     current: MergedZoneUnit
@@ -106,6 +107,7 @@ class Composition:
     write_error: ConditionResult | None = None
     postponed: tuple[ObjectKey, ...] = ()
     awaits_delegation: bool = False
+    retires_standby: bool = False
 
 
 Results = dict[ObjectKey, ConditionResult]
@@ -138,6 +140,7 @@ def compose(inputs: ZoneInputs, cache: CompositionCache | None = None) -> Compos
     composition = _with_evictions(composition, inputs)
     composition = _with_withdrawals(composition, inputs)
     composition = _with_freeze(composition, inputs)
+    composition = _with_standby(composition, inputs, cache.standby)
     results = {**composition.record_results, **_foreign_finalizer_results(inputs, composition.current)}
     stale_results = composition.stale_results.union(cache.progress.stale_results)
     return replace(composition, stale_results=stale_results, record_results=results)
@@ -200,6 +203,19 @@ def _with_freeze(composition: Composition, inputs: ZoneInputs) -> Composition:
         return composition
     frozen = main.model_copy(update={"zone": main.zone.model_copy(update={"frozen": True})})
     return replace(composition, parts={**specs, 0: frozen})
+
+
+def _with_standby(composition: Composition, inputs: ZoneInputs, copies: MergedZoneUnit) -> Composition:
+    """Make deletions wait for the other place of a moving zone."""
+    if inputs.standby is None:
+        return composition
+    if composition.delete_units:
+        return replace(composition, delete_units=False, zone_needs_finalizer=True, retires_standby=True)
+    current = composition.current
+    deleted = (claim.key for claim in inputs.record_sets if claim.deleting and claim.key in copies.items)
+    # The others are released because their Zone is undeleted, and their records stay at both places.
+    lingering = (key for key in deleted if key not in current.items or current.is_deleted(key))
+    return replace(composition, needs_finalizer=composition.needs_finalizer.union(lingering))
 
 
 def _compose_committed(inputs: ZoneInputs, cache: CompositionCache) -> Composition:
@@ -540,7 +556,11 @@ class _ZoneComposer:
             self.current,
             MERGING,
             dict.fromkeys(self.draft.claims, MERGING),
-            {0: self._build_empty_part().model_copy(update={"record_sets": items})},
+            {
+                0: build_empty_part(self.zone, self.draft.inputs, self.payloads).model_copy(
+                    update={"record_sets": items}
+                )
+            },
             zone_needs_finalizer=True,
             needs_finalizer=self.draft.owners,
         )
@@ -710,7 +730,7 @@ class _ZoneComposer:
         placed = self._place_items(existing, pending, additions)
         # List a part only after it exists, so that a listed but missing part always indicates data loss.
         listed = tuple(sorted((placed.keys() & existing.keys()) - {0}))
-        empty = self._build_empty_part()
+        empty = build_empty_part(self.zone, self.draft.inputs, self.payloads)
         specs = {part: _build_part(empty, part, tuple(items), existing.get(part)) for part, items in placed.items()}
         specs[0] = specs[0].model_copy(update={"parts": listed})
         return specs
@@ -730,25 +750,25 @@ class _ZoneComposer:
         unchanged = [specs[part] for part in specs.keys() - changed]
         return assign_parts(items, self.draft.stored, unchanged, len(self.draft.inputs.withdrawals) * WITHDRAWAL_BYTES)
 
-    def _build_empty_part(self) -> ZoneUnitSpec:
-        storage = contracts_of(self.draft.inputs)[1]
-        provider = ProviderRef(name=self.zone.spec.provider.name, version=storage.version.name)
-        return ZoneUnitSpec(provider=provider, zone=self._build_unit_zone())
 
-    def _build_unit_zone(self) -> UnitZone:
-        meta, class_key, zone_class = self.zone.meta, class_key_of(self.zone), self.draft.inputs.zone_class
-        assert zone_class is not None, "an accepted Zone has a ZoneClass"
-        return UnitZone(
-            ref=FullRef(namespace=meta.namespace, name=meta.name),
-            observed_generation=meta.generation,
-            domain_name=self.zone.spec.domain_name,
-            zone_class_ref=FullRef(namespace=class_key.namespace, name=class_key.name),
-            controller_name=zone_class.spec.controller_name,
-            server_group=group_of_class(zone_class) or None,
-            adoption=self.payloads.payloads.get("adoption"),
-            parent_refs=self.draft.inputs.authority.parent_refs or None,
-            deletion_protection=self.draft.inputs.has_deletion_protection or None,
-            moved_from=self.draft.inputs.authority.moved_from,
-            secondary=self.zone.spec.secondary,
-            catalog=self.zone.spec.catalog or None,
-        )
+def build_empty_part(zone: Zone, inputs: ZoneInputs, payloads: Converted) -> ZoneUnitSpec:
+    """Return the spec that all parts of an accepted Zone start from."""
+    meta, class_key, zone_class = zone.meta, class_key_of(zone), inputs.zone_class
+    assert zone_class is not None, "an accepted Zone has a ZoneClass"
+    unit_zone = UnitZone(
+        ref=FullRef(namespace=meta.namespace, name=meta.name),
+        observed_generation=meta.generation,
+        domain_name=zone.spec.domain_name,
+        zone_class_ref=FullRef(namespace=class_key.namespace, name=class_key.name),
+        controller_name=zone_class.spec.controller_name,
+        server_group=group_of_class(zone_class) or None,
+        adoption=payloads.payloads.get("adoption"),
+        parent_refs=inputs.authority.parent_refs or None,
+        deletion_protection=inputs.has_deletion_protection or None,
+        moved_from=inputs.authority.moved_from,
+        secondary=zone.spec.secondary,
+        place=inputs.place or None,
+        catalog=zone.spec.catalog or None,
+    )
+    provider = ProviderRef(name=zone.spec.provider.name, version=contracts_of(inputs)[1].version.name)
+    return ZoneUnitSpec(provider=provider, zone=unit_zone)

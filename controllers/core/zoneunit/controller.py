@@ -48,6 +48,8 @@ from controllers.core.declaration.owner import find_hidden
 from controllers.core.declaration.zone_rule import deletion_blocked_reason, validate_references
 from controllers.core.delegation.controller import DelegationReconciler
 from controllers.core.delegation.family import find_lasting_delegation
+from controllers.core.move.controller import MoveReconciler
+from controllers.core.move.progress import combine_results
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.providercontract.conversion import ConversionClient
 from controllers.core.providercontract.conversion_queue import ConversionQueue, Converter
@@ -79,6 +81,8 @@ from controllers.core.zoneunit.projection import (
     project_zone,
     strip_provider_status,
     with_delegated,
+    with_move,
+    with_reporter,
 )
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
 from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter, find_plain_edits
@@ -124,7 +128,7 @@ class OverlapTracker:
     def _has_unseen_write(self, zone: Zone, *, is_new: bool) -> bool:
         """Return whether an overlapping Zone has a ZoneUnit write that could affect this Zone and is not in the informer cache yet."""
         for other in self.zones_at(*overlap_keys(zone.spec.domain_name)):
-            units = self._informers.zone_units.by_index(ZONE_INDEX, other.key)
+            units = self._informers.all_units.by_index(ZONE_INDEX, other.key)
             relevant = not units or (is_new and is_at_or_below(zone.spec.domain_name, other.spec.domain_name))
             if relevant and (other.key in self._writing or not self._expectations.satisfied(other.key, units)):
                 return True
@@ -203,6 +207,7 @@ class CoreReconciler:
         self._provisional: dict[ObjectKey, dict[tuple[str, ObjectKey], float]] = {}
         self._overlaps = OverlapTracker(informers, self._expectations)
         self._contracts = ContractCache()
+        self._moves = MoveReconciler(informers, self._contracts, self._writer, recorder, wall_clock)
         self._batch_window = BatchWindow(clock)
         self._rejections: RejectionCache[tuple[str, ObjectKey]] = RejectionCache(clock)
         self.controller = Controller(
@@ -243,7 +248,10 @@ class CoreReconciler:
             return Requeue(POLL_S)
         cache = self._caches[key]
         cache.progress.forget_sent()
-        if not self._expectations.satisfied(key, self._informers.zone_units.by_index(ZONE_INDEX, key)):
+        if not self._expectations.satisfied(key, self._informers.all_units.by_index(ZONE_INDEX, key)):
+            return Requeue(POLL_S)
+        move = await self._moves.reconcile(key, cache.namespaces)
+        if move.is_switching:
             return Requeue(POLL_S)
 
         # The authority rule needs current inputs, so nothing is awaited between gathering and `writing`.
@@ -257,12 +265,15 @@ class CoreReconciler:
             stored, finalizer_failures = await self._write_units(plan, cache)
         if inputs.zone is not None and stored.awaits_delegation and not inputs.lasting_delegation:
             self.delegations.withdraw(inputs.zone)
+        if stored.retires_standby:
+            await self._moves.retire_with_zone(inputs)
         removal_failures = await self._writer.remove_finalizers(plan.inputs, stored)
         status_wait_s = await self._write_statuses(plan.inputs, stored, cache)
         self._prune_cache(plan.inputs, cache)
         return _requeue_at_earliest(
             plan.batch_wait_s,
             status_wait_s,
+            move.wait_s,
             BATCH_DELAY_S if stored.postponed else 0.0,
             POLL_S if stored.held or plan.inputs.is_crd_terminating else 0.0,
             *map(_finalizer_retry_s, (*finalizer_failures.values(), *removal_failures.values())),
@@ -399,7 +410,8 @@ class CoreReconciler:
             projected = self._project_zone(zone, inputs, composition, now)
             if (report := self.delegations.report_for(zone)) is not None:
                 projected = with_delegated(projected, zone, report.result, now)
-            if projected.status != zone.status:
+            projected = with_move(projected, zone, self._moves.status_of(zone))
+            if projected.status != zone.status and self._moves.has_seen(zone):
                 yield ZONES, zone, projected
         for withdrawal, projected in changed_withdrawals(inputs, composition.inventory, now):
             yield RECORD_WITHDRAWALS, withdrawal, projected
@@ -490,7 +502,7 @@ class CoreReconciler:
         informers, watches = self._informers, self._watches
         watches.watch(informers.zones, keys_for_zone, self.controller)
         watches.watch(informers.record_sets, self._observe_record_set, self.controller)
-        watches.watch(informers.zone_units, self._observe_zone_unit, self.controller)
+        watches.watch(informers.all_units, self._observe_zone_unit, self.controller)
         watches.watch(informers.zones, self._overlaps.keys_for_zone, self.controller)
         watches.watch(informers.zone_units, self._overlaps.keys_for_unit, self.controller)
         watches.watch(informers.zone_classes, self._keys_for_zone_class, self.controller)
@@ -512,7 +524,7 @@ class CoreReconciler:
     def _observe_zone_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
         for zone in keys_for_zone_unit(change):
             is_echo = zone in self._caches and self._caches[zone].progress.take_spec_echo(change.old, change.new)
-            if not is_echo:
+            if not is_echo or self._moves.is_moving(zone):
                 yield zone
 
     def _keys_for_zone_class(self, change: Change[ZoneClass]) -> Iterator[ObjectKey]:
@@ -593,13 +605,15 @@ def _changed_record_sets(
             continue
         item = current.items.get(key)
         result = None if key in composition.stale_results else current.results.get(key)
-        cache_key = (claim, acceptance, item, result, hidden.get(key))
+        cache_key = (claim, acceptance, item, result, hidden.get(key), cache.standby)
         if cache.is_up_to_date(key, cache_key):
             continue
+        result = combine_results(item, result, cache.standby)
         blocked = key in composition.blocked
         projected = project_record_set(
             claim, inputs.key, acceptance, item, result, now, blocked=blocked, hidden_by=hidden.get(key)
         )
+        projected = with_reporter(projected, claim.spec.provider, inputs.zone)
         if projected.status != claim.status:
             yield claim, projected
             continue

@@ -34,7 +34,7 @@ from controllers.api.record_withdrawal import (
 )
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass, ZoneClassStatus
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus, select_active
 from controllers.core.declaration.authority import ZoneDirectory, admission_order, domain_keys, overlap_keys
 from controllers.core.declaration.hostname import guess_endpoint_namespaces
 from controllers.core.providercontract.compiler import ClaimKind
@@ -47,6 +47,7 @@ from controllers.core.zoneunit.guard import confirmation_hash
 from controllers.core.zoneunit.inputs import (
     ZONE_INDEX,
     CoreInformers,
+    PlaceReader,
     ZoneInputs,
     class_key_of,
     gather,
@@ -383,7 +384,11 @@ class _IndexedState:
         self._waivers: dict[str, list[RecordWithdrawalWaiver]] = defaultdict(list)
         for claim in state.record_sets.values():
             self._claims[zone_key_of(claim)].append(claim)
-        for unit in sorted(state.zone_units.values(), key=lambda item: item.spec.part):
+        self._all_units: dict[ObjectKey, list[ZoneUnit]] = defaultdict(list)
+        for unit in state.zone_units.values():
+            self._all_units[unit.spec.zone.ref.key].append(unit)
+        active_units = select_active(state.zone_units.values())
+        for unit in sorted(active_units, key=lambda item: item.spec.part):
             self._units[unit.spec.zone.ref.key].append(unit)
         for withdrawal in state.withdrawals.values():
             self._withdrawals[withdrawal_zone_key(withdrawal)].append(withdrawal)
@@ -399,7 +404,7 @@ class _IndexedState:
             record_set=state.record_sets.get,
             namespace=state.namespaces.get,
         )
-        for unit in state.zone_units.values():
+        for unit in active_units:
             self._index(unit)
         self._admit_zones()
 
@@ -457,7 +462,7 @@ class _IndexedState:
         claimants = {claim.meta.namespace for claim in withdrawals}
         namespaces = {key.namespace, *claimants, *(name for claim in claims for name in possible_tenants(claim))}
         metas = {name: state.namespaces.get(ObjectKey("", name)) for name in namespaces}
-        return ZoneInputs(
+        inputs = ZoneInputs(
             key=key,
             zone=zone,
             zone_class=state.zone_classes.get(class_key_of(zone)) if zone else None,
@@ -476,6 +481,8 @@ class _IndexedState:
             included_zone=self._directory.included_zone(zone),
             endpoint_namespaces=guess_endpoint_namespaces(claims),
         )
+        places = PlaceReader(state.zone_classes.get, state.providers.get, self._contracts)
+        return places.with_standby(inputs, self._all_units.get(key, ()))
 
 
 def _is_new_or_changed(zone_class: ZoneClass, before: ZoneClass | None) -> bool:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Set
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass, field, replace
 from functools import partial
 from operator import attrgetter
 from typing import Any, Final
@@ -11,7 +11,8 @@ from typing import Any, Final
 from controllers.api.condition import ConditionResult
 from controllers.api.derived import CHILD_DS, DELEGATION, derivation_of, source_of, tenant_of
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
-from controllers.api.meta import ProviderRef
+from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.api.move import Place
 from controllers.api.provider import Provider, parse_provider
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalWaiver
@@ -22,12 +23,13 @@ from controllers.core.declaration.authority import AuthorityResult, ZoneDirector
 from controllers.core.providercontract.contract import Contract, ContractCache, UnresolvedVersion, provider_not_found
 from controllers.core.providercontract.conversion import ConversionKey, ConversionOutcome
 from controllers.core.withdrawal.informer import WithdrawalInformers
+from controllers.core.zoneunit import active_units
 from kube.client import Client
 from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.records import RecordType
 
-ZONE_INDEX: Final = "zone"
+ZONE_INDEX: Final = active_units.ZONE_INDEX
 DOMAIN_INDEX: Final = "core/domain"
 CLASS_INDEX: Final = "zone_class"
 PROVIDER_INDEX: Final = "provider"
@@ -47,6 +49,10 @@ class ResolvedVersions:
     served: Resolution
     storage: Resolution
     previous: Mapping[str, Resolution] = field(default_factory=dict)
+
+    @property
+    def are_resolved(self) -> bool:
+        return isinstance(self.served, Contract) and isinstance(self.storage, Contract)
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +80,7 @@ class ZoneInputs:
     `included_zone` is the Zone in `spec.include`, whose grants and evictions follow its records.
     `find_included` returns its live items at some names. A preview has none, because it shows the result and not the waits.
     `lasting_delegation` says why a terminating Zone's deletion needs confirmation, if a delegation would outlast it.
+    `place` is the number of the place that `units` have, or will have. `standby` is the other place of a Zone that is moving.
     `references_result` is the result of `validate_references`, if it is known. Several steps need it, and it reads every part.
     """
 
@@ -100,6 +107,8 @@ class ZoneInputs:
     included_zone: Zone | None = None
     find_included: Callable[[Set[str]], list[UnitRecordSet]] | None = field(default=None, compare=False)
     lasting_delegation: str = ""
+    place: int = 0
+    standby: ZoneInputs | None = None
 
     def labels_of(self, namespace: str) -> Mapping[str, str] | None:
         """Return a namespace's labels, or None if the namespace is not in the cache."""
@@ -114,6 +123,14 @@ class ZoneInputs:
         is_local = item.record_set_namespace == self.key.namespace
         zones = (self.zone, self.included_zone if is_local else None)
         return [zone for zone in zones if zone is not None]
+
+    @property
+    def answering_standby(self) -> tuple[ZoneUnit, ...]:
+        """The ZoneUnits of the other place, while resolvers may be sent there."""
+        move = self.zone.status.move if self.zone is not None else None
+        if self.standby is None or move is None or not move.uses_both_places:
+            return ()
+        return self.standby.units
 
     @property
     def change_guard(self) -> ChangeGuard | None:
@@ -155,17 +172,24 @@ class ZoneInputs:
         return not self.supports_parts and any(unit.spec.part for unit in self.units)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class CoreInformers:
-    """The informers that the core controller reads. The manager creates and runs them."""
+    """The informers that the core controller reads. The manager creates and runs them.
+
+    `zone_units` has the active place of each Zone. Only providers and moves need `all_units`.
+    """
 
     providers: Informer[Provider]
     zone_classes: Informer[ZoneClass]
     zones: Informer[Zone]
     record_sets: Informer[RecordSet]
-    zone_units: Informer[ZoneUnit]
+    all_units: Informer[ZoneUnit]
     namespaces: Informer[ObjectMeta]
     withdrawals: WithdrawalInformers | None = None
+    zone_units: active_units.ActiveUnits = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.zone_units = active_units.ActiveUnits(self.all_units)
 
     @classmethod
     def from_client(cls, client: Client, withdrawals: WithdrawalInformers | None = None) -> CoreInformers:
@@ -176,16 +200,16 @@ class CoreInformers:
             zone_classes=Informer(client, ZONE_CLASSES, parse_zone_class),
             zones=Informer(client, ZONES, parse_zone),
             record_sets=Informer(client, RECORD_SETS, parse_record_set),
-            zone_units=Informer(client, ZONE_UNITS, units),
+            all_units=Informer(client, ZONE_UNITS, units),
             namespaces=Informer(client, NAMESPACES, ObjectMeta.parse),
             withdrawals=withdrawals,
         )
         core.register_indexes()
-        core.zone_units.subscribe(lambda change: units.forget(change.key) if change.new is None else None)
+        core.all_units.subscribe(lambda change: units.forget(change.key) if change.new is None else None)
         return core
 
     def __iter__(self) -> Iterator[Informer[Any]]:
-        yield from (self.providers, self.zone_classes, self.zones, self.record_sets, self.zone_units, self.namespaces)
+        yield from (self.providers, self.zone_classes, self.zones, self.record_sets, self.all_units, self.namespaces)
         if self.withdrawals is not None:
             yield from (self.withdrawals.claims, self.withdrawals.waivers)
 
@@ -205,11 +229,10 @@ class CoreInformers:
         """Add the lookup indexes. Call this before starting the informers."""
         self.record_sets.add_index(ZONE_INDEX, lambda claim: (zone_key_of(claim),))
         self.record_sets.add_index(CHILD_INDEX, child_keys_of)
-        self.zone_units.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.ref.key,))
         self.zone_units.add_index(DOMAIN_INDEX, lambda unit: domain_keys(unit.spec.zone.domain_name))
         self.zones.add_index(DOMAIN_INDEX, lambda zone: domain_keys(zone.spec.domain_name))
-        self.zones.add_index(CLASS_INDEX, lambda zone: (class_key_of(zone),))
-        self.zones.add_index(PROVIDER_INDEX, lambda zone: (zone.spec.provider.name,))
+        self.zones.add_index(CLASS_INDEX, lambda zone: [class_key_at(zone, each) for each in zone.spec.places])
+        self.zones.add_index(PROVIDER_INDEX, lambda zone: [each.provider.name for each in zone.spec.places])
         if self.withdrawals is not None:
             self.withdrawals.register_indexes()
 
@@ -233,6 +256,11 @@ def class_key_of(zone: Zone) -> ObjectKey:
     return zone.spec.zone_class_ref.resolve_key(zone.meta.namespace)
 
 
+def class_key_at(zone: Zone, place: Place) -> ObjectKey:
+    """Return the key of the ZoneClass at one of a Zone's places."""
+    return place.zone_class_ref.resolve_key(zone.meta.namespace)
+
+
 def contracts_of(inputs: ZoneInputs) -> tuple[Contract, Contract]:
     """Return the (served, storage) contracts of an accepted Zone."""
     served, storage = inputs.versions.served, inputs.versions.storage
@@ -250,7 +278,7 @@ def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey, c
     withdrawals = withdrawal_informers.for_zone(key) if withdrawal_informers is not None else ()
     claimants = set(claimants) | {claim.meta.namespace for claim in withdrawals}
     namespaces = _get_namespaces(informers, {key.namespace, *claimants})
-    return ZoneInputs(
+    inputs = ZoneInputs(
         key=key,
         zone=zone,
         zone_class=informers.zone_classes.get(class_key_of(zone)) if zone else None,
@@ -266,6 +294,67 @@ def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey, c
         authority=informers.directory.evaluate(zone),
         included_zone=informers.directory.included_zone(zone),
     )
+    places = PlaceReader(informers.zone_classes.get, informers.providers.get, contracts)
+    return places.with_standby(inputs, informers.all_units.by_index(ZONE_INDEX, key))
+
+
+@dataclass(frozen=True, slots=True)
+class PlaceReader:
+    """A reader of a zone's inputs at other places than the active one."""
+
+    zone_class: Callable[[ObjectKey], ZoneClass | None]
+    provider: Callable[[ObjectKey], Provider | None]
+    contracts: ContractCache
+
+    def with_standby(self, inputs: ZoneInputs, all_units: Sequence[ZoneUnit]) -> ZoneInputs:
+        """Set `place` and `standby`, given the Zone's ZoneUnits at all places."""
+        unused = max(map(place_of, all_units), default=-1) + 1
+        active = place_of(inputs.units[0]) if inputs.units else unused
+        if active:
+            inputs = replace(inputs, place=active)
+        if inputs.zone is None or len(all_units) == len(inputs.units):
+            return inputs
+        # Only a restore can leave more than two places. They are retired one after the other.
+        number = min(each for each in map(place_of, all_units) if each != active)
+        units = sorted((unit for unit in all_units if place_of(unit) == number), key=attrgetter("spec.part"))
+        return replace(inputs, standby=self.at(inputs, _find_place(inputs.zone, units[0]), units))
+
+    def at(self, inputs: ZoneInputs, place: Place, units: Sequence[ZoneUnit] = ()) -> ZoneInputs:
+        """Return the inputs that the Zone would have at a place, whose ZoneUnits are `units`."""
+        assert inputs.zone is not None, "only a Zone has places"
+        zone = replace(inputs.zone, spec=inputs.zone.spec.at(place))
+        provider = self.provider(ObjectKey("", place.provider.name))
+        return replace(
+            inputs,
+            zone=zone,
+            zone_class=self.zone_class(class_key_of(zone)),
+            provider=provider,
+            versions=resolve_versions(self.contracts, provider, zone, units),
+            units=tuple(units),
+            place=place_of(units[0]) if units else inputs.place + 1,
+            references_result=None,
+            standby=None,
+        )
+
+
+def place_of(unit: ZoneUnit) -> int:
+    return unit.spec.zone.place or 0
+
+
+def is_at(unit: ZoneUnit, zone: Zone, place: Place) -> bool:
+    """Return whether a ZoneUnit has the class and provider of one of a Zone's places."""
+    has_class = unit.spec.zone.zone_class_ref.key == class_key_at(zone, place)
+    return has_class and unit.spec.provider.name == place.provider.name
+
+
+def _find_place(zone: Zone, unit: ZoneUnit) -> Place:
+    """Return the place of a ZoneUnit as the Zone declares it, or as it was before its entry was removed."""
+    for place in reversed(zone.spec.places):
+        if is_at(unit, zone, place):
+            return place
+    stored = unit.spec.zone
+    zone_class = NamespacedRef(**stored.zone_class_ref.dump())
+    return Place(zone_class_ref=zone_class, provider=unit.spec.provider, adoption=stored.adoption)
 
 
 def find_included(informers: CoreInformers, included_zone: Zone | None, names: Set[str]) -> list[UnitRecordSet]:

@@ -14,6 +14,7 @@ from typing import Any, Final, TypeVar
 
 from controllers.api.record_set import RecordSet
 from controllers.api.replacement import Replacement, find_replacements, involves_cname
+from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, ZoneUnitSpec
 from kube.objects import ObjectKey
 from zonemodel.model import encode_canonical
@@ -212,7 +213,9 @@ def item_matches_claim(claim: RecordSet, item: UnitRecordSet) -> bool:
     """
     if item.observed_generation != claim.meta.generation:
         return False
-    if (item.declared_ttl or item.ttl) != claim.spec.ttl:
+    # A RecordSet without a TTL gets one when it is translated for another provider.
+    is_default = claim.spec.ttl is None and (item.declared_ttl or item.ttl) == DEFAULT_TTL_S
+    if (item.declared_ttl or item.ttl) != claim.spec.ttl and not is_default:
         return False
     return all(getattr(item, name) == getattr(claim.spec, name) for name in _COPIED_FIELDS)
 

@@ -23,7 +23,8 @@ from controllers.api.condition import (
     merge_conditions,
     with_health,
 )
-from controllers.api.meta import FullRef
+from controllers.api.meta import FullRef, ProviderRef
+from controllers.api.move import MoveStatus
 from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus, is_active
 from controllers.api.record_withdrawal import RecordWithdrawalStatus
 from controllers.api.ttl import read_ttl_adjustment
@@ -303,8 +304,29 @@ def project_zone(
         name_servers=name_servers,
         provider=provider,
         blocked_change=blocked_change,
+        move=zone.status.move,
     )
     return ProjectedStatus(status, provisional=_is_provisional(desired))
+
+
+def with_move(projected: ProjectedStatus, zone: Zone, move: MoveStatus | None) -> ProjectedStatus:
+    """Set the state of a move in the desired status of a Zone. A new phase is written without delay."""
+    is_same_phase = (move and move.phase) == (zone.status.move and zone.status.move.phase)
+    updated = ProjectedStatus(
+        projected.status.model_copy(update={"move": move}), projected.provisional and is_same_phase
+    )
+    return with_reporter(updated, zone.spec.declared.provider, zone)
+
+
+def with_reporter(projected: ProjectedStatus, declared: ProviderRef, zone: Zone | None) -> ProjectedStatus:
+    """Name the provider behind a status if the zone has moved, so that admission applies that provider's schema."""
+    status = projected.status
+    if zone is None or not zone.spec.moves or isinstance(status, RecordWithdrawalStatus):
+        return projected
+    name = zone.spec.provider.name if zone.spec.provider.name != declared.name else None
+    data = status.provider.data if status.provider is not None else None
+    provider = ProviderData(name=name, data=data) if name or data is not None else None
+    return ProjectedStatus(status.model_copy(update={"provider": provider}), projected.provisional)
 
 
 def with_delegated(projected: ProjectedStatus, zone: Zone, result: ConditionResult | None, now: str) -> ProjectedStatus:

@@ -31,6 +31,7 @@ from controllers.api.group import (
 from controllers.api.patch import PatchOperation, diff, resource_version_precondition, stop_tracking_fields
 from controllers.api.replacement import Replacement
 from controllers.api.update_key import DYNAMIC_LABEL
+from controllers.api.zone import ZoneStatus
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, parse_zone_unit, part_name
 from controllers.core.zoneunit.compose import Composition
 from controllers.core.zoneunit.inputs import ZoneInputs
@@ -179,7 +180,9 @@ class ZoneUnitWriter:
         changed = _changed_specs(inputs, composition)
         replacements = composition.current.find_started_replacements(changed)
         moved = composition.current.moved_keys(changed)
-        needs_mark = bool(moved) or _spans_parts(inputs, composition, changed, replacements)
+        # Servers may answer from a copy at once, so a provider must never see only some of its parts.
+        is_copy = len(changed) > 1 and bool(changed[0].zone.standby)
+        needs_mark = is_copy or bool(moved) or _spans_parts(inputs, composition, changed, replacements)
         # A mark that an interrupted pass left behind is removed at the end of this one.
         marked = {unit.key for unit in inputs.units if WRITE_IN_PROGRESS in unit.meta.annotations}
         writes = _PartWrites(inputs, composition.current, replacements, moved, needs_mark, marked)
@@ -208,6 +211,9 @@ class ZoneUnitWriter:
             # `add` replaces an existing value (RFC 6902 section 4.1).
             {"op": "add", "path": "/status", "value": status.dump()},
         ]
+        if isinstance(status, ZoneStatus) and status.move is not None:
+            # It says which place is active, so one that was computed from an older status must not replace it.
+            operations.append(resource_version_precondition(meta.resource_version))
         try:
             await self._client.patch_json(
                 ref, operations, name=meta.name, namespace=meta.namespace, subresource="status"
@@ -254,7 +260,7 @@ class ZoneUnitWriter:
             await self._discard(inputs.key, unit)
         if discarded:
             # The provider may have applied another part last, as if it were the whole zone.
-            await self._request_reconcile(inputs.key, f"merged-{discarded[-1].meta.uid}")
+            await self._request_reconcile(inputs.units[0].key, f"merged-{discarded[-1].meta.uid}")
 
     async def _discard(self, zone: ObjectKey, unit: ZoneUnit) -> None:
         """Delete a part so that it never has a deletionTimestamp. Raises Conflict if it changes, or regains a finalizer."""
@@ -267,7 +273,7 @@ class ZoneUnitWriter:
         self._expectations.expect_write(zone, unit.key, unit.meta.resource_version, unit.meta.generation)
 
     async def _create(self, inputs: ZoneInputs, spec: ZoneUnitSpec, *, mark: bool) -> None:
-        name = part_name(inputs.key.name, spec.part)
+        name = part_name(spec.zone.place_key.name, spec.part)
         annotations = {WRITE_IN_PROGRESS: "true"} if mark else {}
         if spec.part == 0 and (request := _get_reconcile_request(inputs)) is not None:
             annotations[RECONCILE_REQUEST] = request
@@ -329,7 +335,7 @@ class ZoneUnitWriter:
         else:
             await self._patch(zone, unit, spec, mark=mark)
         if mark:
-            writes.marked.add(ObjectKey(zone.namespace, part_name(zone.name, spec.part)))
+            writes.marked.add(ObjectKey(zone.namespace, part_name(spec.zone.place_key.name, spec.part)))
 
     async def _write_fallback(self, writes: _PartWrites, spec: ZoneUnitSpec, error: KubeError) -> WriteFailure:
         """Write as much of a rejected spec as the API server accepts, and return what is stored."""

@@ -374,6 +374,7 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone_unit=ZoneUnitContract(
             parts=True,
+            places=True,
             keep_records=True,
             atomic_replacement=True,
             disable_validations=(

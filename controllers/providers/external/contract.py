@@ -100,7 +100,7 @@ def provider_manifest() -> dict[str, Any]:
         record_withdrawal=RecordWithdrawalContract(
             schemas=RecordWithdrawalSchemas(status_provider_data=payload_schema(Evidence, "Evidence of a withdrawal."))
         ),
-        zone_unit=ZoneUnitContract(parts=True, keep_records=True),
+        zone_unit=ZoneUnitContract(parts=True, places=True, keep_records=True),
     )
     spec = ProviderSpec(display=Display(name="External", description=_DESCRIPTION), versions=(version,))
     return build_provider_manifest(BINDING.provider_name, spec)

@@ -181,7 +181,12 @@ def provider_manifest() -> dict[str, Any]:
             WeightedRouting,
         ),
         zone_unit=ZoneUnitContract(
-            parts=True, keep_records=True, atomic_replacement=True, zone_replacement=True, zone_transfers=True
+            parts=True,
+            places=True,
+            keep_records=True,
+            atomic_replacement=True,
+            zone_replacement=True,
+            zone_transfers=True,
         ),
         record_withdrawal=RecordWithdrawalContract(
             schemas=RecordWithdrawalSchemas(status_provider_data=payload_schema(Evidence, "Evidence of a withdrawal."))

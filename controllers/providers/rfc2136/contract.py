@@ -103,7 +103,7 @@ def provider_manifest() -> dict[str, Any]:
                 ),
             )
         ),
-        zone_unit=ZoneUnitContract(parts=True, keep_records=True, atomic_replacement=True),
+        zone_unit=ZoneUnitContract(parts=True, places=True, keep_records=True, atomic_replacement=True),
     )
     spec = ProviderSpec(display=Display(name="RFC 2136", description=_DESCRIPTION), versions=(version,))
     return build_provider_manifest(BINDING.provider_name, spec)

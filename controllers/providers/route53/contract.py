@@ -532,7 +532,7 @@ def provider_manifest() -> dict[str, Any]:
             ),
             Route53Routing,
         ),
-        zone_unit=ZoneUnitContract(parts=True, keep_records=True, atomic_replacement=True),
+        zone_unit=ZoneUnitContract(parts=True, places=True, keep_records=True, atomic_replacement=True),
     )
     spec = ProviderSpec(display=Display(name="Amazon Route 53", description=_DESCRIPTION), versions=(version,))
     return build_provider_manifest(PROVIDER_NAME, spec)

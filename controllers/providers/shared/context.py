@@ -20,7 +20,7 @@ from kube.objects import ObjectKey
 from kube.timestamp import format_time
 
 ZONE_INDEX: Final = "zoneunit/zone"
-"""All ZoneUnit parts by the key of their Zone."""
+"""All ZoneUnit parts by the key of part 0. A Zone that is moving has two such zones."""
 CLASS_INDEX: Final = "zoneunit/class"
 """Main ZoneUnits (part 0) by the key of their ZoneClass."""
 CLASS_NAMESPACE_INDEX: Final = "provider/class-namespace"
@@ -44,7 +44,7 @@ class SharedInformers:
     def register_indexes(self) -> None:
         """Add the shared indexes. Call once, before the informers start."""
         self.zone_classes.add_index(IDENTITY_INDEX, lambda each: (key,) if (key := identity_key(each)) else ())
-        self.zone_units.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.ref.key,))
+        self.zone_units.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.place_key,))
         self.zone_units.add_index(
             CLASS_INDEX, lambda unit: (unit.spec.zone.zone_class_ref.key,) if unit.spec.part == 0 else ()
         )

@@ -36,7 +36,7 @@ class KeyMapper:
 
     def all_zones(self) -> list[ObjectKey]:
         """Return every Zone that has a ZoneUnit, including those of other providers."""
-        return [unit.spec.zone.ref.key for _, unit in self._units.items() if unit.spec.part == 0]
+        return [unit.spec.zone.place_key for _, unit in self._units.items() if unit.spec.part == 0]
 
     def zones_for_provider(self, change: Change[Provider]) -> Iterator[ObjectKey]:
         if change.key.name == self._provider_name:
@@ -54,13 +54,13 @@ class KeyMapper:
         for unit in old_and_new(change):
             may_be_managed = unit.spec.zone.controller_name in (None, self._controller_name)
             if comes_or_goes or may_be_managed:
-                yield unit.spec.zone.ref.key
+                yield unit.spec.zone.place_key
             if comes_or_goes:
                 yield from self._competitors(unit)
 
     def zones_using_class(self, zone_class: ObjectKey) -> Iterator[ObjectKey]:
         for unit in self._units.by_index(CLASS_INDEX, zone_class):
-            yield unit.spec.zone.ref.key
+            yield unit.spec.zone.place_key
             yield from self._competitors(unit)
 
     def zones_using_identity(self, identity: ObjectKey) -> Iterator[ObjectKey]:
@@ -68,7 +68,7 @@ class KeyMapper:
             yield from self.zones_using_class(zone_class)
 
     def zones_with_domain(self, domain: str | None) -> list[ObjectKey]:
-        return [unit.spec.zone.ref.key for unit in self._units.by_index(DOMAIN_INDEX, domain)]
+        return [unit.spec.zone.place_key for unit in self._units.by_index(DOMAIN_INDEX, domain)]
 
     def _competitors(self, unit: ZoneUnit) -> list[ObjectKey]:
         return self.zones_with_domain(unit.spec.zone.domain_name) if self._by_domain else []

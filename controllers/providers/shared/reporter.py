@@ -110,7 +110,7 @@ class StatusReporter:
 
     def is_echo(self, old: ZoneUnit, new: ZoneUnit) -> bool:
         """Return whether a part has only received the status that was last computed for it."""
-        state = self._states.get(new.spec.zone.ref.key)
+        state = self._states.get(new.spec.zone.place_key)
         if state is None or state.update is None or old.status == new.status:
             return False
         has_same_metadata = replace(old.meta, resource_version=new.meta.resource_version) == new.meta
@@ -267,7 +267,7 @@ class StatusReporter:
     def _emit_event(self, part: ZoneUnit, condition: Condition) -> None:
         kind = EventType.WARNING if condition.status is ConditionStatus.FALSE else EventType.NORMAL
         regarding = ObjectReference.from_meta(ZONE_UNITS, part.meta)
-        related = self._related(part.spec.zone.ref.key) if self._related is not None else None
+        related = self._related(part.spec.zone.place_key) if self._related is not None else None
         self._context.recorder.event(regarding, kind, condition.reason, summarize_condition(condition), related)
 
 

@@ -129,7 +129,7 @@ def provider_manifest() -> dict[str, Any]:
                 ),
             )
         ),
-        zone_unit=ZoneUnitContract(parts=True, keep_records=True),
+        zone_unit=ZoneUnitContract(parts=True, places=True, keep_records=True),
     )
     spec = ProviderSpec(display=Display(name="Webhook", description=_DESCRIPTION), versions=(version,))
     return build_provider_manifest(BINDING.provider_name, spec)

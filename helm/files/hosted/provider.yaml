@@ -568,6 +568,7 @@ spec:
       parts: true
       atomicReplacement: true
       zoneReplacement: true
+      places: true
       keepRecords: true
       zoneTransfers: true
     recordWithdrawal:

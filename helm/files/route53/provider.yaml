@@ -689,4 +689,5 @@ spec:
     zoneUnit:
       parts: true
       atomicReplacement: true
+      places: true
       keepRecords: true

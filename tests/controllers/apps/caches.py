@@ -30,7 +30,7 @@ from controllers.core.zoneunit.inputs import ZONE_INDEX, CoreInformers, zone_key
 from controllers.core.zoneunit.parts import build_item
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from kube.client import WatchEvent, WatchEventType
-from kube.informer import Informer
+from kube.informer import Informer, ObjectCache
 from kube.objects import ObjectKey
 
 T = TypeVar("T")
@@ -40,12 +40,13 @@ DELETING: dict[str, Any] = {"deletionTimestamp": "2020-01-01T00:00:00Z"}
 _VERSIONS = count(1)
 
 
-def store(informer: Informer[T], name: str, body: Mapping[str, Any], **metadata: Any) -> T:
+def store(informer: ObjectCache[T], name: str, body: Mapping[str, Any], **metadata: Any) -> T:
     """Put an object into a cache as a watch would, and return it decoded."""
+    assert isinstance(informer, Informer)
     defaults = {"namespace": NAMESPACE, "uid": name, "generation": 2, "resourceVersion": str(next(_VERSIONS))}
     obj = {**body, "metadata": {"name": name, **defaults, **metadata}}
     informer._store_event(WatchEvent(WatchEventType.MODIFIED, obj))
-    decoded = informer.get(ObjectKey.parse(obj))
+    decoded: T | None = informer.get(ObjectKey.parse(obj))
     assert decoded is not None, informer.undecodable
     return decoded
 

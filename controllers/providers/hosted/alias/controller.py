@@ -56,7 +56,7 @@ class AliasPolicy:
     def build(cls, main: ZoneUnit, decision: PublishDecision, group: str) -> AliasPolicy:
         zone = main.spec.zone
         return cls(
-            zone.ref.key,
+            zone.place_key,
             Fqdn(zone.domain_name),
             zone.zone_class_ref.key.namespace,
             decision.resolvers,

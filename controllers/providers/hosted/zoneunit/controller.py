@@ -399,12 +399,12 @@ class ZoneUnitReconciler:
         replacement = find_replacement(view, self._context.binding)
         if view.manifest is None or replacement is None or supersedes(replacement.manifest, view.manifest):
             return None
-        return replacement.unit.spec.zone.ref.key
+        return replacement.unit.spec.zone.place_key
 
     def _emit_event(self, part: ZoneUnit, reason: str, message: str) -> None:
         regarding, related = (
             ObjectReference.from_meta(ZONE_UNITS, part.meta),
-            ObjectReference.from_key(HOSTED_ZONES, part.spec.zone.ref.key),
+            ObjectReference.from_key(HOSTED_ZONES, part.spec.zone.place_key),
         )
         self._context.recorder.event(regarding, EventType.NORMAL, reason, message, related)
 

@@ -215,7 +215,7 @@ def _replaces(new: ZoneUnit, old: ZoneUnit) -> bool:
     if new.deleting or not old.deleting:
         return False
     old_zone, moved_from = old.spec.zone.ref, new.spec.zone.moved_from
-    is_renamed = new.spec.zone.ref.key.namespace == old_zone.key.namespace
+    is_renamed = new.spec.zone.place_key.namespace == old_zone.key.namespace
     is_moved = moved_from is not None and moved_from.key == old_zone.key
     return is_renamed or is_moved
 
@@ -254,7 +254,7 @@ def _find_conflicting_zones(
     context: ControllerContext, informers: HostedInformers, mutations: MutationCache[HostedObject], part: ZoneUnit
 ) -> Iterator[ConflictingZone]:
     for unit in context.informers.zone_units.by_index(DOMAIN_INDEX, part.spec.zone.domain_name):
-        if unit.spec.zone.ref.key != part.spec.zone.ref.key:
+        if unit.spec.zone.place_key != part.spec.zone.place_key:
             zone_class = get_zone_class(context, unit)
             manifest = _get_manifest(informers, mutations, unit.key)
             yield ConflictingZone(unit, zone_class, manifest, get_stored_class(context, zone_class))
@@ -415,4 +415,4 @@ def _has_accepted_class(zone: ConflictingZone, provider: Provider | None, bindin
 
 
 def _age_key(unit: ZoneUnit, *, published: bool) -> _AgeKey:
-    return _AgeKey(unit.meta.creation_timestamp, not published, unit.spec.zone.ref.key)
+    return _AgeKey(unit.meta.creation_timestamp, not published, unit.spec.zone.place_key)

@@ -98,7 +98,7 @@ class Harness:
             zone_classes=Informer(client, ZONE_CLASSES, parse_zone_class),
             zones=Informer(client, ZONES, parse_zone),
             record_sets=Informer(client, RECORD_SETS, parse_record_set),
-            zone_units=Informer(client, ZONE_UNITS, parse_zone_unit),
+            all_units=Informer(client, ZONE_UNITS, parse_zone_unit),
             namespaces=Informer(client, NAMESPACES, ObjectMeta.parse),
         )
         self.core.register_indexes()
@@ -112,7 +112,7 @@ class Harness:
     @property
     def informers(self) -> tuple[Informer[Any], ...]:
         core = self.core
-        return core.providers, core.zone_classes, core.zones, core.record_sets, core.zone_units, core.namespaces
+        return core.providers, core.zone_classes, core.zones, core.record_sets, core.all_units, core.namespaces
 
     async def start_informers(self, tasks: asyncio.TaskGroup) -> None:
         self._tasks = [tasks.create_task(each.run()) for each in self.informers]

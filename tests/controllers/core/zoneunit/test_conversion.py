@@ -155,7 +155,7 @@ async def world(tmp_path: Path, authority: CertificateAuthority) -> AsyncIterato
             zone_classes=Informer(client, ZONE_CLASSES, parse_zone_class),
             zones=Informer(client, ZONES, parse_zone),
             record_sets=Informer(client, RECORD_SETS, parse_record_set),
-            zone_units=Informer(client, ZONE_UNITS, ZoneUnitParser()),
+            all_units=Informer(client, ZONE_UNITS, ZoneUnitParser()),
             namespaces=Informer(client, NAMESPACES, ObjectMeta.parse),
         )
         core.register_indexes()
@@ -166,7 +166,7 @@ async def world(tmp_path: Path, authority: CertificateAuthority) -> AsyncIterato
             core.zone_classes,
             core.zones,
             core.record_sets,
-            core.zone_units,
+            core.all_units,
             core.namespaces,
         )
         running = [*(each.run() for each in informers), composer.controller.run(), composer.conversions.run()]

@@ -1,0 +1,112 @@
+"""The moves that a Zone declares, and their status. See ADR 0023."""
+
+from __future__ import annotations
+
+import re
+from enum import StrEnum
+from typing import Annotated, Any, Final
+
+from pydantic import Field
+
+from controllers.api.meta import FullRef, NamespacedRef, ProviderRef
+from zonemodel.model import Model
+
+MAX_MOVES: Final = 100
+_ATOMIC: Final[dict[str, Any]] = {"x-kubernetes-list-type": "atomic"}
+
+
+class Place(Model):
+    """Where a zone is published."""
+
+    zone_class_ref: Annotated[NamespacedRef, Field(description="ZoneClass of the destination.")]
+    provider: Annotated[ProviderRef, Field(description="Provider and version of that ZoneClass.")]
+    adoption: Annotated[
+        dict[str, Any] | None,
+        Field(description="Existing zone to adopt at the destination. The Provider defines the schema."),
+    ] = None
+
+
+class MoveStep(StrEnum):
+    """How far the owner wants a move to go."""
+
+    PREPARE = "Prepare"
+    FINISH = "Finish"
+    CANCEL = "Cancel"
+
+
+class Move(Place):
+    """A move of the zone to another ZoneClass."""
+
+    step: Annotated[
+        MoveStep,
+        Field(
+            description="Prepare publishes the zone at both places. Finish gives up the old place as soon as the new "
+            "one is ready, so change the delegation at your registrar first. Cancel gives up the new place."
+        ),
+    ] = MoveStep.PREPARE
+    record_adoption: Annotated[
+        dict[str, Any] | None,
+        Field(description="The spec.adoption for the zone's records, if the destination already has some of them."),
+    ] = None
+    delete_records: Annotated[
+        bool | None,
+        Field(description="Whether to delete the records at the place that is given up. By default they stay."),
+    ] = None
+
+
+class MovePhase(StrEnum):
+    """The state of a move. `controllers.core.move.phases` has the transitions."""
+
+    REFUSED = "Refused"
+    PUBLISHING = "Publishing"
+    READY = "Ready"
+    SWITCHING = "Switching"
+    DRAINING = "Draining"
+    RETIRING = "Retiring"
+    FINISHED = "Finished"
+    CANCELLED = "Cancelled"
+
+
+class StandbyStatus(Model):
+    """The place that has a copy of the zone: the new one before the switch, and the old one after it."""
+
+    place: Annotated[int, Field(ge=0, description="Number in the names of its ZoneUnits.")]
+    zone_class_ref: Annotated[FullRef, Field(description="Its ZoneClass.")]
+    name_servers: Annotated[tuple[str, ...], Field(description="Its name servers.", json_schema_extra=_ATOMIC)] = ()
+
+
+class MoveStatus(Model):
+    """The state of the Zone's latest move."""
+
+    phase: Annotated[
+        MovePhase,
+        Field(description="Refused, Publishing, Ready, Switching, Draining, Retiring, Finished or Cancelled."),
+    ]
+    switched: Annotated[
+        int, Field(ge=0, description="Number of entries of spec.moves that have taken effect and cannot be cancelled.")
+    ]
+    place: Annotated[int, Field(ge=0, description="Number in the names of the active ZoneUnits.")]
+    message: Annotated[str, Field(description="What the move is waiting for.")] = ""
+    problems: Annotated[
+        tuple[str, ...],
+        Field(description="What someone must fix before the move can go on.", json_schema_extra=_ATOMIC),
+    ] = ()
+    standby: Annotated[StandbyStatus | None, Field(description="The other place, while there are two.")] = None
+    drain_until: Annotated[
+        str | None, Field(description="When the delegation to the old place leaves the last cache (RFC 3339).")
+    ] = None
+
+    @property
+    def uses_both_places(self) -> bool:
+        """Whether resolvers may be sent to either place, so that a change is complete only when both have it."""
+        return self.phase in (MovePhase.READY, MovePhase.SWITCHING, MovePhase.DRAINING)
+
+
+def place_name(zone: str, place: int | None) -> str:
+    """Return the name of a place's first ZoneUnit, and of its HostedZone."""
+    return f"{zone}.place-{place}" if place else zone
+
+
+def zone_name_of(name: str) -> str:
+    """Return the Zone's name in a result of `place_name`."""
+    return re.sub(r"\.place-[0-9]+\Z", "", name)

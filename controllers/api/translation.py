@@ -1,0 +1,56 @@
+"""Translation of a RecordSet's spec from one provider to another, for views and moves."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from controllers.api.meta import ProviderRef
+from controllers.api.record_set import RecordSetSpec
+from controllers.api.routing import ROUTING, Routing, WeightedRouting, parse_routing
+from controllers.api.ttl import DEFAULT_TTL_S
+from zonemodel.hosted_zone import GROUP as HOSTED
+from zonemodel.name import APEX
+from zonemodel.records import RecordType
+
+_PORTABLE_OPTIONS: Final = frozenset({"proxied", "ttl", "comment", "tags"})
+"""Options of one provider without which the records mean the same at another, apart from the provider's proxy."""
+
+
+def translate_spec(spec: RecordSetSpec, provider: ProviderRef) -> RecordSetSpec | None:
+    """Return the same records in the terms of `provider`, or None if it cannot express them.
+
+    An adoption is about the records at one provider, so it is not translated.
+    """
+    if spec.provider == provider:
+        return spec
+    options = spec.options or {}
+    is_flattened = spec.type is RecordType.CNAME and spec.name == APEX
+    if is_flattened or not options.keys() <= _PORTABLE_OPTIONS | {"alias", ROUTING}:
+        return None
+    update: dict[str, Any] = {"provider": provider, "ttl": spec.ttl or DEFAULT_TTL_S, "options": None, "adoption": None}
+    if ROUTING in options:
+        if "alias" in options or not _supports_routing(provider, options[ROUTING]):
+            return None
+        update["options"] = {ROUTING: options[ROUTING]}
+    if "alias" in options:
+        target = options["alias"].get("dnsName") if isinstance(options["alias"], Mapping) else None
+        if provider.name != HOSTED or not target:
+            return None
+        update["options"] = {"alias": {"dnsName": target}}
+    return spec.model_copy(update=update)
+
+
+def translate_exactly(spec: RecordSetSpec, provider: ProviderRef) -> RecordSetSpec | None:
+    """Like `translate_spec`, but refuse to drop a proxy. In public, that would disclose the addresses behind it."""
+    loses_proxy = spec.provider != provider and (spec.options or {}).get("proxied")
+    return None if loses_proxy else translate_spec(spec, provider)
+
+
+def _supports_routing(provider: ProviderRef, routing: Mapping[str, Any]) -> bool:
+    """Return whether another provider's routing means the same here: health checks do, and weights if hosted."""
+    try:
+        parse_routing(WeightedRouting if provider.name == HOSTED else Routing, routing)
+    except ValueError:
+        return False
+    return True

@@ -1,0 +1,151 @@
+"""The ZoneUnits of a standby place, which copy what the active place has accepted. This module does no I/O.
+
+Nothing is decided here. Grants, conflicts and the change guard have been applied to the originals.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from controllers.api.condition import ConditionResult
+from controllers.api.meta import ApiObject, NamespacedRef, ProviderRef
+from controllers.api.record_set import RecordSet, RecordSetSpec, RecordSetStatus
+from controllers.api.replacement import can_replace
+from controllers.api.ttl import minimum_ttl_s
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, with_deletion_request
+from controllers.core.declaration.payload_rule import convert_record_set, resolve_conversion
+from controllers.core.declaration.record_rule import evaluate_at_place, in_terms_of
+from controllers.core.declaration.zone_rule import evaluate_and_convert_payload, validate_references
+from controllers.core.zoneunit.cache import CacheKey, ClaimResult, place_revision
+from controllers.core.zoneunit.compose import build_empty_part
+from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
+from controllers.core.zoneunit.parts import (
+    MergedZoneUnit,
+    assign_parts,
+    build_item,
+    item_matches_claim,
+    with_minimum_ttl,
+)
+from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.records import RecordBodies
+
+Copies = Mapping[ObjectKey, ClaimResult]
+"""For each live item of the active place: its copy, or the reason why it has none."""
+
+
+def evaluate_place(place: ZoneInputs) -> ZoneUnitSpec | ConditionResult:
+    """Return an empty standby part for a place, or the reason why the Zone would not be accepted there."""
+    zone = place.zone
+    assert zone is not None, "only a Zone has places"
+    if not (result := validate_references(zone, place)).accepted:
+        return result
+    payloads = resolve_conversion(evaluate_and_convert_payload(zone, place), {}, contracts_of(place)[1])
+    if isinstance(payloads, ConditionResult):
+        return payloads
+    return with_zone_fields(build_empty_part(zone, place, payloads), standby=True)
+
+
+def with_zone_fields(spec: ZoneUnitSpec, **fields: object) -> ZoneUnitSpec:
+    return spec.model_copy(update={"zone": spec.zone.model_copy(update=fields)})
+
+
+@dataclass(slots=True)
+class Translator:
+    """A translator of one zone's items for another place. It remembers the result until an item or the place changes."""
+
+    find_claim: Callable[[ObjectKey], RecordSet | None]
+    _revision: CacheKey = ()
+    _results: dict[ObjectKey, tuple[UnitRecordSet, ClaimResult]] = field(default_factory=dict)
+
+    def prepare(self, place: ZoneInputs, items: Mapping[ObjectKey, UnitRecordSet]) -> None:
+        """Forget the results that are outdated. Call this before each pass over the `items`."""
+        revision = place_revision(place)
+        if revision != self._revision:
+            self._revision = revision
+            self._results.clear()
+        for key in self._results.keys() - items.keys():
+            del self._results[key]
+
+    def translate(self, item: UnitRecordSet, provider: ProviderRef, place: ZoneInputs) -> ClaimResult:
+        """Return the copy of an item that is in the terms of `provider`. The Zone must be accepted at `place`."""
+        known = self._results.get(item.key)
+        if known is None or known[0] is not item:
+            known = self._results[item.key] = (item, _copy(self._as_claim(item, provider), item.tenant, place))
+        return known[1]
+
+    def _as_claim(self, item: UnitRecordSet, provider: ProviderRef) -> RecordSet:
+        claim = self.find_claim(item.key)
+        # An earlier move may have dropped options from the item that the other place understands.
+        is_translated = claim is not None and claim.spec.provider != provider
+        if claim is not None and is_translated and item.allowed and item_matches_claim(claim, item):
+            return replace(claim, spec=claim.spec.model_copy(update={"adoption": None}))
+        content = {name: getattr(item, name) for name in ("name", "type", "options", *RecordBodies.model_fields)}
+        ttl_s = item.declared_ttl or item.ttl
+        spec = RecordSetSpec(zone_ref=NamespacedRef(name=""), provider=provider, ttl=ttl_s, **content)
+        meta = claim.meta if claim is not None else ObjectMeta(item.record_set_name, item.record_set_namespace)
+        return ApiObject(replace(meta, generation=item.observed_generation), spec, RecordSetStatus())
+
+
+def _copy(claim: RecordSet, tenant: str, place: ZoneInputs) -> ClaimResult:
+    """Build the item. It is allowed even if its grant was revoked, because those records stay published too."""
+    zone = place.zone
+    assert zone is not None, "only a Zone has places"
+    if not (result := evaluate_at_place(claim, tenant, place)).accepted:
+        return result
+    claim = in_terms_of(zone, claim)
+    served, storage = contracts_of(place)
+    converted = resolve_conversion(convert_record_set(claim, zone, place, served, storage), {}, storage)
+    if isinstance(converted, ConditionResult):
+        return converted
+    return with_minimum_ttl(build_item(claim, converted.payloads, tenant), minimum_ttl_s(place.zone_class))
+
+
+def plan_items(
+    copies: Copies, stored: MergedZoneUnit, adoption: Mapping[str, Any] | None, *, replaces_atomically: bool
+) -> dict[ObjectKey, UnitRecordSet]:
+    """Return the items that a standby place should have next. Those without an adoption get `adoption`."""
+    items = {}
+    for key, item in stored.items.items():
+        if not stored.is_deleted(key):
+            items[key] = _follow(item, copies.get(key), stored, adoption)
+    for key, copy in copies.items():
+        if key in stored.items or isinstance(copy, ConditionResult):
+            continue
+        neighbors = (items[each] for each in stored.keys_at.get(copy.name, ()) if each in items)
+        if replaces_atomically or not _replaces_any(copy, neighbors):
+            items[key] = _with_adoption(copy, adoption)
+    return items
+
+
+def _follow(
+    item: UnitRecordSet, copy: ClaimResult | None, stored: MergedZoneUnit, adoption: Mapping[str, Any] | None
+) -> UnitRecordSet:
+    if item.deletion_requested or isinstance(copy, ConditionResult):
+        return item
+    if copy is None or (copy.name, copy.type) != (item.name, item.type):
+        return with_deletion_request(item, stored.results.get(item.key))
+    updated = _with_adoption(copy, adoption or item.adoption)
+    return item if updated == item else updated
+
+
+def _with_adoption(item: UnitRecordSet, adoption: Mapping[str, Any] | None) -> UnitRecordSet:
+    return item.model_copy(update={"adoption": adoption}) if adoption else item
+
+
+def _replaces_any(item: UnitRecordSet, others: Iterable[UnitRecordSet]) -> bool:
+    return any(other.deletion_requested and can_replace(item.type, other.type) for other in others)
+
+
+def plan_parts(
+    empty: ZoneUnitSpec, items: Mapping[ObjectKey, UnitRecordSet], stored: MergedZoneUnit, *, supports_parts: bool
+) -> dict[int, ZoneUnitSpec]:
+    """Return the specs of a standby place by part number."""
+    ordered = [items[key] for key in sorted(items)]
+    placed = assign_parts(ordered, stored) if supports_parts else {0: ordered}
+    specs = {part: empty.model_copy(update={"part": part, "record_sets": tuple(each)}) for part, each in placed.items()}
+    # As at the active place, a part is listed only after it exists.
+    existing = {unit.spec.part for unit in stored.units}
+    specs[0] = specs[0].model_copy(update={"parts": tuple(sorted((placed.keys() & existing) - {0}))})
+    return specs

@@ -1,0 +1,135 @@
+"""Why a zone cannot move to a destination. This module does no I/O, so a preview gives the same reasons."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from typing import Final
+
+from controllers.api.condition import ConditionResult, Reason
+from controllers.api.move import Move
+from controllers.api.server_group import group_of_class
+from controllers.api.zone import Zone, ZoneStatus
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, find_missing_part
+from controllers.core.declaration.name_servers import name_server_names
+from controllers.core.move.copies import Copies, evaluate_place
+from controllers.core.move.progress import conditions_at, find_failure
+from controllers.core.providercontract.compiler import ClaimKind
+from controllers.core.providercontract.field import MAX_NAME_CHARS, format_errors
+from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
+from controllers.core.zoneunit.parts import MergedZoneUnit
+from zonemodel.field import Field
+from zonemodel.hosted_zone import GROUP as HOSTED
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn
+
+_LONGEST_SUFFIX: Final = ".place-100.part-9999"
+
+
+def is_same_servers(current: ZoneInputs, destination: ZoneInputs) -> bool:
+    """Return whether two places publish through the same servers, so that the ZoneUnits only change their class."""
+    old, new, unit = current.zone_class, destination.zone_class, current.units[0].spec
+    if new is None or unit.provider.name != new.spec.provider.name or unit.zone.find_class_mismatch(new) is not None:
+        return False
+    if unit.provider.name == HOSTED:
+        return True
+    if old is None:
+        return False
+    if old.spec.identity_ref is not None:
+        return (old.meta.namespace, old.spec.identity_ref) == (new.meta.namespace, new.spec.identity_ref)
+    # Without an identity, only the provider knows which parameters select the servers.
+    return old.spec.parameters == new.spec.parameters
+
+
+def find_zone_obstacle(current: ZoneInputs, destination: ZoneInputs, move: Move) -> str | None:
+    """Return why the Zone itself cannot move. The other functions of this module expect that it can."""
+    assert current.zone is not None, "only a Zone can move"
+    assert destination.zone is not None, "it is the same Zone"
+    zone, target = current.zone, class_key_of(destination.zone)
+    if zone.deleting:
+        return "The Zone is being deleted. Undelete it first."
+    if zone.spec.secondary is not None or zone.spec.catalog:
+        return "A secondary or catalog zone has no RecordSets to move. Create another Zone at the destination."
+    if not current.units or find_missing_part(current.units) is not None:
+        return "The zone is not published yet. See its conditions."
+    if target == class_key_of(zone):
+        return f"The zone already uses ZoneClass {target}. Choose another."
+    if len(zone.meta.name + _LONGEST_SUFFIX) > MAX_NAME_CHARS:
+        return "The Zone's name is too long for the names of further ZoneUnits."
+    if isinstance(result := evaluate_place(destination), ConditionResult):
+        return f"The Zone is not accepted at ZoneClass {target}: {result.message}"
+    return _find_provider_obstacle(current, destination, move)
+
+
+def _find_provider_obstacle(current: ZoneInputs, destination: ZoneInputs, move: Move) -> str | None:
+    served, storage = contracts_of(destination)
+    if not storage.version.zone_unit.places or not destination.can_keep_records:
+        return f"{storage.label} must declare zoneUnit.places and zoneUnit.keepRecords before a zone can move to it."
+    if served.version.name != storage.version.name:
+        return f"A zone can move only to a ZoneClass that uses the storage version, {storage.label}."
+    adoption = Field("spec", {"adoption": move.record_adoption})
+    if errors := list(storage.validate_payload(ClaimKind.RECORD_SET, "adoption", adoption)):
+        return f"recordAdoption is not valid for a RecordSet: {format_errors(errors)}."
+    if not is_same_servers(current, destination):
+        if not current.can_keep_records and not move.delete_records:
+            return "The current provider cannot keep the records of a zone that leaves. Set deleteRecords."
+        return None
+    if move.delete_records:
+        return "Both classes use the same servers, so the records cannot be deleted at one. Remove deleteRecords."
+    if move.adoption != current.units[0].spec.zone.adoption:
+        return "Both classes use the same servers, so the zone stays the same. Repeat its current adoption in the move."
+    return None
+
+
+def find_record_obstacles(active: MergedZoneUnit, copies: Copies) -> Iterator[str]:
+    """Yield the record sets whose answers would change at another provider."""
+    for key, copy in sorted(copies.items()):
+        item = active.items[key]
+        if isinstance(copy, ConditionResult):
+            yield f"{item.title} ({item.type} at {item.name}) cannot move: {copy.message}"
+
+
+def find_conflicts(active: MergedZoneUnit) -> Iterator[str]:
+    """Yield the names at which the current provider serves someone else's records, which would not move."""
+    for item in active.items.values():
+        if is_in_conflict(active, item):
+            yield (
+                f"{item.title} ({item.type} at {item.name}) would replace records that dns-api does not manage. "
+                "Import or adopt them, or delete the RecordSet."
+            )
+
+
+def is_in_conflict(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
+    failure = find_failure(conditions_at(active, item))
+    return failure is not None and failure.reason == Reason.PROVIDER_CONFLICT
+
+
+def find_occupants(destination: ZoneInputs, same_domain: Iterable[ZoneUnit]) -> Iterator[str]:
+    """Yield the other Zones that the destination's server group serves for the domain."""
+    zone_class = destination.zone_class
+    if zone_class is None or zone_class.spec.provider.name != HOSTED:
+        return
+    for unit in same_domain:
+        other = unit.spec.zone
+        is_same_group = unit.spec.provider.name == HOSTED and other.group == group_of_class(zone_class)
+        if unit.spec.part == 0 and is_same_group and other.ref.key != destination.key:
+            yield f"Zone {other.ref.key} already serves the domain in that server group. Choose another group."
+
+
+def find_lost_name_servers(
+    current: ZoneInputs, destination: ZoneInputs, active: MergedZoneUnit, zones: Iterable[Zone]
+) -> Iterator[str]:
+    """Yield the name servers of other `zones` that have their addresses only at the current place."""
+    zone = current.zone
+    assert zone is not None, "only a Zone can move"
+    unreported = replace(zone, status=ZoneStatus())
+    generated = set(name_server_names(unreported, current.zone_class))
+    lost = generated.difference(name_server_names(unreported, destination.zone_class), active.keys_at)
+    hosts = {str(owner_fqdn(OwnerName(name), Fqdn(zone.spec.domain_name))) for name in lost}
+    # Anyone can name any server in a class of their own, which must not stall the move.
+    trusted = (zone.meta.namespace, class_key_of(zone).namespace)
+    for other in zones if hosts else ():
+        if other.spec.domain_name == zone.spec.domain_name or class_key_of(other).namespace not in trusted:
+            continue
+        for host in sorted(hosts.intersection(other.status.name_servers)):
+            hosts.remove(host)
+            yield f"Other zones use the name server {host}, whose addresses would not move. Add them as records first."

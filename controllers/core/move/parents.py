@@ -1,0 +1,63 @@
+"""Whether a managed parent still sends resolvers to a place that is given up. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from controllers.api.record_set import RecordSet
+from controllers.api.zone_unit import ZoneUnit
+from controllers.core.delegation.family import Child, Family
+from controllers.core.delegation.plan import has_records, is_live
+from controllers.core.delegation.records import MissingGlueError, build_referral
+from controllers.core.zoneunit.inputs import zone_key_of
+from zonemodel.records import RecordType
+
+
+def name_servers_of(units: Sequence[ZoneUnit]) -> tuple[str, ...]:
+    status = units[0].status.zone if units else None
+    return status.name_servers if status is not None else ()
+
+
+def find_manual_delegations(
+    family: Family, child: Child, leaving: Sequence[ZoneUnit], staying: Sequence[ZoneUnit]
+) -> Iterator[str]:
+    """Yield the NS records that someone must change before the `leaving` place can go."""
+    wanted = name_servers_of(staying)
+    abandoned = set(name_servers_of(leaving)).difference(wanted)
+    for parent in filter(child.trusts, family.parents):
+        is_delegated = any(each is child for each in family.children_of(parent))
+        if is_delegated and parent.manual_ns is not None and abandoned & parent.manual_servers:
+            yield (
+                f"{parent.manual_ns.title} in Zone {parent.key} delegates to servers that will stop answering. "
+                f"Change it to {', '.join(wanted)}."
+            )
+
+
+def find_missing_glue(family: Family, destination: Child) -> Iterator[str]:
+    """Yield the reason why an automatic delegation could not follow the zone."""
+    if destination.zone.spec.delegation is None or not family.parents:
+        return
+    try:
+        build_referral(destination, family.parents[0])
+    except MissingGlueError as error:
+        yield str(error)
+
+
+def is_referral_current(family: Family, child: Child, generated: Sequence[RecordSet]) -> bool:
+    """Return whether every parent publishes the NS and glue records of the child's active place."""
+    # The garbage collector would delete these RecordSets with the old ZoneUnit.
+    if any(child.units[0].meta.uid not in each.meta.owner_uids for each in generated):
+        return False
+    for parent in family.parents:
+        existing = [each for each in generated if zone_key_of(each) == parent.key]
+        is_published = parent.generated_ns is not None and any(each.spec.type is RecordType.NS for each in existing)
+        if not is_published:
+            continue
+        try:
+            referral = build_referral(child, parent)
+        except MissingGlueError:
+            return False
+        live = list(filter(is_live, existing))
+        if not all(any(has_records(each, spec) for each in live) for spec in referral):
+            return False
+    return True

@@ -1,0 +1,137 @@
+"""How far the provider of a standby place has got. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+from controllers.api.condition import (
+    Condition,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    build_condition,
+    condition_false,
+    is_condition_true,
+)
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
+from controllers.core.zoneunit.parts import MergedZoneUnit
+from kube.objects import ObjectKey
+
+
+def find_failure(conditions: Sequence[Condition]) -> Condition | None:
+    """Return the condition that says why a provider cannot publish something, as opposed to not having finished."""
+    for condition in conditions:
+        is_false = condition.type in list(ConditionType) and condition.status is ConditionStatus.FALSE
+        if is_false and condition.reason != Reason.PROVIDER_CHANGE_PENDING:
+            return condition
+    return None
+
+
+def conditions_at(place: MergedZoneUnit, item: UnitRecordSet) -> Sequence[Condition]:
+    """Return the conditions that a place reports for this generation of a live item."""
+    stored, result = place.items.get(item.key), place.results.get(item.key)
+    if stored is None or stored.deletion_requested or result is None or not result.describes(item):
+        return ()
+    return result.conditions
+
+
+def zone_conditions_at(place: MergedZoneUnit, zone: Zone) -> list[Condition]:
+    """Return the conditions that a place reports for this generation of the Zone."""
+    status = place.units[0].status.zone if place.units else None
+    conditions = status.conditions if status is not None else ()
+    return [each for each in conditions if each.observed_generation == zone.meta.generation]
+
+
+def live_items(place: MergedZoneUnit) -> Iterator[UnitRecordSet]:
+    return (item for item in place.items.values() if not item.deletion_requested)
+
+
+def find_failures(zone: Zone, active: MergedZoneUnit, standby: MergedZoneUnit) -> Iterator[str]:
+    """Yield what the provider of the standby place has refused."""
+    if (failure := find_failure(zone_conditions_at(standby, zone))) is not None:
+        yield f"The other place does not publish the zone: {failure.message}"
+        return
+    for item in live_items(active):
+        failure = find_failure(conditions_at(standby, item))
+        if failure is not None and not _is_refused_at_both(item, active, standby):
+            yield f"The other place does not publish {item.title}: {failure.message}"
+
+
+def find_stuck_deletions(standby: MergedZoneUnit) -> Iterator[str]:
+    """Yield why the provider does not release a place that was given up."""
+    main = standby.units[0]
+    is_deletion_seen = main.deleting and main.status.observed_generation == main.meta.generation
+    if is_deletion_seen and main.status.zone is not None and (failure := find_failure(main.status.zone.conditions)):
+        yield f"The other place does not release the zone: {failure.message}"
+    for key, result in standby.results.items():
+        item = standby.items.get(key)
+        if item is not None and item.deletion_requested and (failure := find_failure(result.conditions)):
+            yield f"The other place does not delete {item.title}: {failure.message}"
+
+
+def _is_refused_at_both(item: UnitRecordSet, active: MergedZoneUnit, standby: MergedZoneUnit) -> bool:
+    """Return whether an item is invalid wherever the zone is. A tenant must not stall a move with such a record."""
+    failures = [find_failure(conditions_at(place, item)) for place in (active, standby)]
+    return all(each is not None and each.reason == Reason.PROVIDER_INVALID_REQUEST for each in failures)
+
+
+@dataclass(slots=True)
+class Backlog:
+    """What the destination lacked when the owner last edited the Zone, and has not published since.
+
+    In a busy zone, some edit is always on its way, so a move cannot wait for a moment without one. Later edits are
+    copied like all others, and their RecordSets report them. A new leader starts with a new backlog.
+    """
+
+    _generation: int | None = None
+    _lacks_zone: bool = True
+    _items: dict[ObjectKey, UnitRecordSet] = field(default_factory=dict)
+
+    @property
+    def is_empty(self) -> bool:
+        return not self._lacks_zone and not self._items
+
+    @property
+    def record_sets(self) -> int:
+        return len(self._items)
+
+    def update(self, zone: Zone, active: MergedZoneUnit, standby: MergedZoneUnit) -> None:
+        if self._generation != zone.meta.generation or not standby.units:
+            self._generation = zone.meta.generation
+            self._lacks_zone = True
+            self._items = {item.key: item for item in live_items(active)}
+        if is_condition_true(zone_conditions_at(standby, zone), ConditionType.PROGRAMMED):
+            self._lacks_zone = False
+        self._items = {key: item for key, item in self._items.items() if _is_awaited(item, active, standby)}
+
+
+def _is_awaited(item: UnitRecordSet, active: MergedZoneUnit, standby: MergedZoneUnit) -> bool:
+    current = active.items.get(item.key)
+    if current is None or current.deletion_requested or _is_refused_at_both(current, active, standby):
+        return False
+    result = standby.results.get(item.key)
+    is_overtaken = result is not None and result.observed_generation > item.observed_generation
+    return not is_overtaken and not is_condition_true(conditions_at(standby, current), ConditionType.PROGRAMMED)
+
+
+def combine_results(
+    item: UnitRecordSet | None, result: UnitRecordSetStatus | None, standby: MergedZoneUnit
+) -> UnitRecordSetStatus | None:
+    """Return the active place's result, which is not Programmed until the `standby` place has the records too."""
+    if not standby.units or item is None or item.deletion_requested or result is None:
+        return result
+    copied = conditions_at(standby, item)
+    is_published = is_condition_true(result.conditions, ConditionType.PROGRAMMED)
+    if not is_published or is_condition_true(copied, ConditionType.PROGRAMMED):
+        return result
+    zone_class = standby.units[0].spec.zone.zone_class_ref.key
+    message = f"The zone is moving, and ZoneClass {zone_class} has not published the records yet."
+    waiting = condition_false(Reason.PROVIDER_CHANGE_PENDING, message)
+    if (failure := find_failure(copied)) is not None:
+        # Its own reason may be one that only the other provider declares.
+        waiting = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, f"{message} {failure.message}")
+    others = (each for each in result.conditions if each.type != ConditionType.PROGRAMMED)
+    programmed = build_condition(ConditionType.PROGRAMMED, waiting, item.observed_generation)
+    return result.model_copy(update={"conditions": (*others, programmed)})

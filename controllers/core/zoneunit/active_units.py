@@ -1,0 +1,56 @@
+"""The ZoneUnits that decide what each Zone contains."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from controllers.api.group import ZONE_UNITS
+from controllers.api.zone_unit import ZoneUnit, select_active
+from kube.informer import Change, ObjectCache, ObjectVersion
+from kube.objects import ObjectKey
+
+ZONE_INDEX: Final = "zone"
+
+
+class ActiveUnits(ObjectCache[ZoneUnit]):
+    """The ZoneUnits of each Zone's active place, so that a reader cannot take the other place for a second zone.
+
+    At a switch, all parts change before any handler runs. The additions are delivered before the removals.
+    Both caches get ZONE_INDEX, by the key of the Zone.
+    """
+
+    def __init__(self, all_units: ObjectCache[ZoneUnit]) -> None:
+        super().__init__(f"{ZONE_UNITS.plural}.{ZONE_UNITS.group}")
+        self._all_units = all_units
+        for cache in (self, all_units):
+            cache.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.ref.key,))
+        all_units.subscribe(self._observe)
+
+    def _observe(self, change: Change[ZoneUnit]) -> None:
+        old, new = change.old, change.new
+        if old is not None and new is not None and _role_of(old) == _role_of(new):
+            changes = self._put(new) if self.get(new.key) is not None else []
+        else:
+            zones = {unit.spec.zone.ref.key for unit in (old, new) if unit is not None}
+            changes = [each for zone in zones for each in self._select_again(zone)]
+        for each in changes:
+            self._notify_handlers(each)
+
+    def _select_again(self, zone: ObjectKey) -> list[Change[ZoneUnit]]:
+        active = {unit.key: unit for unit in select_active(self._all_units.by_index(ZONE_INDEX, zone))}
+        changes = [each for unit in active.values() for each in self._put(unit)]
+        for key in self.keys_by_index(ZONE_INDEX, zone):
+            if key not in active and (removal := self._store.remove(key)) is not None:
+                changes.append(removal)
+        return changes
+
+    def _put(self, unit: ZoneUnit) -> list[Change[ZoneUnit]]:
+        if self.get(unit.key) is unit:
+            return []
+        version = ObjectVersion(unit.meta.uid, unit.meta.resource_version)
+        return [self._store.put(unit.key, self._store.build_entry(unit, version))]
+
+
+def _role_of(unit: ZoneUnit) -> tuple[object, ...]:
+    zone = unit.spec.zone
+    return zone.ref.key, zone.place, zone.standby
