@@ -2,42 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable
-from typing import Annotated, TypeVar
+from collections.abc import Iterator
+from typing import Annotated
 
 import typer
 
-from cli.change import require_confirmation
+from cli.change import ask_always, run_change
 from cli.connection import run_with_client
 from cli.write_flags import WriteFlags
 from cli.zone.arguments import YesOption, ZoneArgument
 from cli.zone.secondary_command import SecondaryFlags
 from cli.zone.settings_command import format_delegation
 from kube.client import Client
-from kube.text import format_list
-from operations.move.steps import (
-    MAX_LISTED,
-    Move,
-    cancel_move,
-    check_move,
-    find_move,
-    finish_move,
-    get_moving_zone,
-    plan_cancel,
-    plan_finish,
-    plan_move,
-    start_move,
-)
-from operations.output.errors import CommandError
+from operations.change.proposal import Proposal
+from operations.move.proposals import propose_cancel, propose_finish, propose_start
+from operations.move.report import MoveReport, report_move
+from operations.output.escaping import escape_line
 from operations.read.objects import StoredZone
-from operations.read.store import format_keys
+from operations.read.reader import CachingReader, Reader
+from operations.read.store import format_keys, get_zone
 from operations.zones.lifecycle import ZoneRequest, parse_provider
-from operations.zones.parent import removal_wait_s
 from operations.zones.secondary import with_primaries
 from zonemodel.hosted_zone import validate_server_group
-from zonemodel.name import Fqdn
-
-T = TypeVar("T")
 
 
 def move_command(
@@ -56,9 +42,6 @@ def move_command(
     delete_records: Annotated[
         bool, typer.Option("--delete-records", help="Erase the records at the place that is given up.")
     ] = False,
-    force: Annotated[
-        bool, typer.Option("--force", help="Finish or cancel despite problems, unless that breaks DNSSEC.")
-    ] = False,
     yes: YesOption = False,
     *,
     source: SecondaryFlags,
@@ -66,20 +49,30 @@ def move_command(
 ) -> None:
     """Move a zone to another provider, class or server group without an interruption.
 
-    With a destination, publish the zone there too. Without options, compare both places and show the next step.
-    Exits with 1 while the new place is not ready.
+    With a destination, publish the zone there too. Without options, show the progress and the next step.
+    Exits with 1 while the new place is not ready, or the move has problems.
 
     Example: `dns-api zone move example.com --provider hosted`
     """
     has_target = bool(provider or zone_class or server_group or name_server or source.primary)
     key_text = source.read_new_key(catalog=False, dnssec=False)
-    _check_step(has_target=has_target, finish=finish, cancel=cancel, has_end_options=delete_records or force)
+    step_count = [has_target, finish, cancel].count(True)
+    if step_count > 1:
+        raise typer.BadParameter("give only one of a destination, --finish and --cancel")
+    if delete_records and not step_count:
+        raise typer.BadParameter("--delete-records requires a destination, --finish or --cancel")
     _check_destination(zone_class, server_group, name_server)
-    steps = _Steps(flags, yes)
-    zone, move = steps.run(lambda client: steps.find(client, name, must_exist=not has_target))
-    if has_target:
+    if not step_count:
+        _show_status(name, flags)
+        return
+
+    async def propose(reader: Reader) -> Proposal:
+        zone = await _find_zone(reader, name, flags)
+        if not has_target:
+            propose_end = propose_finish if finish else propose_cancel
+            return await propose_end(reader, zone, erase=delete_records, is_preview=flags.dry_run)
         request = ZoneRequest(
-            Fqdn(zone.domain),
+            zone.domain,
             zone.meta.namespace,
             zone_class=zone_class,
             provider=parse_provider(provider or ("" if zone_class else "hosted")),
@@ -87,27 +80,11 @@ def move_command(
             server_group=server_group or "",
         )
         request = with_primaries(request, source.primary or (), key_text)
-        if move is None:
-            move = steps.start(zone, request)
-        else:
-            target = f"Zone {steps.name(move.new)}"
-            typer.echo(f"warning: continuing the move to {target}; cancel it to choose another destination", err=True)
-    if move is None:
-        return
-    if finish:
-        steps.finish(move, erase=delete_records, force=force)
-    elif cancel:
-        steps.cancel(move, erase=delete_records, force=force)
-    else:
-        steps.show(move, flags.timeout_s if has_target and flags.wait else 0.0)
+        return await propose_start(reader, zone, request, erase=delete_records, is_preview=flags.dry_run)
 
-
-def _check_step(*, has_target: bool, finish: bool, cancel: bool, has_end_options: bool) -> None:
-    if [has_target, finish, cancel].count(True) > 1:
-        raise typer.BadParameter("give only one of a destination, --finish and --cancel")
-    ends_move = finish or cancel
-    if has_end_options and not ends_move:
-        raise typer.BadParameter("--delete-records and --force require --finish or --cancel")
+    plan = run_change(flags, propose, ask=None if yes else ask_always)
+    if flags.wait and not flags.dry_run:
+        _show_status(str(plan.proposal.effects[-1].zone.key), flags)
 
 
 def _check_destination(zone_class: str | None, server_group: str | None, name_servers: list[str] | None) -> None:
@@ -117,90 +94,36 @@ def _check_destination(zone_class: str | None, server_group: str | None, name_se
         raise typer.BadParameter(error, param_hint="--server-group")
 
 
-class _Steps:
-    """The steps of the command. Each prompts outside the event loop, so that Ctrl-C interrupts it."""
+async def _find_zone(reader: Reader, name: str, flags: WriteFlags) -> StoredZone:
+    zone = await get_zone(reader.client, name, reader.namespace)
+    flags.require_namespace(zone.manifest, f"zone {name}")
+    return zone
 
-    def __init__(self, flags: WriteFlags, yes: bool) -> None:
-        self._flags, self._yes, self._connection = flags, yes, flags.connect()
 
-    def run(self, step: Callable[[Client], Awaitable[T]]) -> T:
-        results: list[T] = []
+def _show_status(name: str, flags: WriteFlags) -> None:
+    connection = flags.connect()
 
-        async def call(client: Client) -> int:
-            results.append(await step(client))
-            return 0
+    async def show(client: Client) -> int:
+        reader = CachingReader(client, connection.namespace)
+        zone = await _find_zone(reader, name, flags)
+        report = await report_move(reader, zone)
+        command = f"dns-api zone move {format_keys([zone.key], connection.namespace)[0]}"
+        for line in _format_report(report, command):
+            flags.report(line)
+        is_unready = report.is_open and not report.is_ready
+        return 1 if report.problems or is_unready else 0
 
-        run_with_client(self._connection, call)
-        return results[0]
+    run_with_client(connection, show)
 
-    def name(self, zone: StoredZone) -> str:
-        return format_keys([zone.key], self._connection.namespace)[0]
 
-    def _confirm(self, lines: Iterable[str], question: str) -> bool:
-        for line in lines:
-            self._flags.report(line)
-        if not self._flags.dry_run and not self._yes:
-            require_confirmation(question)
-        return not self._flags.dry_run
-
-    async def find(self, client: Client, name: str, *, must_exist: bool) -> tuple[StoredZone, Move | None]:
-        zone = await get_moving_zone(client, name, self._connection.namespace)
-        self._flags.require_namespace(zone.manifest, f"zone {name}")
-        move = await find_move(client, zone)
-        if move is None and must_exist:
-            raise CommandError(f"zone {name} is not being moved; start with --provider, --zone-class or --server-group")
-        return zone, move
-
-    def start(self, zone: StoredZone, request: ZoneRequest) -> Move | None:
-        plan = self.run(lambda client: plan_move(client, zone, request))
-        self._flags.print_manifests(plan.manifests)
-        if not self._confirm([plan.summary, *(f"  - {each}" for each in plan.notes)], "Start the move?"):
-            return None
-        move = self.run(lambda client: start_move(client, zone, plan))
-        self._flags.report(f"created Zone {self.name(move.new)}")
-        self._flags.report(f"until the move is finished, edit the records in Zone {self.name(zone)}")
-        return move
-
-    def show(self, move: Move, timeout_s: float) -> None:
-        command, say = f"dns-api zone move {self.name(move.new)}", self._flags.report
-        if move.is_finishing:
-            say(f"The move was interrupted while the old place was retired. Continue with `{command} --finish`.")
-            raise typer.Exit(1)
-        report = self.run(lambda client: check_move(client, move, timeout_s))
-        say(report.summary)
-        if listed := [*report.errors, *report.problems]:
-            say("  - " + format_list(listed, MAX_LISTED, "\n  - "))
-        for each in report.notes:
-            say(f"warning: {each}")
-        for each in report.to_change:
-            say(f"before you finish: {each}")
-        if not report.is_ready:
-            say(f"Do not change the delegation yet. Check again with `{command}`, or add --cancel.")
-            raise typer.Exit(1)
-        for line in format_delegation(report.delegation):
-            say(line)
-        when = (
-            "To switch"
-            if report.is_in_place or report.is_delegated_automatically
-            else "Remove the old name servers at the registrar. After their TTL has passed"
-        )
-        say(f"{when}, run `{command} --finish`.")
-
-    def finish(self, move: Move, *, erase: bool, force: bool) -> None:
-        async def plan(client: Client) -> list[str]:
-            if move.is_finishing:
-                return [f"Continuing. The old records are {'erased' if move.erases_old else 'kept'}, as first chosen."]
-            return await plan_finish(client, await check_move(client, move), erase=erase, force=force)
-
-        timeout_s = self._flags.timeout_s + removal_wait_s(move.old)
-        if self._confirm(self.run(plan), f"Retire Zone {self.name(move.old)}?"):
-            self.run(lambda client: finish_move(client, move, timeout_s, erase=erase, force=force))
-            self._flags.report(f"moved {move.new.domain} to Zone {self.name(move.new)}")
-
-    def cancel(self, move: Move, *, erase: bool, force: bool) -> None:
-        deletion, lines = self.run(lambda client: plan_cancel(client, move, erase=erase, force=force))
-        if self._confirm(lines, f"Delete Zone {self.name(move.new)}?"):
-            self.run(
-                lambda client: cancel_move(client, move, deletion, self._flags.timeout_s + removal_wait_s(move.new))
-            )
-            self._flags.report(f"cancelled the move of {move.new.domain}")
+def _format_report(report: MoveReport, command: str) -> Iterator[str]:
+    yield report.summary
+    yield from (f"  - {escape_line(each)}" for each in report.problems)
+    yield from (f"warning: {escape_line(each)}" for each in report.warnings)
+    if report.delegation:
+        yield from format_delegation(report.delegation)
+        yield f"Remove the old name servers at the registrar. After their TTL has passed, run `{command} --finish`."
+    elif report.is_ready:
+        yield f"To switch, run `{command} --finish`."
+    elif report.is_open:
+        yield f"Do not change the delegation yet. Check again with `{command}`, or add --cancel."

@@ -169,6 +169,8 @@ class ProviderRegistration:
     """TCP ports of the provider's API, which the chart's NetworkPolicy opens."""
     zone_adoption_key: str | None = None
     """The field of a Zone's `spec.adoption` that holds the ID of an existing zone."""
+    zone_id_path: tuple[str, ...] = ()
+    """Where a Zone's `status.provider.data` has that ID."""
     record_adoption: Mapping[str, Any] | None = None
     """A RecordSet's `spec.adoption`, if records can be adopted without knowing their IDs."""
     records: RecordStyle = field(default_factory=RecordStyle)
@@ -179,6 +181,15 @@ class ProviderRegistration:
     def finds_zones_by_domain(self) -> bool:
         """Whether its zones already exist and need no ID, so that imported records may exist too."""
         return self.record_adoption is not None and self.zone_adoption_key is None
+
+    def adoption_of(self, provider_data: Mapping[str, Any]) -> dict[str, Any] | None:
+        """Return the `spec.adoption` for the zone in a Zone's `status.provider.data`, or None if it has no ID."""
+        if self.zone_adoption_key is None or not self.zone_id_path:
+            return None
+        value: Any = provider_data
+        for name in self.zone_id_path:
+            value = value.get(name, {})
+        return {self.zone_adoption_key: value} if value else None
 
     def enable(self, options: ProviderOptions) -> EnabledProvider:
         """Configure the provider. Raises MissingLibraryError or FlagError."""

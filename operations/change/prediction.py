@@ -71,6 +71,22 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
     return Prediction(rejections, guarded, list(PlanReport(plan, (), (), (), derived=derived).format_derived()))
 
 
+async def predict_move(reader: Reader, zone: ObjectKey, written: Sequence[Manifest]) -> Sequence[str] | None:
+    """Return the obstacles to a Zone's move once these objects are `written`, or None if the user cannot find out."""
+    from controllers.core.zoneunit.dry_run import make_plan
+    from operations.change.predict.dry_run import PARSERS, parse_state
+
+    try:
+        before = {ref: await reader.list_objects(ref) for ref in PARSERS}
+    except Forbidden:
+        return None
+    new = {"generation": 1, "creationTimestamp": format_now()}
+    stored = [each | {"metadata": new | each["metadata"]} for each in written]
+    after = {ref: [*listed, *(each for each in stored if each["kind"] == ref.kind)] for ref, listed in before.items()}
+    plan = make_plan(parse_state(before), parse_state(after), named_zones=[zone])
+    return next(each.move_obstacles for each in plan.zones if each.key == zone)
+
+
 def _select_related(stored: Sequence[Manifest], changes: Sequence[Change]) -> list[Manifest]:
     """Leave out the programmed RecordSets at other names. Their ZoneUnit items stay as they are without them."""
     zones = {each.record.zone_key for each in changes}

@@ -12,7 +12,6 @@ from typing import Any, Final
 from controllers.api.condition import Reason
 from controllers.api.group import DELETED_BY_ANNOTATION, RECORD_SETS, with_core_finalizer
 from controllers.api.include import COPY_PREFIX, overrides
-from controllers.api.meta import ProviderRef
 from controllers.api.reverse import PtrChoice
 from controllers.api.routing import ROUTING
 from controllers.api.ttl import DEFAULT_TTL_S
@@ -374,8 +373,8 @@ class ZoneEditor:
             spec = {**old.manifest["spec"], **dict.fromkeys(("ttl", *BODY_FIELDS)), **fields}
             manifest = {**old.manifest, "spec": {key: value for key, value in spec.items() if value is not None}}
             return self._change(old, replace(old, manifest=manifest))
-        zone, spec = self._zone.key, self._zone.manifest["spec"]
-        manifest = build_record_set(name, kind, fields, zone.name, self._namespace, ProviderRef(**spec["provider"]))
+        zone = self._zone.key
+        manifest = build_record_set(name, kind, fields, zone.name, self._namespace, self._zone.spec.provider)
         if zone.namespace != self._namespace:
             manifest["spec"]["zoneRef"]["namespace"] = zone.namespace
         usual, numbers = manifest["metadata"]["name"], count(2)

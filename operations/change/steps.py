@@ -148,7 +148,7 @@ class PatchZone(Step):
 
     @property
     def is_empty(self) -> bool:
-        return self.zone.spec == self.result.spec and self.until is None
+        return self.zone.spec.declared == self.result.spec.declared and self.until is None
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone)]

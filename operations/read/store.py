@@ -18,7 +18,7 @@ from controllers.api.endpoint_group import (
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
 )
-from controllers.api.group import DESCRIPTION, HOSTED_ZONES, MOVE_FINISH, MOVE_FROM, ZONE_UNITS, ZONES
+from controllers.api.group import DESCRIPTION, HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.managed_by import find_tool
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
@@ -343,8 +343,6 @@ def choose_zone(
     matches = _prefer_own([each for each in zones if _is_called(each, text)], namespace)
     if not matches:
         return None
-    if not destructive:
-        matches = [each for each in matches if each.meta.name == text or not _is_moving_in(each, matches)]
     zone = _choose(_prefer_named(matches, text), namespace)
     if others := [each.meta.name for each in matches if each is not zone]:
         _report_other_views(zone, text, others, destructive=destructive)
@@ -365,15 +363,6 @@ def _prefer_named(matches: list[StoredZone], text: str) -> list[StoredZone]:
     if len({each.meta.namespace for each in matches}) > 1:
         return matches
     return [each for each in matches if each.meta.name == text] or matches
-
-
-def _is_moving_in(zone: StoredZone, zones: Sequence[StoredZone]) -> bool:
-    """Whether a Zone is the destination of a move from one of `zones`, which is still the one to edit."""
-    source = zone.meta.annotations.get(MOVE_FROM)
-    if source is None or MOVE_FINISH in zone.meta.annotations:
-        return False
-    key = ObjectKey(zone.meta.namespace, source)
-    return any(each.key == key and MOVE_FROM not in each.meta.annotations for each in zones)
 
 
 def _parse_qualified(text: str) -> ObjectKey | None:
@@ -415,7 +404,7 @@ async def _access_hint(client: Client) -> str:
 async def infer_zone(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> StoredZone:
     """Find the only Zone with the longest domain that contains a name or address. Raises InputError."""
     zones = await infer_zones(client, text, namespace, kind)
-    return _choose([each for each in zones if not _is_moving_in(each, zones)], namespace)
+    return _choose(zones, namespace)
 
 
 async def infer_zones(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> list[StoredZone]:

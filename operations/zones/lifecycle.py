@@ -32,6 +32,7 @@ from operations.read.glue import read_zone_class
 from operations.read.identity import has_role
 from operations.read.installation import NAME_SERVER_LABEL, find_up_address
 from operations.read.manifests import Manifest
+from operations.read.moves import classes_in_use
 from operations.read.objects import StoredZone, parse_each, parse_required
 from operations.read.reader import Reader, fetch_zones
 from operations.read.setting import NAME_SERVERS, edit_spec, validate_hosted
@@ -195,7 +196,7 @@ async def _find_candidates(client: Client, request: ZoneRequest, classes: Sequen
         return _find_named_classes(request, classes)
     if request.name_servers or request.catalog:
         return []  # The user asks for a new class.
-    labels = await _namespace_labels(client, request.namespace)
+    labels = await read_namespace_labels(client, request.namespace)
     eligible = [each for each in classes if _is_eligible(each, request, labels)]
     hosted = [each for each in eligible if each.spec.provider == BINDING.provider]
     if request.provider is None and hosted != eligible and await find_up_address(client):
@@ -354,7 +355,7 @@ def _find_named_classes(request: ZoneRequest, classes: Sequence[ZoneClass]) -> l
     return matching
 
 
-async def _namespace_labels(client: Client, namespace: str) -> Mapping[str, str]:
+async def read_namespace_labels(client: Client, namespace: str) -> Mapping[str, str]:
     with suppress(Forbidden):
         return dict((await client.get(NAMESPACES, name=namespace))["metadata"].get("labels", {}))
     return {"kubernetes.io/metadata.name": namespace}
@@ -500,12 +501,22 @@ async def zones_of_class(client: Client, zone_class: Manifest) -> list[StoredZon
     """Return every Zone that uses a class. Raises Forbidden if the user cannot see all of them."""
     parsed = parse_required(parse_zone_class, zone_class)
     scope = parsed.meta.namespace if parsed.spec.allowed_zones.namespaces.from_ == "Same" else ""
-    return [each for each in await fetch_zones(client, scope) if each.class_key == parsed.key]
+    return [each for each in await fetch_zones(client, scope) if parsed.key in classes_in_use(each)]
 
 
 async def delete_dedicated_class(client: Client, zone: StoredZone) -> None:
-    """Delete the ZoneClass that was generated for a Zone, once nothing uses it, and the generated credentials."""
+    """Delete the ZoneClasses that were generated for a Zone, once nothing uses them, and the generated credentials."""
     await delete_generated_secret(client, zone)
+    await delete_unused_classes(client, zone)
+
+
+async def delete_unused_classes(client: Client, zone: StoredZone) -> None:
+    """Delete the generated classes and credentials of all places that a Zone has had, except those in use."""
+    for place in zone.spec.places:
+        await _delete_unused_class(client, replace(zone, spec=zone.spec.at(place)))
+
+
+async def _delete_unused_class(client: Client, zone: StoredZone) -> None:
     with suppress(NotFound, Forbidden):
         key = zone.class_key
         found = await client.get(ZONE_CLASSES, namespace=key.namespace, name=key.name)

@@ -15,7 +15,6 @@ from kube.client import Client
 from kube.errors import Forbidden
 from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
-from operations.output.errors import CommandError
 from operations.read.conditions import WaitState, find_condition, is_current
 from operations.read.glue import read_zone_class, retains_records
 from operations.read.location import provider_of
@@ -127,30 +126,3 @@ async def wait_for_delegation(client: Client, zone: StoredZone, timeout_s: float
         )
 
     return await wait_for(client, ZONES, [zone.manifest], check, timeout_s)
-
-
-async def hand_over_delegation(client: Client, old: StoredZone, new: StoredZone, timeout_s: float) -> None:
-    """Pass a Zone's automatic delegation to another Zone of its domain, and wait until no resolver has the old one.
-
-    Raises CommandError on timeout. The call can then be repeated.
-    """
-    if old.spec.delegation is not None:
-        wanted = dict(old.manifest["spec"]["delegation"])
-        view = wanted.pop("serverGroup", server_group_of(old))
-        if view != server_group_of(new):  # The zone changes its servers, but not its parent.
-            wanted["serverGroup"] = view
-        # The new Zone asks first, so that the manager replaces the records instead of removing them.
-        for zone, delegation in ((new, wanted), (old, None)):
-            patch = {"metadata": {"uid": zone.meta.uid}, "spec": {"delegation": delegation}}
-            await client.patch_merge(ZONES, patch, **zone.key._asdict())
-    if not has_automatic_delegation(old):
-        return
-
-    def has_expired(obj: Manifest | None) -> WaitState:
-        if obj is None:
-            return WaitState(True)
-        current = StoredZone.parse(obj)
-        return WaitState(not has_automatic_delegation(current), describe_delegation(current))
-
-    if problems := await wait_for(client, ZONES, [old.manifest], has_expired, timeout_s):
-        raise CommandError(f"resolvers may still use the previous name servers; repeat this later\n  {problems[0]}")

@@ -107,7 +107,7 @@ def move(site: Site, *options: str) -> str:
 def finish_quietly(site: Site) -> None:
     result = site.cli.run("zone", "move", DOMAIN, "--finish", "--yes")
     assert (result.code, "using the view" in result.stderr) == (0, False), result
-    assert f"moved {DOMAIN} to Zone {DOMAIN}" in result.stdout
+    assert "is finished" in result.stdout
 
 
 def served(site: Site, name: str = "www") -> list[str]:
@@ -118,18 +118,18 @@ def served(site: Site, name: str = "www") -> list[str]:
 def test_move_there_and_back_replaces_outdated_records(site: Site, tmp_path: Path) -> None:
     before = site.on_server
     assert f"ns2.{DOMAIN}." in move(site, "--provider", "hosted")
-    assert "same answers" in move(site)
+    assert "is ready" in move(site)
     site.cli.ok("record", "add", f"during.{DOMAIN}", "A", "192.0.2.4")
     assert (f"during.{DOMAIN}", "A") in {each[:2] for each in site.on_server}
     site.cli.ok("record", "delete", f"during.{DOMAIN}", "A")
     finish_quietly(site)
-    assert (site.on_server, served(site), site.names("zones")) == (before, ["192.0.2.1"], [f"{DOMAIN}-hosted"])
+    assert (site.on_server, served(site), site.names("zones")) == (before, ["192.0.2.1"], [DOMAIN])
 
     site.cli.ok("record", "set", f"www.{DOMAIN}", "A", "192.0.2.9")
     site.cli.ok("record", "set", DOMAIN, "MX", "--disable")
     (key := tmp_path / "key").write_text(f'key "{KEY_NAME}" {{ algorithm hmac-sha256; secret "{SECRET}"; }};')
     server = ("--provider", "rfc2136", "--primary", f"127.0.0.1:{site.primary.port}", "--tsig-keys", str(key))
-    assert "same answers" in move(site, *server)
+    assert "is ready" in move(site, *server)
     move(site, "--cancel")
     assert f"has {DOMAIN} MX; delete them there" in move(site, "--zone-class", "bind")
     finish_quietly(site)
@@ -145,9 +145,8 @@ def test_move_does_not_finish_while_the_places_differ_and_can_be_cancelled(site:
     move(site, "--provider", "hosted")
     site.primary.set_records(DOMAIN, f"manual.{DOMAIN}", "A", 5, "192.0.2.5")
     assert f"has manual.{DOMAIN} A; import" in site.cli.fails("zone", "move", DOMAIN, "--finish", "--yes")
-    site.primary.set_records(DOMAIN, f"www.{DOMAIN}", "A", 5, "192.0.2.66")
     result = site.cli.run("zone", "move", DOMAIN)
-    assert (result.code, "192.0.2.66" in result.stdout, "registrar" in result.stdout) == (1, True, False)
+    assert (result.code, "manual" in result.stdout, "registrar" in result.stdout) == (1, True, False)
 
     before = site.on_server
     move(site, "--cancel")
@@ -156,19 +155,21 @@ def test_move_does_not_finish_while_the_places_differ_and_can_be_cancelled(site:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("step", "erase"), [("_stop_old_zone", False), ("_delete_originals", True), ("_find_orphans", False)]
-)
-def test_move_resumes_after_a_kill(site: Site, step: str, erase: bool) -> None:
+@pytest.mark.parametrize("erase", [False, True])
+def test_move_resumes_after_a_kill(site: Site, erase: bool) -> None:
     before = site.on_server
-    move(site, "--name-server", f"ns7.{DOMAIN}=192.0.2.53")
-    with patch(f"operations.move.steps.{step}", side_effect=CommandError("killed")):
-        options = ["--delete-records"] if erase else []
-        assert "killed" in site.cli.fails("zone", "move", DOMAIN, "--finish", "--yes", *options)
+    destination = ("--name-server", f"ns7.{DOMAIN}=192.0.2.53")
+    with patch("operations.move.steps.DeclareMove.write", side_effect=CommandError("killed")):
+        assert "killed" in site.cli.fails("zone", "move", DOMAIN, *destination, "--yes")
+    move(site, *destination, "--no-wait")
+    move(site, *destination)
+    assert site.names("zoneclasses") == ["bind", f"{DOMAIN}-hosted"]
+    finish = ["--finish", "--delete-records"] if erase else ["--finish"]
+    move(site, *finish, "--no-wait")
     site.up.kill()
     site.up.start()
-    assert "being retired" in site.cli.fails("zone", "move", DOMAIN, "--cancel", "--yes")
-    move(site, "--finish")
+    move(site, *finish)
+    assert "cannot be cancelled" in site.cli.fails("zone", "move", DOMAIN, "--cancel", "--yes")
     site.cli.ok("record", "add", f"www.{DOMAIN}", "A", "192.0.2.3")
     assert (sorted(served(site)), len(site.names("recordsets"))) == (["192.0.2.1", "192.0.2.3"], 5)
     assert site.on_server == {each for each in before if not erase or each[1] == "NS" or each[0].startswith("ns1.")}
@@ -196,7 +197,8 @@ def test_records_cannot_be_kept_unless_the_provider_declares_it(site: Site) -> N
 
     system.run(withdraw())
     assert "zoneUnit.keepRecords" in site.cli.fails("zone", "delete", DOMAIN, "--keep-records", "--yes")
-    move(site, "--provider", "hosted")
+    assert "cannot keep" in site.cli.fails("zone", "move", DOMAIN, "--provider", "hosted", "--yes")
+    move(site, "--provider", "hosted", "--delete-records")
     assert "zoneUnit.keepRecords" in site.cli.fails("zone", "move", DOMAIN, "--finish", "--yes")
 
 
@@ -224,15 +226,12 @@ def test_move_to_a_server_group_takes_sources_and_tenants_along(products: Produc
         poll_until(lambda: bool(up.dns.query(f"app.{DOMAIN}", "A").answer), "the source's record")
         cli.ok("key", "create", "dhcp", "--zone", DOMAIN, "--name", "pc")
 
-        plan = cli.ok("zone", "move", DOMAIN, "--server-group", "lan", "--yes")
-        assert ("namespace shop must add" in plan, "update key default/dhcp" in plan) == (True, True)
-        assert "namespace shop" in cli.fails("zone", "move", DOMAIN, "--finish", "--yes")
-        result = cli.run("zone", "move", DOMAIN, "--finish", "--force", "--yes")
-        assert (result.code, "stays in RecordSet default/off2" in result.stderr) == (0, True), result
-        poll_until(lambda: "included" not in cli.ok("record", "list").lower(), "the last copy to go")
+        records = cli.ok("get", "recordsets", "-A", "-o", "name")
+        cli.ok("zone", "move", DOMAIN, "--server-group", "lan", "--yes")
+        cli.ok("zone", "move", DOMAIN, "--finish", "--yes")
         assert all(inside.query(f"{name}.{DOMAIN}", "A").answer for name in ("app", "cart"))
         assert not up.dns.query(f"cart.{DOMAIN}", "A").answer
-        assert f"cart.{DOMAIN}" in cli.ok("zone", "undelete", "zone", "--dry-run")
+        assert cli.ok("get", "recordsets", "-A", "-o", "name") == records
 
 
 @pytest.mark.slow

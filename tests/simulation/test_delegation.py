@@ -315,7 +315,7 @@ def test_commands_create_move_undelete_and_delete_a_delegated_zone() -> None:
             "zone", "move", domain, "--server-group", INTERNAL_GROUP, "--name-server", server, "--yes", "-n", PLATFORM
         )
         started_at = cluster.world.now
-        run("zone", "move", domain, "--finish", "--force", "--yes")
+        run("zone", "move", domain, "--finish", "--yes")
         assert cluster.world.now - started_at > 300  # The highest TTL that the records have had.
         assert served == only(f"ns1.{domain}.") | only(f"ns2.{domain}.")
         assert generated(cluster, parent).keys() == {(LABEL, "NS"), (f"ns2.{LABEL}", "A")}

@@ -301,12 +301,11 @@ class _Step:
         memory, informers = self.memory, self.informers
         same_domain = informers.zone_units.by_index(DOMAIN_INDEX, self.zone.spec.domain_name)
         zones = (zone for _, zone in informers.zones.items())
-        problems = list(obstacles.find_record_obstacles(memory.active, copies))
-        problems += obstacles.find_lost_name_servers(self.inputs, destination, memory.active, zones)
+        problems = list(
+            obstacles.find_content_obstacles(self.inputs, destination, memory.active, copies, zones, same_domain)
+        )
         if is_in_place:
             return problems
-        problems += obstacles.find_occupants(destination, same_domain)
-        problems += obstacles.find_conflicts(memory.active)
         problems += find_failures(self.zone, memory.active, memory.standby)
         family, child = self._read_family()
         if child is not None and name_servers_of(destination.units):

@@ -80,6 +80,22 @@ def _find_provider_obstacle(current: ZoneInputs, destination: ZoneInputs, move: 
     return None
 
 
+def find_content_obstacles(
+    current: ZoneInputs,
+    destination: ZoneInputs,
+    active: MergedZoneUnit,
+    copies: Copies,
+    zones: Iterable[Zone],
+    same_domain: Iterable[ZoneUnit],
+) -> Iterator[str]:
+    """Yield all that can be known against a move before it starts, if `find_zone_obstacle` has found nothing."""
+    yield from find_record_obstacles(active, copies)
+    yield from find_lost_name_servers(current, destination, active, zones)
+    if destination.units or not is_same_servers(current, destination):
+        yield from find_occupants(destination, same_domain)
+        yield from find_conflicts(active)
+
+
 def find_record_obstacles(active: MergedZoneUnit, copies: Copies) -> Iterator[str]:
     """Yield the record sets whose answers would change at another provider."""
     for key, copy in sorted(copies.items()):

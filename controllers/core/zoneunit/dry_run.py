@@ -37,6 +37,7 @@ from controllers.api.zone_class import ZoneClass, ZoneClassStatus
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus, select_active
 from controllers.core.declaration.authority import ZoneDirectory, admission_order, domain_keys, overlap_keys
 from controllers.core.declaration.hostname import guess_endpoint_namespaces
+from controllers.core.move.preview import preview_move
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.providercontract.conversion import describe_conversion, plan_conversion
@@ -262,6 +263,7 @@ class ZoneDiff:
         guard_result: The condition that the change guard would report if it blocks the change.
         confirmation: The hash that confirms a blocked change.
         parts: The ZoneUnit specs after the change, or None if they stay as they are.
+        move_obstacles: Why the Zone's pending move would be refused, if the caller asked about the Zone.
     """
 
     key: ObjectKey
@@ -275,6 +277,7 @@ class ZoneDiff:
     confirmation: str | None = None
     withdrawals: tuple[WithdrawalPlan, ...] = ()
     parts: Mapping[int, ZoneUnitSpec] | None = field(default=None, compare=False, repr=False)
+    move_obstacles: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -311,6 +314,7 @@ def make_plan(
     accepted = {key: _assume_accepted(after.zone_classes[key]) for key in assumed}
     old, new = _IndexedState(before), _IndexedState(replace(after, zone_classes={**after.zone_classes, **accepted}))
     requested = _RequestedClaims(frozenset(named), frozenset(named_withdrawals))
+    named_zones = frozenset(named_zones)
     selected = {
         *named_zones,
         *(zone_key_of(after.record_sets[key]) for key in requested.record_sets),
@@ -322,6 +326,7 @@ def make_plan(
         if key in selected or old.cache_key(key) != new.cache_key(key)
     )
     zones = tuple(item for item in plans if item.key in selected or _should_report_zone(item))
+    zones = tuple(new.with_move_obstacles(item) if item.key in named_zones else item for item in zones)
     return DryRunPlan(zones, tuple(new.assumption(key) for key in sorted(assumed)))
 
 
@@ -378,6 +383,7 @@ class _IndexedState:
     def __init__(self, state: ClusterState) -> None:
         self._state = state
         self._contracts = ContractCache()
+        self._places = PlaceReader(state.zone_classes.get, state.providers.get, self._contracts)
         self._claims: dict[ObjectKey, list[RecordSet]] = defaultdict(list)
         self._units: dict[ObjectKey, list[ZoneUnit]] = defaultdict(list)
         self._withdrawals: dict[ObjectKey, list[RecordWithdrawal]] = defaultdict(list)
@@ -440,6 +446,11 @@ class _IndexedState:
             inputs.authority,
         )
 
+    def with_move_obstacles(self, diff: ZoneDiff) -> ZoneDiff:
+        zones, same_domain = self._state.zones.values(), self._units_at[diff.domain_name].values()
+        found = preview_move(self.inputs(diff.key), diff.parts, self._places, zones, same_domain)
+        return replace(diff, move_obstacles=tuple(found))
+
     def assumption(self, key: ObjectKey) -> Assumption:
         spec = self._state.zone_classes[key].spec
         provider = self._state.providers.get(ObjectKey("", spec.provider.name))
@@ -481,8 +492,7 @@ class _IndexedState:
             included_zone=self._directory.included_zone(zone),
             endpoint_namespaces=guess_endpoint_namespaces(claims),
         )
-        places = PlaceReader(state.zone_classes.get, state.providers.get, self._contracts)
-        return places.with_standby(inputs, self._all_units.get(key, ()))
+        return self._places.with_standby(inputs, self._all_units.get(key, ()))
 
 
 def _is_new_or_changed(zone_class: ZoneClass, before: ZoneClass | None) -> bool:
@@ -637,7 +647,7 @@ def _without_defaults(item: Mapping[str, Any]) -> dict[str, Any]:
 def _claim_changes(old: Zone | None, new: Zone | None) -> Iterator[FieldChange]:
     if new is None:
         return
-    yield from diff_fields(old.spec.dump() if old else {}, new.spec.dump())
+    yield from diff_fields(old.spec.declared.dump() if old else {}, new.spec.declared.dump())
     yield from _metadata_changes(old.meta if old else None, new.meta)
 
 

@@ -54,6 +54,7 @@ CLOUDFLARE: Final = ProviderRegistration(
     permissions=allow(SECRETS, ("get",)),
     egress_ports=(443,),
     zone_adoption_key="zoneID",
+    zone_id_path=("zone", "id"),
     records=RECORD_STYLE,
     flags=(
         ProviderFlag("api_url", "", "Override the base URL of the Cloudflare API."),

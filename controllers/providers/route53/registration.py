@@ -83,6 +83,7 @@ ROUTE53: Final = ProviderRegistration(
     identity=IdentityKind(ROUTE53_IDENTITIES, IDENTITY_REASONS),
     egress_ports=(443,),
     zone_adoption_key="hostedZoneId",
+    zone_id_path=("hostedZoneID",),
     record_adoption={"enabled": True},
     records=RECORD_STYLE,
     flags=(

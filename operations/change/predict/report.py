@@ -125,7 +125,7 @@ class PlanReport:
         found = Counter({"rejected": len(self.rejections)})
         for zone in self.plan.zones:
             parts: list[ZoneDiff | RecordSetDiff] = [zone, *zone.record_sets]
-            found.update(_acceptance_label(each.result) or each.action.value for each in parts)
+            found.update(_state_of(each) or each.action.value for each in parts)
             found.update(
                 "rejected" if not each.acceptance.accepted else withdrawal_effect(each).value
                 for each in zone.withdrawals
@@ -212,6 +212,12 @@ def _effect(admitted: AdmittedManifest) -> PlanAction:
     return PlanAction.CREATE if admitted.created else PlanAction.CHANGE if admitted.changes else PlanAction.NONE
 
 
+def _state_of(plan: ZoneDiff | RecordSetDiff) -> str:
+    if isinstance(plan, ZoneDiff) and plan.move_obstacles:
+        return "rejected"
+    return _acceptance_label(plan.result)
+
+
 def _acceptance_label(result: ConditionResult | None) -> str:
     if result is None or result.accepted:
         return ""
@@ -221,6 +227,7 @@ def _acceptance_label(result: ConditionResult | None) -> str:
 def _zone_lines(zone: ZoneDiff, rejected: Sequence[DocumentError], glue: Mapping[ObjectKey, Record]) -> Iterator[str]:
     yield f"{_symbol(zone)} Zone {zone.key} ({zone.domain_name or 'not found'})"
     yield from _condition_lines(zone.result, "    ")
+    yield from (f"    move refused: {each}" for each in zone.move_obstacles)
     if zone.guard_result is not None:
         yield f"    blocked: {zone.guard_result.message}"
     yield from _change_lines(zone.changes, zone.action, "    ")
@@ -255,7 +262,7 @@ def _record_lines(record_set: RecordSetDiff) -> Iterator[str]:
 
 
 def _symbol(plan: ZoneDiff | RecordSetDiff) -> str:
-    state = _acceptance_label(plan.result)
+    state = _state_of(plan)
     return {"": SYMBOLS[plan.action], "rejected": REJECTED_SYMBOL, "pending": PENDING_SYMBOL}[state]
 
 
@@ -322,6 +329,7 @@ def _zone_to_json(zone: ZoneDiff, glue: Mapping[ObjectKey, Record]) -> dict[str,
         "effect": zone.action.value,
         "accepted": _condition_to_json(zone.result),
         "blocked": _block_to_json(zone),
+        **({"moveRefused": list(zone.move_obstacles)} if zone.move_obstacles else {}),
         "changes": _changes_to_json(zone.changes),
         "recordSets": [_record_to_json(each, glue.get(each.key)) for each in zone.record_sets],
         "withdrawals": [withdrawal_to_json(each) for each in zone.withdrawals],
