@@ -74,6 +74,13 @@ class UnitZone(Model):
             "to this zone. Set until the move is complete."
         ),
     ] = None
+    replaces: Annotated[
+        tuple[FullRef, ...] | None,
+        Field(
+            description="Zones whose domain this zone has taken over, or waits to. It becomes the parent of their children.",
+            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+        ),
+    ] = None
     secondary: Annotated[Secondary | None, Field(description="Source of a secondary zone.")] = None
     catalog: Annotated[bool | None, Field(description="Whether this is the catalog zone of its ZoneClass.")] = None
     frozen: Annotated[

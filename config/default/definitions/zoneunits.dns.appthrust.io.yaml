@@ -145,6 +145,22 @@ spec:
                       name:
                         type: string
                         description: Name of the object.
+                  replaces:
+                    type: array
+                    description: Zones whose domain this zone has taken over, or waits to. It becomes the parent of their
+                      children.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: A reference to an object by namespace and name.
+                      required: *id001
+                      properties:
+                        namespace:
+                          type: string
+                          description: Namespace of the object.
+                        name:
+                          type: string
+                          description: Name of the object.
                   secondary:
                     type: object
                     description: Source of a secondary zone.

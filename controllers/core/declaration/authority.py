@@ -8,7 +8,7 @@ can displace a holder. See docs/concepts/multi-tenancy.md.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from controllers.api.condition import (
@@ -32,6 +32,8 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.declaration.grant import evaluate_grants, evaluate_zone_grant, is_granted_to_anyone
 from controllers.core.declaration.name_servers import name_server_names
 from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.hosted_zone import GROUP as HOSTED
+from zonemodel.hostname import hostnames_of
 from zonemodel.name import APEX, ancestors, is_at_or_below
 from zonemodel.records import RecordType
 
@@ -42,7 +44,8 @@ _STALLED: Final = frozenset({Reason.RECONCILE_ERROR, Reason.PROVIDER_CONVERSION_
 class AuthorityResult:
     """Whether a Zone may claim its domain, given the Zones that overlap it.
 
-    `parent_refs` and `moved_from` are stored in the ZoneUnit.
+    `parent_refs`, `moved_from` and `replaces` are stored in the ZoneUnit.
+    `inherited_names` has the tenants of each name in a Zone that this one is about to replace.
     `children` maps the relative name of each direct child zone to its namespace. `earlier_children` are those of other
     namespaces that never accepted this Zone's namespace as their parent, because they existed first.
     """
@@ -52,6 +55,26 @@ class AuthorityResult:
     children: Mapping[str, str] = field(default_factory=dict)
     moved_from: FullRef | None = None
     earlier_children: frozenset[str] = frozenset()
+    replaces: tuple[FullRef, ...] = ()
+    inherited_names: Mapping[str, set[str]] = field(default_factory=dict)
+
+    def check_inherited(self, item: UnitRecordSet, zone: Zone) -> ConditionResult:
+        """Keep a tenant from getting a name by being the first to ask the Zone that replaces another."""
+        if not self.inherited_names or item.tenant == zone.meta.namespace:
+            return ACCEPTED
+        # Someone may hold a name beside another's hostname, such as its ACME challenge.
+        if item.tenant in self.inherited_names.get(f"{item.name} {item.type}", ()):
+            return ACCEPTED
+        for name in _claimed_names(item):
+            tenants = self.inherited_names.get(name)
+            if tenants and item.tenant not in tenants:
+                message = f"{name} belongs to namespace {min(tenants)} in the Zone that this one replaces."
+                return condition_false(Reason.RECORD_SET_CONFLICT, f"{message} Use another name, or ask its owner.")
+        return ACCEPTED
+
+
+def _claimed_names(item: UnitRecordSet) -> tuple[str, ...]:
+    return f"{item.name} {item.type}", *hostnames_of(item.name, item.type)
 
 
 def domain_keys(domain: str) -> list[str]:
@@ -85,7 +108,32 @@ class ZoneDirectory:
         denials = self._missing_consent(zone, refs) if unit is not None else self._admission_errors(zone, refs)
         children, moved_from = self._children(domain), self._moved_from(zone)
         earlier = frozenset(name for name in children if not self._is_parent_of(zone, moved_from, f"{name}.{domain}"))
-        return AuthorityResult(next(denials, ACCEPTED), refs, children, moved_from, earlier)
+        result = AuthorityResult(next(denials, ACCEPTED), refs, children, moved_from, earlier)
+        return self._with_predecessor(result, zone, unit)
+
+    def _with_predecessor(self, result: AuthorityResult, zone: Zone, unit: ZoneUnit | None) -> AuthorityResult:
+        """Add what a Zone inherits from the one that its name servers served when it was admitted."""
+        replaces = (unit.spec.zone.replaces or ()) if unit is not None else self._find_replaced(zone)
+        if not replaces:
+            return result
+        names: dict[str, set[str]] = {}
+        predecessor = self._units(zone.spec.domain_name).get(replaces[0].key)
+        # A Zone that gets its old name back is the successor, although its name is listed.
+        is_successor = predecessor and unit and predecessor.meta.creation_timestamp > unit.meta.creation_timestamp
+        for item in self._items(predecessor) if predecessor is not None and not is_successor else ():
+            for name in _claimed_names(item):
+                names.setdefault(name, set()).add(item.tenant)
+        return replace(result, replaces=replaces, inherited_names=names)
+
+    def _find_replaced(self, zone: Zone) -> tuple[FullRef, ...]:
+        """Return the hosted Zone that has a new Zone's domain and servers, followed by those that it replaced."""
+        zone_class = self.zone_class(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
+        if zone_class is None or zone.spec.provider.name != HOSTED:
+            return ()
+        for holder in self._holders(zone.spec.domain_name):
+            if holder.spec.zone.find_class_mismatch(zone_class) is None:
+                return tuple(dict.fromkeys((holder.spec.zone.ref, *(holder.spec.zone.replaces or ()))))
+        return ()
 
     def is_denied(self, zone: Zone) -> bool:
         """Return whether a Zone cannot acquire its domain, even if its status does not report that yet."""
@@ -262,11 +310,15 @@ class ZoneDirectory:
         return tuple({ref.key: ref for ref in refs}.values())
 
     def _parents(self, domain: str, refs: Sequence[FullRef]) -> list[ZoneUnit]:
-        """Return the nearest recorded ancestors that still exist."""
+        """Return the nearest recorded ancestors that still exist, or the Zones that have replaced them."""
         for ancestor in ancestors(domain):
             units = self._units(ancestor)
             if matches := [units[ref.key] for ref in refs if ref.key in units]:
                 return matches
+            if successors := [
+                each for each in units.values() if not set(refs).isdisjoint(each.spec.zone.replaces or ())
+            ]:
+                return successors
         return []
 
     def _children(self, domain: str) -> dict[str, str]:

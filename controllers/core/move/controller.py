@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Any, Final
 
-from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.condition import ConditionResult
 from controllers.api.group import KEEP_RECORDS, ZONES
 from controllers.api.meta import FullRef
 from controllers.api.move import Move, MovePhase, MoveStatus, MoveStep, StandbyStatus
@@ -16,7 +16,15 @@ from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, find_missing_part
 from controllers.core.delegation.family import Child, Family, Lookups, current_data, read_family
 from controllers.core.delegation.hold import Hold
 from controllers.core.move import obstacles
-from controllers.core.move.copies import Copies, Translator, evaluate_place, plan_items, plan_parts, with_zone_fields
+from controllers.core.move.copies import (
+    Copies,
+    Translator,
+    evaluate_place,
+    plan_items,
+    plan_parts,
+    with_zone_fields,
+    without_contested,
+)
 from controllers.core.move.parents import (
     find_manual_delegations,
     find_missing_glue,
@@ -63,7 +71,6 @@ _MESSAGES: Final[Mapping[MovePhase, str]] = {
     MovePhase.FINISHED: "",
     MovePhase.CANCELLED: "",
 }
-_HELD_BY_CONFLICT: Final = condition_false(Reason.PROVIDER_CONFLICT, "The active place has other records there.")
 
 
 @dataclass(frozen=True, slots=True)
@@ -425,11 +432,9 @@ class _Step:
         if isinstance(empty, ConditionResult):
             first = place.units[0].spec
             empty = with_zone_fields(ZoneUnitSpec(provider=first.provider, zone=first.zone), standby=True)
-        # A RecordSet that lost to a foreign record must not get the name at the other place.
-        refused = [
-            each.key for each in live_items(self.memory.active) if obstacles.is_in_conflict(self.memory.active, each)
-        ]
-        allowed = {**copies, **{key: _HELD_BY_CONFLICT for key in refused if key in copies}}
+        # At the switch, every item must come along, because it records who owns its name.
+        is_switching = self._phase is MovePhase.SWITCHING
+        allowed = copies if is_switching else without_contested(copies, self.memory.active, stored)
         items = plan_items(allowed, stored, adoption, replaces_atomically=place.has_atomic_replacement)
         return plan_parts(empty, items, stored, supports_parts=place.supports_parts or len(place.units) > 1)
 

@@ -18,6 +18,7 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, with_deletion
 from controllers.core.declaration.payload_rule import convert_record_set, resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_at_place, in_terms_of
 from controllers.core.declaration.zone_rule import evaluate_and_convert_payload, validate_references
+from controllers.core.move.progress import is_in_conflict
 from controllers.core.zoneunit.cache import CacheKey, ClaimResult, place_revision
 from controllers.core.zoneunit.compose import build_empty_part
 from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
@@ -29,6 +30,7 @@ from controllers.core.zoneunit.parts import (
     with_minimum_ttl,
 )
 from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.records import RecordBodies
 
 Copies = Mapping[ObjectKey, ClaimResult]
@@ -100,6 +102,27 @@ def _copy(claim: RecordSet, tenant: str, place: ZoneInputs) -> ClaimResult:
     if isinstance(converted, ConditionResult):
         return converted
     return with_minimum_ttl(build_item(claim, converted.payloads, tenant), minimum_ttl_s(place.zone_class))
+
+
+def without_contested(copies: Copies, active: MergedZoneUnit, stored: MergedZoneUnit) -> Copies:
+    """Leave out the new names that the active provider has not given to their RecordSet.
+
+    Only it knows its foreign records. A RecordSet that loses to one must not get the name at the other place.
+    """
+
+    def is_contested(key: ObjectKey) -> bool:
+        if key in stored.items:
+            return False
+        # A first copy that lacked a published name would deny it, so an earlier generation's result is enough.
+        return key not in active.results or is_in_conflict(active, active.items[key])
+
+    # A hosted zone has no foreign records.
+    if not active.units or active.units[0].spec.provider.name == HOSTED:
+        return copies
+    contested = {active.items[key].name for key in copies if is_contested(key)}
+    # What a contested RecordSet replaces stays until it is decided.
+    replaced = {key: item for key, item in stored.items.items() if item.name in contested and key in active.items}
+    return replaced | {key: copy for key, copy in copies.items() if not is_contested(key)}
 
 
 def plan_items(

@@ -6,14 +6,14 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
-from controllers.api.condition import ConditionResult, Reason
+from controllers.api.condition import ConditionResult
 from controllers.api.move import Move
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone, ZoneStatus
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, find_missing_part
+from controllers.api.zone_unit import ZoneUnit, find_missing_part
 from controllers.core.declaration.name_servers import name_server_names
 from controllers.core.move.copies import Copies, evaluate_place
-from controllers.core.move.progress import conditions_at, find_failure
+from controllers.core.move.progress import is_in_conflict
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.field import MAX_NAME_CHARS, format_errors
 from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
@@ -112,11 +112,6 @@ def find_conflicts(active: MergedZoneUnit) -> Iterator[str]:
                 f"{item.title} ({item.type} at {item.name}) would replace records that dns-api does not manage. "
                 "Import or adopt them, or delete the RecordSet."
             )
-
-
-def is_in_conflict(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
-    failure = find_failure(conditions_at(active, item))
-    return failure is not None and failure.reason == Reason.PROVIDER_CONFLICT
 
 
 def find_occupants(destination: ZoneInputs, same_domain: Iterable[ZoneUnit]) -> Iterator[str]:

@@ -44,6 +44,11 @@ def zone_conditions_at(place: MergedZoneUnit, zone: Zone) -> list[Condition]:
     return [each for each in conditions if each.observed_generation == zone.meta.generation]
 
 
+def is_in_conflict(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
+    failure = find_failure(conditions_at(active, item))
+    return failure is not None and failure.reason == Reason.PROVIDER_CONFLICT
+
+
 def live_items(place: MergedZoneUnit) -> Iterator[UnitRecordSet]:
     return (item for item in place.items.values() if not item.deletion_requested)
 

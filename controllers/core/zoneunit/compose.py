@@ -58,8 +58,8 @@ from controllers.core.zoneunit.guard import (
     find_changes,
 )
 from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
-from controllers.core.zoneunit.move import hold_for_replacement_zone, is_ready_to_switch
 from controllers.core.zoneunit.parts import WITHDRAWAL_BYTES, MergedZoneUnit, assign_parts, item_matches_claim
+from controllers.core.zoneunit.rename import hold_for_replacement_zone, is_ready_to_switch
 from controllers.core.zoneunit.replacement import (
     AWAITING_DISPLACED,
     hold_for_included_records,
@@ -645,6 +645,8 @@ class _ZoneComposer:
             evaluated = self.cache.evaluate(claim, self.zone, self.draft.inputs)
             if isinstance(evaluated, ConditionResult):
                 self.draft.results[claim.key] = evaluated
+            elif not (taken := self.draft.inputs.authority.check_inherited(evaluated, self.zone)).accepted:
+                self.draft.results[claim.key] = taken
             elif not (waiting := check_undeletion(claim, self.zone)).accepted:
                 self.draft.results[claim.key] = waiting
             else:
@@ -765,6 +767,7 @@ def build_empty_part(zone: Zone, inputs: ZoneInputs, payloads: Converted) -> Zon
         adoption=payloads.payloads.get("adoption"),
         parent_refs=inputs.authority.parent_refs or None,
         deletion_protection=inputs.has_deletion_protection or None,
+        replaces=inputs.authority.replaces or None,
         moved_from=inputs.authority.moved_from,
         secondary=zone.spec.secondary,
         place=inputs.place or None,

@@ -73,7 +73,6 @@ from controllers.core.zoneunit.inputs import (
     gather,
     zone_key_of,
 )
-from controllers.core.zoneunit.move import find_replacement_zone
 from controllers.core.zoneunit.pacing import SHARE_OBJECTS, StatusShares, postpone_excess
 from controllers.core.zoneunit.projection import (
     ProjectedStatus,
@@ -84,6 +83,7 @@ from controllers.core.zoneunit.projection import (
     with_move,
     with_reporter,
 )
+from controllers.core.zoneunit.rename import find_replacement_zone
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
 from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter, find_plain_edits
 from controllers.runtime import metrics
