@@ -109,6 +109,7 @@ def build_update_gateway(
         zones=core.zones,
         record_sets=core.record_sets,
         zone_units=core.zone_units,
+        all_units=core.all_units,
         namespaces=core.namespaces,
         evaluate_grant=evaluate_grants,
         has_grant=has_grant,

@@ -12,7 +12,7 @@ INCLUDE_MANAGER: Final = "dns-api-include"
 INCLUDED_FROM_ANNOTATION: Final = f"{GROUP}/included-from"
 """The annotation of a copy that names the included Zone."""
 FOLLOWS_ANNOTATION: Final = f"{GROUP}/follows"
-"""The annotation of an including Zone that records where the included Zone was served, as `NAME/PROVIDER/GROUP`."""
+"""The annotation of an including Zone that records where the included Zone was served: `NAME/PROVIDER/GROUP/UID`."""
 COPY_PREFIX: Final = "included-"
 """The start of a copy's object name."""
 

@@ -15,6 +15,8 @@ from zonemodel.records import RecordType
 
 _PORTABLE_OPTIONS: Final = frozenset({"proxied", "ttl", "comment", "tags"})
 """Options of one provider without which the records mean the same at another, apart from the provider's proxy."""
+PORTABLE_TTLS_S: Final = range(60, 86400 + 1)
+"""The TTLs that every built-in provider accepts."""
 
 
 def translate_spec(spec: RecordSetSpec, provider: ProviderRef) -> RecordSetSpec | None:
@@ -45,6 +47,30 @@ def translate_exactly(spec: RecordSetSpec, provider: ProviderRef) -> RecordSetSp
     """Like `translate_spec`, but refuse to drop a proxy. In public, that would disclose the addresses behind it."""
     loses_proxy = spec.provider != provider and (spec.options or {}).get("proxied")
     return None if loses_proxy else translate_spec(spec, provider)
+
+
+def restate(desired: RecordSetSpec, existing: RecordSetSpec) -> RecordSetSpec | None:
+    """Return `desired` as an edit of a RecordSet that may name another of its zone's providers, which is immutable.
+
+    Return None if that provider cannot express it, so that the RecordSet must be replaced.
+    """
+    if desired.provider == existing.provider:
+        return desired
+    records = desired.model_copy(update={"adoption": None})
+    if translate_exactly(existing, desired.provider) == records:
+        return existing
+    # Admission applies the rules of the provider that the RecordSet names.
+    if desired.ttl != existing.ttl and (desired.ttl or 0) not in PORTABLE_TTLS_S:
+        return None
+    restated = translate_exactly(desired, existing.provider)
+    if restated is None or translate_exactly(restated, desired.provider) != records:
+        return None
+    return restated.model_copy(update={"adoption": existing.adoption})
+
+
+def depends_on_provider(options: Mapping[str, Any] | None) -> bool:
+    """Return whether generated records have a setting that only their author may drop, because it can hide addresses."""
+    return options is not None and bool(options.get("proxied") or options.get("providerSpecific"))
 
 
 def _supports_routing(provider: ProviderRef, routing: Mapping[str, Any]) -> bool:

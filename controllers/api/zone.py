@@ -432,6 +432,15 @@ def pending_move(zone: Zone) -> Move | None:
     return remaining[0] if remaining else None
 
 
+def other_place(zone: Zone) -> Place | None:
+    """Return the place that has a copy of a moving zone, or is about to get one."""
+    status, pending = zone.status.move, pending_move(zone)
+    if status is None or status.standby is None:
+        return pending if pending is not None and pending.step is not MoveStep.CANCEL else None
+    has_switched = status.standby.place <= status.place
+    return zone.spec.places[count_switched(zone.spec, zone.status) - 1] if has_switched else pending
+
+
 def place_key_of(zone: Zone) -> ObjectKey:
     """Return the key of the first ZoneUnit, and of any HostedZone, at a Zone's active place."""
     place = zone.status.move.place if zone.status.move is not None else 0

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
+from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.derived import TENANT_LABEL, Derivation, derivation_of, source_of, tenant_of
 from controllers.api.group import API_VERSION, RECORD_SETS
 from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.translation import restate
 from controllers.generated.writes import REJECTION_ERRORS, write_generated
 from controllers.runtime.writes import delete_unchanged, run_concurrently
 from kube.client import Client
@@ -49,14 +51,22 @@ class DerivedRecord:
     def key(self) -> ObjectKey:
         return ObjectKey(self.zone.namespace if self.derivation.is_stored_with_zone else self.tenant, self.name)
 
-    def can_update(self, existing: RecordSet) -> bool:
-        """Return whether a RecordSet with the same name and type can be edited into this record.
+    def as_edit_of(self, existing: RecordSet) -> DerivedRecord | None:
+        """Return this record as an edit of a RecordSet with the same name and type, or None if it needs a new one.
 
         Only a new RecordSet is checked against the records of other tenants, so one must never change its tenant.
         """
         if existing.spec.zone_ref.resolve_key(existing.meta.namespace) != self.zone:
-            return False
-        return tenant_of(existing) == self.tenant
+            return None
+        if tenant_of(existing) != self.tenant:
+            return None
+        if existing.spec.provider == self.spec.provider:
+            return self
+        accepted = find_condition(existing.status.conditions, ConditionType.ACCEPTED)
+        if accepted is not None and accepted.reason == Reason.PROVIDER_MISMATCH:
+            return None  # The Zone has not moved, but was created again.
+        spec = restate(self.spec, existing.spec)
+        return replace(self, spec=spec) if spec is not None else None
 
     def is_current(self, existing: RecordSet) -> bool:
         has_owner = self.owner is None or self.owner["uid"] in existing.meta.owner_uids
@@ -112,15 +122,25 @@ def plan_derived(
     plan = DerivedPlan()
     for record in desired:
         candidates = remaining[record.spec.name, record.spec.type]
-        existing = next(filter(record.can_update, candidates), None)
-        if existing is not None:
-            candidates.remove(existing)
-        if existing is None or not record.is_current(existing):
-            plan.writes.append(DerivedWrite(record, existing))
+        write = _match(record, candidates)
+        if write.existing is not None:
+            candidates.remove(write.existing)
+        if write.existing is None or not write.record.is_current(write.existing):
+            plan.writes.append(write)
     for key, unwanted in remaining.items():
         if key not in undecided:
             plan.deletions.extend(unwanted)
     return plan
+
+
+def _match(record: DerivedRecord, candidates: Collection[RecordSet]) -> DerivedWrite:
+    for existing in candidates:
+        if (edit := record.as_edit_of(existing)) is not None:
+            return DerivedWrite(edit, existing)
+    # Waiting for the object name to become free would leave a gap.
+    if any(each.key == record.key and each.spec.provider != record.spec.provider for each in candidates):
+        record = replace(record, name=f"{record.name}-moved")
+    return DerivedWrite(record, None)
 
 
 def plan_removal(derivations: Collection[Derivation], record_sets: Iterable[RecordSet]) -> DerivedPlan:

@@ -8,8 +8,8 @@ from typing import Final
 
 from controllers.api.derived import REVERSE
 from controllers.api.group import ZONE_UNITS
-from controllers.api.zone_unit import parse_zone_unit
-from controllers.apps.reverse.selection import select_forward_zones
+from controllers.api.zone_unit import parse_zone_unit, select_active
+from controllers.generated.forward_zones import Origins, select_forward_zones
 from kube.client import Client
 from kube.errors import Forbidden
 from kube.objects import ObjectKey
@@ -58,7 +58,9 @@ async def build_reverse_patch(client: Client, zone: StoredZone, texts: Sequence[
     with suppress(Forbidden):  # The Zone then gets an Event instead.
         units = parse_each(parse_zone_unit, (await client.list(ZONE_UNITS, namespace=namespace)).items)
         edited = StoredZone.parse(zone.manifest | {"spec": zone.manifest["spec"] | patch})
-        selection = select_forward_zones(edited, [each for each in units if not each.spec.part], lambda _: None)
+        # The classes may be unreadable, so the controller has the last word on a zone that has left a hosted one.
+        origins = Origins({each.key: each for each in neighbors}.get, lambda _: None, has_pointers=lambda _: True)
+        selection = select_forward_zones(edited, [each for each in select_active(units) if not each.spec.part], origins)
         if selection is not None and selection.problems:
             raise InputError(FIELD, selection.problems[0].replace(" in spec.reverse.zones", ""))
     return patch

@@ -70,19 +70,21 @@ def _list_rules(api: ApiContext, user: UserInfo, namespace: str) -> Iterator[Jso
 
 def _list_shared_zones(store: Store, binding: Binding) -> Iterator[str]:
     """Yield the Zones in other namespaces that a binding is for, or that have a grant for its namespace."""
-    from controllers.api.zone import parse_zone  # Slow to import, and the API starts before the controllers.
+    from controllers.api.zone import parse_zone, place_key_of  # Slow, and the API starts before the controllers.
 
     namespace = store.get(Key(NAMESPACES.group, NAMESPACES.plural, "", binding.namespace))
     for record in store.records(ZONES.group, ZONES.plural):
         key = ObjectKey(record.key.namespace, record.key.name)
         if namespace is None or key.namespace == binding.namespace or binding.zone not in (None, key):
             continue
-        # Another tenant's Zone that was refused must not attract records.
-        is_admitted = store.get(Key(ZONES.group, "zoneunits", *key)) is not None
-        if not is_admitted or (binding.zone is None and b'"allowedRecordSets"' not in record.body):
+        if binding.zone is None and b'"allowedRecordSets"' not in record.body:
             continue
         with suppress(ValueError):
-            spec = parse_zone(record.object()).spec
+            zone = parse_zone(record.object())
+            # Another tenant's Zone that was refused must not attract records.
+            if store.get(Key(ZONES.group, "zoneunits", *place_key_of(zone))) is None:
+                continue
+            spec = zone.spec
             has_grant = any(each.namespaces.matches(namespace.labels) for each in spec.allowed_record_sets)
             if binding.zone is not None or has_grant:
                 described = key._asdict() | {"domainName": spec.domain_name, "provider": spec.provider.dump()}

@@ -85,12 +85,19 @@ def _is_history_of(_: Store, obj: JsonObject, zone: ObjectKey) -> bool:
 
 def _is_snapshot_of(_: Store, obj: JsonObject, zone: ObjectKey) -> bool:
     namespace, name = ObjectKey.parse(obj)
-    return (namespace, _at(obj, "spec", "page", "zone") or name) == zone
+    place = str(_at(obj, "spec", "page", "zone") or name)
+    return (namespace, re.sub(r"\.place-[0-9]+\Z", "", place)) == zone  # No Zone can have the name of a place.
 
 
 def _is_class_of(store: Store, obj: JsonObject, zone: ObjectKey) -> bool:
     record = store.get(Key(GROUP, "zones", *zone))
-    return record is not None and _reference(record.object(), "spec", "zoneClassRef") == ObjectKey.parse(obj)
+    if record is None:
+        return False
+    stored = record.object()
+    # Whoever can edit the Zone can name any class in a move. The status shows which of them have accepted it.
+    finished = (_at(stored, "spec", "moves") or [])[: _at(stored, "status", "move", "switched") or 0]
+    places = [stored.get("spec"), *finished, _at(stored, "status", "move", "standby")]
+    return any(_reference(stored | {"spec": each}, "spec", "zoneClassRef") == ObjectKey.parse(obj) for each in places)
 
 
 def _is_event_of(store: Store, obj: JsonObject, zone: ObjectKey) -> bool:

@@ -123,14 +123,21 @@ class Pruner:
         if orphan.ref.kind in REFERRERS:
             ref, field = REFERRERS[orphan.ref.kind]
             for obj in (await self._client.list(ref)).items:
-                if _referenced_key(obj, field) == ObjectKey(orphan.namespace, orphan.name):
+                if ObjectKey(orphan.namespace, orphan.name) in _referenced_keys(obj, field):
                     return f"{ref.kind} {ObjectKey.parse(obj)} still uses it"
         return ""
 
 
-def _referenced_key(obj: Mapping[str, Any], field: str) -> ObjectKey:
-    target = obj["spec"][field]
-    return ObjectKey(target.get("namespace") or obj["metadata"]["namespace"], target["name"])
+def _referenced_keys(obj: Mapping[str, Any], field: str) -> list[ObjectKey]:
+    """Return what an object refers to. A Zone needs the classes of its places, except those that it has left."""
+    move = obj.get("status", {}).get("move", {})
+    places = [obj["spec"], *obj["spec"].get("moves", ())]
+    if move.get("phase") != "Switching":
+        del places[: move.get("switched", 0)]
+    if "standby" in move:
+        places.append(move["standby"])
+    targets = (each[field] for each in places)
+    return [ObjectKey(each.get("namespace") or obj["metadata"]["namespace"], each["name"]) for each in targets]
 
 
 def _absolute(path: Path) -> Path:

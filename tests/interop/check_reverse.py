@@ -15,7 +15,7 @@ from controllers.api.meta import ApiObject
 from controllers.api.zone_unit import ZoneUnitSpec, ZoneUnitStatus
 from controllers.apps.reverse.index import AddressIndex
 from controllers.apps.reverse.plan import Candidate, choose
-from controllers.apps.reverse.selection import ForwardZone
+from controllers.generated.forward_zones import ForwardZone
 from kube.objects import ObjectKey, ObjectMeta
 from tests.interop.check_clients import DHCP, DHCP_SETTINGS, dig, wait_until_registered
 from tests.interop.kea import run_kea

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import dns.rdata
 
 from controllers.api.derived import DELEGATION_PREFIX
-from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from operations.backup.restore import PAUSED
 from operations.read.store import dnssec_status
 from standalone.store.record import Event
@@ -15,7 +15,7 @@ from tests.product.harness import is_programmed
 from tests.simulation import faults
 from tests.simulation.cluster import API, MANAGERS, NAME_SERVERS, Cluster, Object
 from tests.simulation.resolver import ResolverCaches
-from tests.simulation.site import ANCHOR, HOSTED, SIGNED_TTL, Site, View, only
+from tests.simulation.site import ANCHOR, HOSTED, PLATFORM, SIGNED_TTL, Site, View, active_class_name, only
 from tests.simulation.world import Process
 
 
@@ -64,6 +64,7 @@ class Monitors:
         view = self._views.get(record_set["spec"]["zoneRef"]["name"])
         if view is None:
             return
+        view = self._at_active_place(view)
         was_programmed = event.previous is not None and _reports_programmed(event.previous.object())
         evictions = (self._cluster.get(view.zone()) or {}).get("spec", {}).get("evictions", ())
         is_evicted = any(each.get("name") == record_set["spec"]["name"] for each in evictions)
@@ -71,6 +72,17 @@ class Monitors:
         is_glue = view.provider == HOSTED and record_set["metadata"]["name"].startswith(DELEGATION_PREFIX)
         if _reports_programmed(record_set) and not was_programmed and not is_evicted and not is_glue:
             self._check_programmed(view, record_set["spec"])
+
+    def _at_active_place(self, view: View) -> View:
+        zone = self._cluster.get(view.zone())
+        if zone is None or not zone["spec"].get("moves"):
+            return view
+        zone_class = self._cluster.find(ZONE_CLASSES, namespace=PLATFORM, name=active_class_name(zone))
+        if zone_class is None:
+            return view
+        spec = zone_class["spec"]
+        provider = spec["provider"]["name"].partition(".")[0]
+        return replace(view, provider=provider, group=spec.get("parameters", {}).get("serverGroup", ""))
 
     def _check_programmed(self, view: View, spec: Object) -> None:
         # With a health check or an alias, the answer need not be the declared addresses.

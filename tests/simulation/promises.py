@@ -44,6 +44,7 @@ from tests.simulation.site import (
     View,
     create_namespaces,
     only,
+    provider_ref,
     wait_until_programmed,
 )
 from tests.simulation.web_servers import BACKUP, BLUE, CHECK, GREEN, NOTICED_S, WEB_ADDRESSES, start_web_server
@@ -94,14 +95,16 @@ class Trial:
 
 @dataclass(frozen=True, slots=True)
 class Promise:
-    """A script, and the options of its Site."""
+    """A script, the options of its Site, and the providers that it needs besides the path's."""
 
     check: Callable[[Trial], None]
     site_options: dict[str, bool] = field(default_factory=dict)
+    providers: tuple[str, ...] = ()
 
     @contextmanager
     def trial(self, path: Path, seed: int = 0) -> Iterator[Trial]:
-        with run_cluster(path.features, seed) as cluster:
+        providers = tuple(dict.fromkeys((*path.features.providers, *self.providers)))
+        with run_cluster(replace(path.features, providers=providers), seed) as cluster:
             create_namespaces(cluster)
             options = {"internal": path.needs_internal_view, **self.site_options}
             site, monitors = Site(cluster, "example", path.provider, **options), Monitors(cluster)
@@ -116,9 +119,9 @@ class Promise:
 PROMISES: Final[dict[str, Promise]] = {}
 
 
-def promise(**site_options: bool) -> Callable[[Callable[[Trial], None]], None]:
+def promise(providers: tuple[str, ...] = (), **site_options: bool) -> Callable[[Callable[[Trial], None]], None]:
     def register(check: Callable[[Trial], None]) -> None:
-        PROMISES[check.__name__] = Promise(check, site_options)
+        PROMISES[check.__name__] = Promise(check, site_options, providers)
 
     return register
 
@@ -409,6 +412,38 @@ def include_stays_with_its_view(trial: Trial) -> None:
 
     cluster.patch(public.zone(), {"metadata": {"annotations": {FOLLOWS_ANNOTATION: None}}})
     public.wait_for(secret.label, secret.value)
+
+
+@promise(providers=("rfc2136",))
+def records_move_with_their_zone(trial: Trial) -> None:
+    """A writer goes on editing the same RecordSets during and after a move, and both places follow while both answer."""
+    cluster, site, old = trial.cluster, trial.site, trial.view
+    change = trial.publish(trial.author, "www")
+    new = replace(old, provider=HOSTED, group="") if old.provider != HOSTED else replace(old, provider="rfc2136")
+    if new.provider != HOSTED:
+        cluster.backends[new.provider].prepare_zone(new.domain)
+    cluster.apply(replace(new, name="next").zone_class())
+    move = {"zoneClassRef": {"namespace": PLATFORM, "name": "next"}, "provider": provider_ref(new.provider)}
+
+    def status() -> Object:
+        return dict((cluster.get(old.zone()) or {})["status"].get("move", {}))
+
+    def has_phase(phase: str) -> bool:
+        return status().get("phase") == phase
+
+    for step, phase, places in (("Prepare", "Ready", (old, new)), ("Finish", "Finished", (new,))):
+        before = {each["metadata"]["uid"] for each in cluster.list(RECORD_SETS) if each["spec"]["name"] == "www"}
+        cluster.patch(old.zone(), {"spec": {"moves": [move | {"step": step}]}})
+        cluster.world.poll_until(partial(has_phase, phase), lambda: f"the move: {status()}", 900.0)
+        trial.assert_stays("www", change.value, view=new)
+        assert before <= {each["metadata"]["uid"] for each in cluster.list(RECORD_SETS)}
+
+        change = site.change(trial.author, "www")
+        assert trial.path.publish(site, change), f"{change} was not acknowledged"
+        for place in places:
+            if not trial.path.features.gateway:  # The gateway itself waits for both places.
+                place.wait_for("www", change.value)
+            assert place.answers("www") == only(change.value)
 
 
 def _is_gone(cluster: Cluster, manifest: Object) -> bool:

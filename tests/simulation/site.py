@@ -10,6 +10,7 @@ from typing import Final
 import dns.rdatatype
 
 from controllers.api.group import API_VERSION, RECORD_SETS
+from controllers.api.zone import parse_zone
 from tests.product.harness import is_programmed
 from tests.simulation.cluster import INTERNAL_GROUP, PRIMARY_PORT, Cluster, Object
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
@@ -57,6 +58,10 @@ def manifest(kind: str, namespace: str, name: str, spec: Object, api_version: st
 
 def provider_ref(provider: str) -> Object:
     return {"name": f"{provider}.dns.appthrust.io", "version": "v1alpha1"}
+
+
+def active_class_name(zone: Object) -> str:
+    return parse_zone(zone).spec.zone_class_ref.name
 
 
 def create_namespaces(cluster: Cluster) -> None:

@@ -63,6 +63,12 @@ NOT_APPLICABLE: Final[dict[Cell, str]] = {
     **_cells("uninstall_keeps_the_records", _WRITERS, "The built-in name servers go with the installation."),
     **_cells("edit_leaves_no_gap", "reverse", "The old and the new address have separate PTR records."),
     **_cells("edit_leaves_no_gap", "external", "An operator changes the records, one at a time."),
+    **_cells("records_move_with_their_zone", "secondary", "A secondary zone has no RecordSets, and cannot move."),
+    **_cells(
+        "records_move_with_their_zone",
+        ("reverse", "delegation", "rollback", "restore", "import"),
+        "The path's own set-up expects the zone at its first place. Generated runs use it on moved zones.",
+    ),
     **_cells("programmed_is_true", "secondary", "A transferred record has no object that could report it."),
     **_cells("signed_zone_validates", "secondary", "The primary signs a secondary zone."),
     **_cells(

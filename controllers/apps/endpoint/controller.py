@@ -33,9 +33,14 @@ from controllers.api.group import GO_ENDPOINT_FINALIZER
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
 from controllers.api.ttl import default_ttl_s
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, other_place
 from controllers.api.zone_class import ZoneClass
-from controllers.apps.endpoint.conversion_client import CONVERSION_TIMEOUT_S, EndpointConversionClient, EndpointFailure
+from controllers.apps.endpoint.conversion_client import (
+    CONVERSION_TIMEOUT_S,
+    EndpointConversionClient,
+    EndpointConversionResult,
+    EndpointFailure,
+)
 from controllers.apps.endpoint.inputs import (
     HOSTNAME_INDEX,
     NAMESPACE_INDEX,
@@ -61,6 +66,7 @@ from controllers.apps.endpoint.plan import (
     removed_hostnames,
     without_removed,
 )
+from controllers.apps.endpoint.portable import convert_for_all_places
 from controllers.apps.endpoint.selection import SOURCE_MANAGERS
 from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, build_status, find_private_addresses
 from controllers.apps.endpoint.writer import AddressRetirer, RecordSetWriter
@@ -184,14 +190,18 @@ class EndpointController:
         delays_s: list[float] = []
         turn = partial(self._context.scheduler.turn, group=endpoint.meta.namespace, member=endpoint.meta.name)
 
-        async def plan(request: HostnameRequest | HostnamePlan) -> HostnamePlan:
-            if not isinstance(request, HostnameRequest):
-                return request
+        async def convert(request: HostnameRequest) -> EndpointConversionResult:
             converted = await self._conversions.convert(request.api, request.input) if request.input else ()
             if isinstance(converted, EndpointFailure):
                 delays_s.append(self._retry_after_s(request, converted))
+            return converted
+
+        async def plan(request: HostnameRequest | HostnamePlan) -> HostnamePlan:
+            if not isinstance(request, HostnameRequest):
+                return request
+            chosen, converted = await convert_for_all_places(request, convert, inputs)
             async with turn():
-                return plan_hostname(request, converted, inputs)
+                return replace(plan_hostname(chosen, converted, inputs), zone=request.zone)
 
         async def plan_all_zones(hostname: str) -> list[HostnamePlan]:
             """Include the Zones that the hostname is moving out of, which stay unchanged if conversion fails."""
@@ -340,4 +350,4 @@ def _metadata_fingerprint(meta: ObjectMeta) -> tuple[object, ...]:
 def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
     annotations = [zone.meta.annotations.get(name) for name in ZONE_ANNOTATIONS]
     accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
-    return zone.meta.uid, zone.spec, zone.deleting, annotations, accepted, hosted_zone_id(zone)
+    return zone.meta.uid, zone.spec, zone.deleting, annotations, accepted, hosted_zone_id(zone), other_place(zone)

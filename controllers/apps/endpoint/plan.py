@@ -42,9 +42,10 @@ from controllers.api.endpoint_group import (
 from controllers.api.group import RECORD_SETS
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec
-from controllers.api.replacement import involves_cname
+from controllers.api.replacement import can_replace
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.routing import ROUTING
+from controllers.api.translation import restate
 from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
@@ -382,17 +383,22 @@ def _build_record_set(
     hostname: str, zone: Zone, fragment: Fragment, body: Mapping[str, Any], inputs: EndpointInputs
 ) -> GeneratedRecordSet:
     owner = inputs.owner(hostname).meta
-    name = _select_name(hostname, zone, fragment, inputs)
-    spec = {
+    fields = {
         **fragment.dump(),
         **body,
         "zoneRef": {"namespace": zone.meta.namespace, "name": zone.meta.name},
         "provider": zone.spec.provider.dump(),
         "adoption": _adoption(zone, fragment, inputs),
     }
+    spec = RecordSetSpec.model_validate(fields)
+    if (holder := _find_holder(hostname, zone, spec, inputs)) is not None:
+        name = holder.meta.name
+        spec = restate(spec, holder.spec) or spec
+    else:
+        name = _new_name(hostname, zone, fragment, inputs)
     return GeneratedRecordSet(
         key=ObjectKey(inputs.namespace, name),
-        spec=RecordSetSpec.model_validate(spec),
+        spec=spec,
         labels={
             MANAGED_BY_LABEL: ENDPOINT_MANAGER,
             OWNER_NAMESPACE_LABEL: inputs.key.namespace,
@@ -406,25 +412,33 @@ def _build_record_set(
     )
 
 
-def _select_name(hostname: str, zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> str:
-    """Return the name of the RecordSet that already holds these records, or else a new name.
+def _find_holder(hostname: str, zone: Zone, spec: RecordSetSpec, inputs: EndpointInputs) -> RecordSet | None:
+    """Return the RecordSet that already holds these records, unless it cannot be edited into `spec`."""
+    identity = (inputs.namespace, (zone.key, spec.name), spec.type)
+    holders = []
+    for each in inputs.record_sets_for(hostname):
+        if each.deleting or (each.meta.namespace, record_key(each), each.spec.type) != identity:
+            continue
+        if zone.spec.accepts_provider(each.spec.provider) and restate(spec, each.spec) is not None:
+            holders.append(each)
+    return min(
+        holders, key=lambda each: (lost_conflict(each, inputs.context), each.meta.creation_timestamp), default=None
+    )
+
+
+def _new_name(hostname: str, zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> str:
+    """Return the name for a new RecordSet.
 
     An alternate name is used if a type change is reverted while the usual one is terminating. Waiting for it to
     become free would leave the hostname without records.
     """
     live = [each for each in inputs.record_sets_for(hostname) if not each.deleting]
-    identity = (inputs.namespace, (zone.key, fragment.name), zone.spec.provider, fragment.type)
-    same = [
-        each for each in live if (each.meta.namespace, record_key(each), each.spec.provider, each.spec.type) == identity
-    ]
-    if same:
-        return min(same, key=lambda each: (lost_conflict(each, inputs.context), each.meta.creation_timestamp)).meta.name
     usual = record_set_name(inputs.owner(hostname).key, hostname, zone, fragment)
     existing = inputs.record_set(usual)
     if (
         existing is None
         or not existing.deleting
-        or not any(involves_cname(fragment.type, each.spec.type) for each in live)
+        or not any(can_replace(fragment.type, each.spec.type) for each in live)
     ):
         return usual
     names = (hashed_name(usual, (usual, str(number))) for number in range(ALTERNATE_NAMES))

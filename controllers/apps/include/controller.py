@@ -69,7 +69,8 @@ class IncludeReconciler:
     async def _record_followed_view(self, zone: Zone) -> list[str]:
         """Update the Zone's annotation, which outlasts the included Zone. Return a message if that is refused."""
         source_key = _included_key(zone)
-        view = view_to_follow(zone, self._context.units_of(source_key) if source_key is not None else ())
+        source = self._context.zones.get(source_key) if source_key is not None else None
+        view = view_to_follow(zone, source, self._context.units_of(source.key) if source is not None else ())
         if zone.deleting or view == zone.meta.annotations.get(FOLLOWS_ANNOTATION):
             return []
         patch = {"metadata": {"uid": zone.meta.uid, "annotations": {FOLLOWS_ANNOTATION: view}}}
@@ -144,6 +145,7 @@ def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
     followed = zone.meta.annotations.get(FOLLOWS_ANNOTATION)
     return (
         zone.meta.uid,
+        zone.spec.provider,
         zone.spec.include,
         zone.spec.allowed_record_sets,
         zone.spec.read_only_reason,

@@ -62,29 +62,37 @@ def find_include_problem(zone: Zone, source: Zone | None) -> str | None:
     return None
 
 
-def view_to_follow(zone: Zone, source_units: Sequence[ZoneUnit]) -> str | None:
-    """Return the value that a Zone's FOLLOWS_ANNOTATION should have. It stays while `spec.include` has the same name."""
+def view_to_follow(zone: Zone, source: Zone | None, source_units: Sequence[ZoneUnit]) -> str | None:
+    """Return the value that a Zone's FOLLOWS_ANNOTATION should have.
+
+    It follows a Zone that moves, or that is created again in the same view, but not one that is created elsewhere.
+    """
     if zone.spec.include is None:
         return None
     recorded = zone.meta.annotations.get(FOLLOWS_ANNOTATION, "")
-    if recorded.partition("/")[0] == zone.spec.include.name:
+    current = _view_of(source, source_units)
+    if recorded.partition("/")[0] != zone.spec.include.name:
+        return current
+    if source is None or current is None:
         return recorded
-    return _view_of(source_units)
+    is_same_view = recorded.split("/")[:3] == current.split("/")[:3]
+    has_moved = bool(source.spec.moves) and recorded.endswith(f"/{source.meta.uid}")
+    return current if is_same_view or has_moved else recorded
 
 
-def _view_of(units: Sequence[ZoneUnit]) -> str | None:
-    """Return a Zone's name and who serves it, or None if its ZoneUnits do not record that."""
-    if not units or units[0].spec.has_unknown_group:
+def _view_of(zone: Zone | None, units: Sequence[ZoneUnit]) -> str | None:
+    """Return a Zone's identity and who serves it, or None if its ZoneUnits do not record that."""
+    if zone is None or not units or units[0].spec.has_unknown_group:
         return None
     spec = units[0].spec
-    return f"{spec.zone.ref.name}/{spec.provider.name}/{spec.zone.group}"
+    return f"{zone.meta.name}/{spec.provider.name}/{spec.zone.group}/{zone.meta.uid}"
 
 
 def plan_include(target: ZoneState, source: ZoneState, tenancy: Tenancy) -> DerivedPlan:
     """Plan the copies in `target` of the records that the ZoneUnits of `source` have."""
     if not source.units or find_missing_part(source.units) is not None:
         return DerivedPlan()  # What the source publishes is unknown, not empty.
-    followed, current = view_to_follow(target.zone, source.units), _view_of(source.units)
+    followed, current = view_to_follow(target.zone, source.zone, source.units), _view_of(source.zone, source.units)
     if current is not None and followed != current:
         problem = (
             f"Zone {source.zone.key} in spec.include was created again with another provider or server group, so its "
@@ -141,14 +149,14 @@ def accepted_spec(original: Original, claim: RecordSet | None, source: Zone) -> 
     item = original.item
     if claim is None or item.deletion_requested:  # Without its RecordSet, the item could itself be a copy.
         return None
-    options = item.options
+    options, provider = item.options, source.spec.provider
     if options is not None and original.provider != source.spec.provider:
         # The item has the options in the storage version. Only the RecordSet has them in the version of the Zone.
         if not _is_accepted(claim):
             return None
-        options = claim.spec.options
+        options, provider = claim.spec.options, claim.spec.provider
     content = {name: getattr(item, name) for name in ("name", "type", "ttl", *RecordBodies.model_fields)}
-    return RecordSetSpec(zone_ref=claim.spec.zone_ref, provider=source.spec.provider, options=options, **content)
+    return RecordSetSpec(zone_ref=claim.spec.zone_ref, provider=provider, options=options, **content)
 
 
 def _build_copy(zone: Zone, source: Zone, spec: RecordSetSpec, tenant: str, ptr_choice: str | None) -> DerivedRecord:

@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple, TypeVar
 
 from controllers.api.routing import ROUTING
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec
-from controllers.apps.reverse.selection import ForwardZone
+from controllers.generated.forward_zones import ForwardZone
 from kube.objects import ObjectKey
 from zonemodel.name import APEX, OwnerName, ancestors
 from zonemodel.records import RecordType

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 from controllers.api.condition import ConditionType, is_condition_true
@@ -23,9 +24,9 @@ from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit, find_missing_part
 from controllers.apps.endpoint.plan import hashed_name
 from controllers.apps.reverse.index import AddressIndex
-from controllers.apps.reverse.selection import Selection, select_forward_zones
 from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
 from controllers.generated.derived import DerivedPlan, DerivedRecord, plan_derived
+from controllers.generated.forward_zones import Origins, Selection, select_forward_zones
 from kube.objects import ObjectKey
 from kube.text import format_list
 from zonemodel.name import owner_fqdn
@@ -133,7 +134,8 @@ class ReversePlanner:
     def plan(self, zone: Zone) -> DerivedPlan:
         """Plan the changes. If some of them fail, pass their names to `retry`."""
         lookups = self.lookups
-        selection = select_forward_zones(zone, lookups.main_units(zone.meta.namespace), lookups.zone_class)
+        origins = Origins(lookups.zone, lookups.zone_class, partial(self._has_pointers, zone.key))
+        selection = select_forward_zones(zone, lookups.main_units(zone.meta.namespace), origins)
         if selection is None or self._is_unknown(zone.key):
             return DerivedPlan()
         index = self._update_index(zone, selection)
@@ -157,6 +159,10 @@ class ReversePlanner:
         """Include these reverse names in the next plan."""
         if self.index is not None:
             self.index.changed.update(names)
+
+    def _has_pointers(self, reverse: ObjectKey, forward: str) -> bool:
+        pointers = (each for each in self.lookups.record_sets_of(reverse) if derivation_of(each) is REVERSE)
+        return any(source_of(each) == forward and not each.deleting for each in pointers)
 
     def _in_budget_order(self, names: set[str]) -> Iterator[str]:
         """Yield the names that have a record, and then the others, including those that planning has made room for."""

@@ -29,7 +29,7 @@ from controllers.apps.update.plan import (
     plan_updates,
     require_exact_result,
 )
-from controllers.apps.update.publication import Progress, find_progress
+from controllers.apps.update.publication import Progress, can_acknowledge, find_progress
 from controllers.apps.update.timing import BRIEF_WAIT_S, PENDING_WAIT_S, RETRY_S, TIMEOUT_S
 from controllers.apps.update.view import (
     SCOPE_INDEX,
@@ -104,7 +104,7 @@ class UpdateReconciler:
         self.controller = Controller("update", self.reconcile, workers=WORKERS)
         self._watches = Watches()
         self._watches.watch(context.record_sets, self._scopes_for_record_set, self.controller)
-        self._watches.watch(context.zone_units, self._scopes_for_unit, self.controller)
+        self._watches.watch(context.all_units, self._scopes_for_unit, self.controller)
         self._watches.watch(keys.informer, _scopes_for_key, self.controller)
 
     def close(self) -> None:
@@ -241,10 +241,10 @@ class UpdateReconciler:
         """Wait until a hosted zone serves the RRsets, or another zone's ZoneUnit has them. Raises RejectedError."""
         scope = view.scope
         try:
-            await self._wait_for_progress(scope, touched, Progress.CONFIRMED if view.is_hosted else Progress.COMPOSED)
+            await self._wait(scope, lambda: can_acknowledge(ZoneView(self._context, scope), touched))
         except TimeoutError:
             raise RejectedError(f"Timed out. Check the conditions of Zone {scope.zone}.", Rcode.SERVFAIL) from None
-        if not view.is_hosted:
+        if not view.is_hosted or view.standby_units:
             with suppress(TimeoutError):
                 await self._wait_for_progress(scope, touched, Progress.CONFIRMED, BRIEF_WAIT_S)
 

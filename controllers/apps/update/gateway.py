@@ -34,6 +34,7 @@ from controllers.apps.update.view import (
     UpdateContext,
     ZoneView,
     digest,
+    find_standby_units,
     register_indexes,
 )
 from kube import system
@@ -268,6 +269,9 @@ class UpdateGateway:
         """Return whether a group's servers may show and change a zone. Only hosted zones belong to a group."""
         zone = self._context.zones.get(key)
         if group is None or zone is None or zone.spec.provider.name != HOSTED:
+            return True
+        standby = (unit.spec for unit in find_standby_units(self._context, zone))
+        if any(each.provider.name == HOSTED and each.zone.group == group for each in standby):
             return True
         # Until the provider has reported on a zone, its group is unknown.
         return zone.status.provider is not None and group_of_zone(zone) == group

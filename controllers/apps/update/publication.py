@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from enum import IntEnum
 from typing import Final
 
 from dns.rdatatype import RdataType
 
 from controllers.api.condition import Condition, ConditionStatus, ConditionType, Reason, find_condition
-from controllers.api.record_set import RecordSet, is_active
-from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
+from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
+from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, items_of
 from controllers.apps.update.message import RejectedError
 from controllers.apps.update.plan import RRsetKey
 from controllers.apps.update.view import ZoneView
+from zonemodel.hosted_zone import GROUP as HOSTED
 
 _PROVIDER_REJECTIONS: Final = (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
 
@@ -35,21 +36,46 @@ def find_progress(view: ZoneView, touched: Collection[RRsetKey]) -> Progress:
     Raises:
         RejectedError: The core controller or the provider has rejected one of them.
     """
+    return min((progress for progress, _ in _progress_at_places(view, touched)), default=Progress.CONFIRMED)
+
+
+def can_acknowledge(view: ZoneView, touched: Collection[RRsetKey]) -> bool:
+    """Return whether each hosted place serves the RRsets, and any other has them in its ZoneUnit. Raises RejectedError."""
+    found = list(_progress_at_places(view, touched))
+    return all(progress >= (Progress.CONFIRMED if is_hosted else Progress.COMPOSED) for progress, is_hosted in found)
+
+
+def _progress_at_places(view: ZoneView, touched: Collection[RRsetKey]) -> Iterator[tuple[Progress, bool]]:
+    """Yield the progress of each RecordSet at each place that resolvers may use, and whether that place is hosted."""
+
+    def is_touched(records: RecordSetSpec | UnitRecordSet) -> bool:
+        return (records.name, records.type.code) in touched or (records.name, RdataType.ANY) in touched
+
     names = sorted({name for name, _ in touched})
-    units = view.units_at(names)
-    items = {item.key: item for unit in units for item in unit.spec.record_sets}
+    claims = [claim for claim in view.claims_at(names) if is_touched(claim.spec)]
+    active, standby = view.units_at(names), view.standby_units
+    yield from _progress_at(active, claims, is_hosted=view.is_hosted)
+    if not standby:
+        return
+    is_hosted = standby[0].spec.provider.name == HOSTED
+    yield from _progress_at(standby, claims, is_hosted=is_hosted)
+    # A copy can outlast its RecordSet.
+    originals = {item.key for item in items_of(active)}
+    for item in items_of(standby):
+        if item.key not in originals and is_touched(item):
+            yield _deletion_progress(item, is_hosted=is_hosted), is_hosted
+
+
+def _progress_at(
+    units: Sequence[ZoneUnit], claims: Sequence[RecordSet], *, is_hosted: bool
+) -> Iterator[tuple[Progress, bool]]:
+    items = {item.key: item for item in items_of(units)}
     results = {result.key: result for unit in units for result in unit.status.record_sets}
-    slowest = Progress.CONFIRMED
-    for claim in view.claims_at(names):
-        name = claim.spec.name
-        if (name, claim.spec.type.code) not in touched and (name, RdataType.ANY) not in touched:
-            continue
-        if not is_active(claim):
-            progress = _deletion_progress(items.get(claim.key), is_hosted=view.is_hosted)
+    for claim in claims:
+        if is_active(claim):
+            yield _write_progress(claim, items.get(claim.key), results.get(claim.key), is_hosted=is_hosted), is_hosted
         else:
-            progress = _write_progress(claim, items.get(claim.key), results.get(claim.key), is_hosted=view.is_hosted)
-        slowest = min(slowest, progress)
-    return slowest
+            yield _deletion_progress(items.get(claim.key), is_hosted=is_hosted), is_hosted
 
 
 def _deletion_progress(item: UnitRecordSet | None, *, is_hosted: bool) -> Progress:

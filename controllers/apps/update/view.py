@@ -46,6 +46,7 @@ SCOPE_INDEX: Final = "update/scope"
 ZONE_INDEX: Final = "update/zone"
 NAME_INDEX: Final = "update/name"
 UNFINISHED_INDEX: Final = "update/unfinished"
+_ALL_PLACES_INDEX: Final = "update/all-places"
 _USAGE_INDEX: Final = "update/usage"
 _REDIRECTING_TYPES: Final = (RdataType.NS, RdataType.DNAME)
 _ORIGINS: Final = TypeAdapter(dict[str, tuple[str, int]])
@@ -61,6 +62,7 @@ class UpdateContext:
     zones: Informer[Zone]
     record_sets: Informer[RecordSet]
     zone_units: ObjectCache[ZoneUnit]
+    all_units: ObjectCache[ZoneUnit]
     namespaces: Informer[ObjectMeta]
     evaluate_grant: Callable[[Zone, Mapping[str, str], str, str], ConditionResult]
     has_grant: Callable[[Zone, Mapping[str, str]], bool]
@@ -125,6 +127,15 @@ def register_indexes(context: UpdateContext) -> None:
     record_sets.add_index(_USAGE_INDEX, _usage_keys)
     units.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.ref.key,))
     units.add_index(NAME_INDEX, _unit_names)
+    context.all_units.add_index(_ALL_PLACES_INDEX, lambda unit: (unit.spec.zone.ref.key,))
+
+
+def find_standby_units(context: UpdateContext, zone: Zone) -> list[ZoneUnit]:
+    """Return the ZoneUnits of a moving zone's other place, while resolvers may be sent there."""
+    if zone.status.move is None or not zone.status.move.uses_both_places:
+        return []
+    units = context.all_units.by_index(_ALL_PLACES_INDEX, zone.key)
+    return [unit for unit in units if context.zone_units.get(unit.key) is None and not unit.deleting]
 
 
 def _usage_keys(claim: RecordSet) -> Iterator[tuple[Scope, str | None]]:
@@ -158,7 +169,8 @@ class ZoneView:
         if reason := zone.spec.read_only_reason:
             raise RejectedError(f"Dynamic updates are refused, because {reason}.")
         self.zone = zone
-        self.is_hosted = zone.spec.provider.name == HOSTED_ZONES.group
+        self.standby_units = find_standby_units(context, zone)
+        self.is_hosted = self.units[0].spec.provider.name == HOSTED_ZONES.group
         self._header = HostedZoneSpec()
         self._nodes: dict[str, dict[int, Content]] = {}
         self._sources: dict[str, dict[int, RecordSet | UnitRecordSet]] = {}
@@ -168,7 +180,7 @@ class ZoneView:
     async def load_header(self) -> None:
         """Read the SOA and name servers of a hosted zone. Without this call, they are synthesized as for a cloud zone."""
         if self.is_hosted:
-            namespace, name = self.scope.zone
+            namespace, name = self.units[0].spec.zone.place_key
             hosted = await self._context.client.get(HOSTED_ZONES, namespace=namespace, name=name)
             self._header = HostedZoneSpec.model_validate({**hosted["spec"], "recordSets": ()})
             self.units = self._context.zone_units.by_index(ZONE_INDEX, self.scope.zone)

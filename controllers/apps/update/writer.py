@@ -223,9 +223,11 @@ class Transaction:
             "finalizers": [CORE_FINALIZER],  # Otherwise, composition would have to wait for a write that adds it.
             "annotations": {KEY_ANNOTATION: content.writer, VALUES_ANNOTATION: dump_json(origins).decode(), **notes},
         }
+        # The field is immutable, and the zone may have moved since the RecordSet was created.
+        provider = self._live[key].spec.provider if key in self._live else self._provider
         spec = {
             "zoneRef": zone._asdict(),
-            "provider": self._provider.dump(),
+            "provider": provider.dump(),
             "name": name,
             "type": kind,
             "ttl": content.ttl,

@@ -38,7 +38,6 @@ from controllers.core.zoneunit.cache import ClaimResult
 from controllers.core.zoneunit.compose import Composition
 from controllers.core.zoneunit.inputs import (
     CHILD_INDEX,
-    DOMAIN_INDEX,
     ZONE_INDEX,
     CoreInformers,
     PlaceReader,
@@ -279,6 +278,8 @@ class _Step:
         is_in_place = not has_started and obstacles.is_same_servers(inputs, destination)
         copies = await self._translate(destination)
         problems = [obstacle] if obstacle else self._find_problems(destination, copies, is_in_place=is_in_place)
+        if not (has_started or problems) and (message := obstacles.find_unconverted(memory.active, copies)):
+            return self._status(MovePhase.PUBLISHING, message=message)
 
         if has_started or not (problems or is_in_place):
             # Later, a tenant could use the adoption to take records that only the destination has.
@@ -306,10 +307,10 @@ class _Step:
 
     def _find_problems(self, destination: ZoneInputs, copies: Copies, *, is_in_place: bool) -> list[str]:
         memory, informers = self.memory, self.informers
-        same_domain = informers.zone_units.by_index(DOMAIN_INDEX, self.zone.spec.domain_name)
-        zones = (zone for _, zone in informers.zones.items())
+        lookups = Lookups.from_informers(informers)
+        zones = [zone for _, zone in informers.zones.items()]
         problems = list(
-            obstacles.find_content_obstacles(self.inputs, destination, memory.active, copies, zones, same_domain)
+            obstacles.find_content_obstacles(self.inputs, destination, memory.active, copies, zones, lookups)
         )
         if is_in_place:
             return problems

@@ -7,12 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, Final
 
-from controllers.api.condition import ConditionResult
+from controllers.api.condition import ConditionResult, Reason, condition_unknown
+from controllers.api.derived import derivation_of
+from controllers.api.endpoint import CONVERTED_TYPES
+from controllers.api.group import GROUP
 from controllers.api.meta import ApiObject, NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec, RecordSetStatus
 from controllers.api.replacement import can_replace
+from controllers.api.routing import ROUTING
+from controllers.api.translation import depends_on_provider
 from controllers.api.ttl import minimum_ttl_s
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, with_deletion_request
 from controllers.core.declaration.payload_rule import convert_record_set, resolve_conversion
@@ -29,12 +34,16 @@ from controllers.core.zoneunit.parts import (
     item_matches_claim,
     with_minimum_ttl,
 )
+from controllers.core.zoneunit.replacement import is_generated
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import GROUP as HOSTED
-from zonemodel.records import RecordBodies
+from zonemodel.name import APEX
+from zonemodel.records import RecordBodies, RecordType
 
 Copies = Mapping[ObjectKey, ClaimResult]
 """For each live item of the active place: its copy, or the reason why it has none."""
+AWAITING_CONVERSION: Final = condition_unknown(Reason.RECONCILING, "Its source is being converted for both places.")
+"""The result of a generated item that will be replaced because the move is declared. It is no obstacle."""
 
 
 def evaluate_place(place: ZoneInputs) -> ZoneUnitSpec | ConditionResult:
@@ -95,7 +104,7 @@ def _copy(claim: RecordSet, tenant: str, place: ZoneInputs) -> ClaimResult:
     zone = place.zone
     assert zone is not None, "only a Zone has places"
     if not (result := evaluate_at_place(claim, tenant, place)).accepted:
-        return result
+        return _explain_refusal(result, claim, zone.spec.provider)
     claim = in_terms_of(zone, claim)
     served, storage = contracts_of(place)
     converted = resolve_conversion(convert_record_set(claim, zone, place, served, storage), {}, storage)
@@ -123,6 +132,29 @@ def without_contested(copies: Copies, active: MergedZoneUnit, stored: MergedZone
     # What a contested RecordSet replaces stays until it is decided.
     replaced = {key: item for key, item in stored.items.items() if item.name in contested and key in active.items}
     return replaced | {key: copy for key, copy in copies.items() if not is_contested(key)}
+
+
+def _explain_refusal(refusal: ConditionResult, claim: RecordSet, provider: ProviderRef) -> ConditionResult:
+    """Point to the source of a generated RecordSet, because its controller would undo an edit."""
+    is_about_form = refusal.reason in (Reason.PROVIDER_MISMATCH, Reason.INVALID_PROVIDER_PAYLOAD)
+    if is_generated(claim) and is_about_form and _has_portable_form(claim.spec, provider):
+        return AWAITING_CONVERSION
+    if is_generated(claim) or derivation_of(claim) is not None:
+        return replace(
+            refusal, message=f"{refusal.message} The RecordSet is generated, so make the change in its source."
+        )
+    return refusal
+
+
+def _has_portable_form(spec: RecordSetSpec, provider: ProviderRef) -> bool:
+    """Return whether the endpoint controller can be expected to convert a source for both providers."""
+    options = spec.options or {}
+    if spec.type not in CONVERTED_TYPES or depends_on_provider(options) or ROUTING in options:
+        return False
+    if spec.name != APEX:
+        return True
+    # The apex cannot have a CNAME. Only the aliases of Route 53 can be translated, into hosted ones.
+    return provider.name == f"route53.{GROUP}" if "alias" in options else spec.type is not RecordType.CNAME
 
 
 def plan_items(

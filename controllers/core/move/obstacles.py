@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
@@ -12,8 +12,10 @@ from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone, ZoneStatus
 from controllers.api.zone_unit import ZoneUnit, find_missing_part
 from controllers.core.declaration.name_servers import name_server_names
-from controllers.core.move.copies import Copies, evaluate_place
+from controllers.core.delegation.family import Lookups
+from controllers.core.move.copies import AWAITING_CONVERSION, Copies, evaluate_place
 from controllers.core.move.progress import is_in_conflict
+from controllers.core.move.views import find_view_changes
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.field import MAX_NAME_CHARS, format_errors
 from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
@@ -85,14 +87,15 @@ def find_content_obstacles(
     destination: ZoneInputs,
     active: MergedZoneUnit,
     copies: Copies,
-    zones: Iterable[Zone],
-    same_domain: Iterable[ZoneUnit],
+    zones: Collection[Zone],
+    lookups: Lookups,
 ) -> Iterator[str]:
     """Yield all that can be known against a move before it starts, if `find_zone_obstacle` has found nothing."""
     yield from find_record_obstacles(active, copies)
     yield from find_lost_name_servers(current, destination, active, zones)
     if destination.units or not is_same_servers(current, destination):
-        yield from find_occupants(destination, same_domain)
+        yield from find_occupants(destination, lookups.units_at(current.units[0].spec.zone.domain_name))
+        yield from find_view_changes(current, destination, lookups, zones)
         yield from find_conflicts(active)
 
 
@@ -100,8 +103,19 @@ def find_record_obstacles(active: MergedZoneUnit, copies: Copies) -> Iterator[st
     """Yield the record sets whose answers would change at another provider."""
     for key, copy in sorted(copies.items()):
         item = active.items[key]
-        if isinstance(copy, ConditionResult):
+        if isinstance(copy, ConditionResult) and copy is not AWAITING_CONVERSION:
             yield f"{item.title} ({item.type} at {item.name}) cannot move: {copy.message}"
+
+
+def find_unconverted(active: MergedZoneUnit, copies: Copies) -> str | None:
+    """Describe a generated record set that the endpoint controller has yet to put into a form for both places."""
+    for key, copy in copies.items():
+        if copy is AWAITING_CONVERSION:
+            return (
+                f"Waiting for the source of {active.items[key].name} to get records that both places can publish, such "
+                "as a CNAME instead of an alias. If this lasts, see the Events of the source."
+            )
+    return None
 
 
 def find_conflicts(active: MergedZoneUnit) -> Iterator[str]:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from controllers.api.move import MoveStep
 from controllers.api.zone import Zone, pending_move
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, ZoneUnitStatus
+from controllers.core.delegation.family import Lookups
 from controllers.core.move import obstacles
 from controllers.core.move.copies import Translator
 from controllers.core.move.progress import live_items
@@ -19,8 +20,8 @@ def preview_move(
     inputs: ZoneInputs,
     parts: Mapping[int, ZoneUnitSpec] | None,
     places: PlaceReader,
-    zones: Iterable[Zone],
-    same_domain: Iterable[ZoneUnit],
+    zones: Collection[Zone],
+    lookups: Lookups,
 ) -> list[str]:
     """Return the obstacles that remain once the active ZoneUnits have the specs in `parts`. None leaves them as they are."""
     zone, standby = inputs.zone, inputs.standby
@@ -37,7 +38,7 @@ def preview_move(
     translator = Translator({claim.key: claim for claim in inputs.record_sets}.get)
     provider = inputs.units[0].spec.provider
     copies = {item.key: translator.translate(item, provider, destination) for item in live_items(active)}
-    return list(obstacles.find_content_obstacles(inputs, destination, active, copies, zones, same_domain))
+    return list(obstacles.find_content_obstacles(inputs, destination, active, copies, zones, lookups))
 
 
 def _with_specs(units: tuple[ZoneUnit, ...], parts: Mapping[int, ZoneUnitSpec]) -> list[ZoneUnit]:

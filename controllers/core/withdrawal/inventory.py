@@ -117,7 +117,7 @@ def _check_zone_binding(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs)
 
 
 def _check_provider_matches(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
-    if claim.spec.provider.name != zone.spec.provider.name:
+    if all(claim.spec.provider.name != place.provider.name for place in zone.spec.places):
         return invalid_withdrawal(
             f"spec.provider.name: must be {zone.spec.provider.name} to match Zone {zone.key}, got {claim.spec.provider.name}."
         )
@@ -125,6 +125,8 @@ def _check_provider_matches(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInp
 
 
 def _check_served_version(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
+    if claim.spec.provider.name != zone.spec.provider.name:
+        return ACCEPTED  # The zone has moved, and only its current provider verifies anything.
     version = claim.spec.provider.version
     return _check_withdrawal_support(inputs.withdrawal_versions.get(version), f"{claim.spec.provider.name}/{version}")
 

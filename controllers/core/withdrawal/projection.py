@@ -28,6 +28,7 @@ from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.core.zoneunit.projection import ProjectedStatus
 
 NO_OBSERVATION_MESSAGE: Final = "No current identity-bound withdrawal observation is available."
+MOVING_MESSAGE: Final = "The zone has two places. The address is verified when its move has ended."
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +39,7 @@ class ProjectionInputs:
     item: UnitWithdrawal | None
     unit: ZoneUnit | None
     zone_class: ZoneClass | None
+    has_second_place: bool = False
 
     @property
     def result(self) -> UnitWithdrawalStatus | None:
@@ -61,7 +63,8 @@ def project_withdrawal(inputs: ProjectionInputs, acceptance: WithdrawalAcceptanc
         reason=acceptance.reason,
         message=acceptance.message,
     )
-    observed = _provider_conditions(result) if result is not None else _unobserved_conditions(generation)
+    message = MOVING_MESSAGE if inputs.has_second_place else NO_OBSERVATION_MESSAGE
+    observed = _provider_conditions(result) if result is not None else _unobserved_conditions(generation, message)
     public = result.provider.data if result is not None and result.provider is not None else None
     before = [
         condition
@@ -135,7 +138,13 @@ def _override_matches(inputs: ProjectionInputs, result: UnitWithdrawalStatus) ->
     )
 
 
+def _covers_all_places(inputs: ProjectionInputs, result: UnitWithdrawalStatus) -> bool:
+    """Only the active place's servers are probed, so during a move nothing but a waiver releases an address."""
+    return not inputs.has_second_place or result.waiver is not None
+
+
 FRESHNESS_CHECKS: Final[tuple[FreshnessCheck, ...]] = (
+    _covers_all_places,
     _unit_is_observed,
     _item_matches,
     _claim_matches,
@@ -161,14 +170,14 @@ def _provider_conditions(result: UnitWithdrawalStatus) -> list[Condition]:
     ]
 
 
-def _unobserved_conditions(generation: int) -> list[Condition]:
+def _unobserved_conditions(generation: int, message: str) -> list[Condition]:
     return [
         Condition(
             type=kind,
             status=status,
             observed_generation=generation,
             reason=WithdrawalReason.DNS_PROBE_FAILED,
-            message=NO_OBSERVATION_MESSAGE,
+            message=message,
         )
         for kind, status in (
             (WithdrawalCondition.WITHDRAWN, ConditionStatus.UNKNOWN),
@@ -187,7 +196,9 @@ def changed_withdrawals(
         acceptance = inventory.acceptances.get(claim.key)
         if acceptance is None:
             continue
-        projection_inputs = ProjectionInputs(claim, items.get(claim.key), unit, inputs.zone_class)
+        projection_inputs = ProjectionInputs(
+            claim, items.get(claim.key), unit, inputs.zone_class, inputs.standby is not None
+        )
         status = project_withdrawal(projection_inputs, acceptance, now)
         if status != claim.status:
             yield claim, ProjectedStatus(status, provisional=_can_delay(projection_inputs, status))

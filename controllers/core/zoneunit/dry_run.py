@@ -37,6 +37,7 @@ from controllers.api.zone_class import ZoneClass, ZoneClassStatus
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus, select_active
 from controllers.core.declaration.authority import ZoneDirectory, admission_order, domain_keys, overlap_keys
 from controllers.core.declaration.hostname import guess_endpoint_namespaces
+from controllers.core.delegation.family import Lookups
 from controllers.core.move.preview import preview_move
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract, ContractCache
@@ -447,8 +448,17 @@ class _IndexedState:
         )
 
     def with_move_obstacles(self, diff: ZoneDiff) -> ZoneDiff:
-        zones, same_domain = self._state.zones.values(), self._units_at[diff.domain_name].values()
-        found = preview_move(self.inputs(diff.key), diff.parts, self._places, zones, same_domain)
+        state = self._state
+        lookups = Lookups(
+            zones_at=lambda domain: [zone for zone in state.zones.values() if zone.spec.domain_name == domain],
+            units_at=lambda domain: list(self._units_at[domain].values()),
+            units_of=lambda key: select_active(self._units.get(key, ())),
+            zone=state.zones.get,
+            zone_class=state.zone_classes.get,
+            provider=state.providers.get,
+            record_set=state.record_sets.get,
+        )
+        found = preview_move(self.inputs(diff.key), diff.parts, self._places, state.zones.values(), lookups)
         return replace(diff, move_obstacles=tuple(found))
 
     def assumption(self, key: ObjectKey) -> Assumption:

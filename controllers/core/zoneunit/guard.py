@@ -26,7 +26,8 @@ from controllers.api.condition import (
     is_condition_true,
 )
 from controllers.api.derived import gives_way, has_source_beside_it
-from controllers.api.record_set import RecordSet
+from controllers.api.endpoint_group import OWNER_NAME_LABEL
+from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
 from controllers.api.zone import BlockCause, BlockedChange
 from controllers.api.zone_class import ChangeGuard
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
@@ -35,8 +36,10 @@ from controllers.core.zoneunit.parts import MergedZoneUnit
 from kube import system
 from kube.objects import ObjectKey
 from kube.text import format_list
+from zonemodel.field import Field
 from zonemodel.hostname import is_challenge
-from zonemodel.records import RecordType
+from zonemodel.model import encode_canonical
+from zonemodel.records import RecordBodies, RecordType
 
 HASH_CHARS: Final = 16
 MAX_LISTED_NAMESPACES: Final = 10
@@ -215,7 +218,28 @@ def _counted_changes(inputs: ZoneInputs, current: MergedZoneUnit, changes: Chang
     live = (change for change in changes if change.key.namespace not in inputs.terminating_namespaces)
     # These follow a change that the guard of their source has let pass, or give way to a record that must win.
     exempt = {claim.key for claim in inputs.record_sets if gives_way(claim)}
+    exempt.update(_converted_for_move(inputs, current, changes))
     return frozenset(change for change in live if change.key not in exempt and _is_programmed(current, change.key))
+
+
+def _converted_for_move(inputs: ZoneInputs, current: MergedZoneUnit, changes: Changes) -> Iterator[ObjectKey]:
+    """Yield the generated record sets whose names keep their targets in another form, such as a CNAME for an alias."""
+    if inputs.zone is None or not inputs.zone.spec.moves:
+        return
+    generated = {claim.key: claim for claim in inputs.record_sets if OWNER_NAME_LABEL in claim.meta.labels}
+    declared = {(key.namespace, _targets_of(claim.spec)) for key, claim in generated.items() if is_active(claim)}
+    for change in changes:
+        if change.key in generated and (change.key.namespace, _targets_of(current.items[change.key])) in declared:
+            yield change.key
+
+
+def _targets_of(records: RecordSetSpec | UnitRecordSet) -> bytes:
+    """Return a value that is equal for record sets that lead one name to the same targets in the same way."""
+    options = dict(records.options or {})
+    bodies = records.model_dump(mode="json", exclude_none=True, include=set(RecordBodies.model_fields))
+    if target := Field("", options.pop("alias", None)).child("dnsName").text:
+        bodies = {"cname": {"target": target.removesuffix(".")}}
+    return encode_canonical([records.name, bodies, options])
 
 
 def _find_excessive(guard: ChangeGuard, current: MergedZoneUnit, changes: Changes) -> Changes:

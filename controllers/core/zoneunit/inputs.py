@@ -393,7 +393,8 @@ def resolve_withdrawal_versions(
     result: dict[str, Resolution] = {}
     for claim in withdrawals:
         ref = claim.spec.provider
-        if ref.version not in result:
+        is_elsewhere = provider is not None and ref.name != provider.meta.name
+        if ref.version not in result and not is_elsewhere:
             result[ref.version] = contracts.resolve(provider, ref)
     return result
 

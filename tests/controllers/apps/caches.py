@@ -83,6 +83,7 @@ class Caches:
             zone_units=core.zone_units,
             units_of=partial(core.zone_units.by_index, ZONE_INDEX),
         )
+        self._all_units = core.all_units
         self._items: dict[ObjectKey, dict[ObjectKey, UnitRecordSet]] = defaultdict(dict)
         self.informers = EndpointInformers.create(self.context)
         store(core.namespaces, NAMESPACE, {}, namespace="")
@@ -144,7 +145,7 @@ class Caches:
             "zone": unit_zone,
             "recordSets": [each.dump() for each in items.values()],
         }
-        store(self.context.zone_units, zone.name, {"spec": spec | more}, namespace=zone.namespace)
+        store(self._all_units, zone.name, {"spec": spec | more}, namespace=zone.namespace)
 
     def inputs(self, endpoint: str = "one") -> EndpointInputs:
         return gather(self.context, self.informers, ObjectKey(NAMESPACE, endpoint), None)

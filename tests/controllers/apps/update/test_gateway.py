@@ -18,6 +18,7 @@ from dns.flags import AA
 from dns.rcode import Rcode
 from dns.rdatatype import RdataType
 
+from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetStatus
 from controllers.api.server_group import SERVER_GROUP_FIELD
 from controllers.api.update_key import ADOPTED_ANNOTATION, DYNAMIC_LABEL, UPDATE_KEYS, parse_update_key
@@ -58,17 +59,19 @@ def dynamic(name: str = "www", **metadata: Any) -> RecordSet:
 def unit_of(*claims: RecordSet, **item_fields: Any) -> ZoneUnit:
     (unit,) = build.units(compose(build.inputs(*claims)))
     items = tuple(item.model_copy(update=item_fields) for item in unit.spec.record_sets)
-    return replace(unit, spec=unit.spec.model_copy(update={"record_sets": items}))
+    return replace(
+        unit, spec=unit.spec.model_copy(update={"record_sets": items, "provider": ProviderRef.model_validate(CLOUD)})
+    )
 
 
 class Gateway:
     """A gateway for a cloud zone with the records www and static. Every update that reaches the queue succeeds."""
 
     def __init__(self, tasks: asyncio.TaskGroup) -> None:
-        caches: list[Any] = [Indexer() for _ in range(4)]
+        caches: list[Any] = [Indexer() for _ in range(5)]
         client = AsyncMock(get=self._get)
         self.context = UpdateContext(
-            client, caches[0], caches[1], caches[2], caches[3], evaluate_grants, has_grant, Mock(), "system"
+            client, caches[0], caches[1], caches[2], caches[3], caches[4], evaluate_grants, has_grant, Mock(), "system"
         )
         self.gateway = UpdateGateway(self.context)
         self.gateway._keys, self.gateway._tasks = KeyStore(self.context), tasks
@@ -115,9 +118,7 @@ class Gateway:
         """Return a reconciler without watches."""
         record_sets = self.context.record_sets
         context = replace(self.context, record_sets=Mock(by_index=record_sets.by_index, get=record_sets.get))
-        return UpdateReconciler(
-            replace(context, zone_units=Mock(by_index=context.zone_units.by_index)), self.gateway._keys
-        )
+        return UpdateReconciler(replace(context, all_units=Mock()), self.gateway._keys)
 
     def view(self, namespace: str = "team") -> ZoneView:
         return ZoneView(self.context, Scope(namespace, build.ZONE))
@@ -164,6 +165,9 @@ async def test_prerequisites_cannot_probe_a_cloud_zone(gateway: Gateway, name: s
     (reply,) = await gateway.send(gateway.probe(name))
     assert (reply.rcode(), reply.flags & AA) == (rcode, 0)
     put(gateway.context.zones, build.zone(allowedRecordSets=[GRANT]))  # Anyone can query a hosted zone.
+    put(
+        gateway.context.zone_units, *build.units(compose(build.inputs(dynamic(), build.record_set("static", "static"))))
+    )
     assert (await gateway.send(gateway.probe(name)))[0].rcode() == Rcode.NOERROR
 
 

@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from controllers.api.zone import Zone, is_following
+from controllers.api.server_group import group_of_class
+from controllers.api.zone import Zone, count_switched, is_following
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
 from kube.objects import ObjectKey
@@ -41,16 +42,50 @@ class Selection:
     problems: tuple[str, ...]
 
 
-def select_forward_zones(
-    reverse: Zone, main_units: Sequence[ZoneUnit], find_class: Callable[[ObjectKey], ZoneClass | None]
-) -> Selection | None:
+@dataclass(frozen=True, slots=True)
+class Origins:
+    """The lookups that show where zones were served before they moved.
+
+    `has_pointers` returns whether the reverse Zone has PTR records from the forward Zone with a name.
+    """
+
+    zone: Callable[[ObjectKey], Zone | None]
+    zone_class: Callable[[ObjectKey], ZoneClass | None]
+    has_pointers: Callable[[str], bool] = lambda _: False
+
+    def share_view(self, reverse: ZoneUnitSpec, forward: ZoneUnitSpec) -> bool:
+        """Return whether two zones have the same audience, or had it before a move that kept their server group."""
+        if forward.has_unknown_group or reverse.zone.group != forward.zone.group:
+            return False
+        own, other = set(self._views_of(reverse)), set(self._views_of(forward))
+        if (own & other) - {None}:
+            return True
+        return None in own | other and self.has_pointers(forward.zone.ref.name)
+
+    def _views_of(self, spec: ZoneUnitSpec) -> Iterator[tuple[str, object] | None]:
+        """Yield a zone's current and earlier views. That of a hosted class is unknown once the class is deleted."""
+        yield _view_of(spec)
+        zone = self.zone(spec.zone.ref.key)
+        if zone is None or not zone.spec.moves:
+            return
+        for place in zone.spec.places[: count_switched(zone.spec, zone.status)]:
+            key = place.zone_class_ref.resolve_key(zone.meta.namespace)
+            if place.provider.name != HOSTED:
+                yield place.provider.name, key
+            elif (zone_class := self.zone_class(key)) is None:
+                yield None
+            elif group_of_class(zone_class) == spec.zone.group:
+                yield HOSTED, spec.zone.group
+
+
+def select_forward_zones(reverse: Zone, main_units: Sequence[ZoneUnit], origins: Origins) -> Selection | None:
     """Return the zones that `spec.reverse` selects, or None while it is unknown where the reverse Zone is served.
 
     `main_units` has part 0 of every zone in its namespace.
     """
     specs = {unit.spec.zone.ref.name: unit.spec for unit in main_units}
     own = specs.get(reverse.meta.name)
-    if own is None or (view := _view_of(own)) is None:
+    if own is None or own.has_unknown_group:
         return None
     named = reverse.spec.reverse.zones if reverse.spec.reverse is not None else None
     views_per_domain = Counter(spec.zone.domain_name for spec in specs.values())
@@ -62,8 +97,8 @@ def select_forward_zones(
         elif not _has_address_records(spec):
             if named is not None:
                 problems.append(f"Zone {name} in spec.reverse.zones is a reverse, secondary or catalog zone.")
-        elif _view_of(spec) == view or (named is not None and not _may_be_internal(spec, views_per_domain)):
-            servers = tuple(_server_addresses(spec, find_class(spec.zone.zone_class_ref.key)))
+        elif origins.share_view(own, spec) or (named is not None and not _may_be_internal(spec, views_per_domain)):
+            servers = tuple(_server_addresses(spec, origins.zone_class(spec.zone.zone_class_ref.key)))
             zones.append(ForwardZone(spec.zone.ref.key, Fqdn(spec.zone.domain_name), servers))
         elif named is not None:
             problems.append(
@@ -78,7 +113,7 @@ def _view_of(spec: ZoneUnitSpec) -> tuple[str, object] | None:
     if spec.has_unknown_group:
         return None
     if spec.provider.name == HOSTED:
-        return HOSTED, spec.zone.server_group
+        return HOSTED, spec.zone.group
     # Two classes of another provider can lead to different servers, or to different views of one server.
     return spec.provider.name, spec.zone.zone_class_ref.key
 

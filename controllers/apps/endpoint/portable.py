@@ -1,0 +1,77 @@
+"""The form of a hostname's records while its zone moves, when two providers must be able to express them."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from dataclasses import replace
+
+from controllers.api.endpoint import EndpointOptions, Fragment
+from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.api.move import Place
+from controllers.api.record_set import RecordSetSpec
+from controllers.api.translation import PORTABLE_TTLS_S, depends_on_provider, translate_exactly
+from controllers.api.zone import other_place, pending_move
+from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
+from controllers.apps.endpoint.inputs import EndpointInputs
+from controllers.apps.endpoint.plan import HostnameRequest, build_request
+from controllers.apps.endpoint.routing import has_own_options
+from controllers.apps.endpoint.selection import Placement
+
+Converter = Callable[[HostnameRequest], Awaitable[EndpointConversionResult]]
+
+
+async def convert_for_all_places(
+    request: HostnameRequest, convert: Converter, inputs: EndpointInputs
+) -> tuple[HostnameRequest, EndpointConversionResult]:
+    """Convert a hostname, and return the result with the request in whose provider's terms it is.
+
+    If no form suits both places, this is the usual one, and the Zone's status reports that it cannot move.
+    """
+    usual = await convert(request)
+    zone, other = request.zone, other_place(request.zone)
+    if other is None or other.provider == zone.spec.provider or isinstance(usual, EndpointFailure):
+        return request, usual
+    if other is pending_move(zone) and any(depends_on_provider(each.options) for each in usual):
+        return request, usual
+
+    forms = []
+    for each in _alternatives(request, other, inputs):
+        fragments = await convert(each)
+        if isinstance(fragments, EndpointFailure):
+            continue
+        if _can_translate(fragments, each.zone.spec.provider, (zone.spec.provider, other.provider)):
+            # The move can be cancelled, so a RecordSet names the other provider only if it needs its options.
+            has_options = any(fragment.options for fragment in fragments)
+            forms.append((each if has_options else request, fragments))
+    return min(forms, key=lambda form: _drawbacks(form[1], request.spec.options), default=(request, usual))
+
+
+def _alternatives(request: HostnameRequest, other: Place, inputs: EndpointInputs) -> Iterator[HostnameRequest]:
+    """Yield the requests to both providers, with and without aliases."""
+    plain = request.spec.model_copy(update={"options": _without_aliases(request.spec.options)})
+    for zone in (request.zone, replace(request.zone, spec=request.zone.spec.at(other))):
+        for spec in (request.spec, plain):
+            alternative = build_request(Placement(zone, spec=spec), spec.hostname, inputs)
+            if isinstance(alternative, HostnameRequest):
+                yield alternative
+
+
+def _without_aliases(options: EndpointOptions) -> EndpointOptions:
+    routing = options.routing
+    if routing is not None and routing.sets and has_own_options(routing.sets):
+        sets = tuple(each.model_copy(update={"alias": False}) for each in routing.sets)
+        routing = routing.model_copy(update={"sets": sets})
+    return options.model_copy(update={"alias": False, "routing": routing})
+
+
+def _can_translate(fragments: Sequence[Fragment], source: ProviderRef, providers: Sequence[ProviderRef]) -> bool:
+    references = {"zoneRef": NamespacedRef(name="").dump(), "provider": source.dump()}
+    specs = [RecordSetSpec.model_validate(each.dump() | references) for each in fragments]
+    return all(translate_exactly(spec, provider) is not None for spec in specs for provider in providers)
+
+
+def _drawbacks(fragments: Sequence[Fragment], wanted: EndpointOptions) -> tuple[bool, bool]:
+    """Prefer a CNAME unless the source asks for an alias, and then a TTL that one of the providers has adjusted."""
+    is_alias = any("alias" in (each.options or {}) for each in fragments)
+    has_extreme_ttl = any(each.ttl is not None and each.ttl not in PORTABLE_TTLS_S for each in fragments)
+    return is_alias != bool(wanted.alias), has_extreme_ttl

@@ -1,0 +1,146 @@
+"""What sources, views, reverse zones, parents, history and withdrawals make of a move."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+import pytest
+
+from controllers.api.group import RECORD_SETS
+from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
+from controllers.api.zone_history import ZONE_HISTORIES
+from tests.product.harness import condition, is_programmed
+from tests.simulation.cluster import INTERNAL_GROUP
+from tests.simulation.paths import PATHS
+from tests.simulation.site import ANCHOR, HOSTED, PLATFORM, SHOP, Site, View, manifest, only, wait_until_programmed
+from tests.simulation.test_moves import MovingZone, publish, run_site
+
+BALANCER: Final = "my-lb-123.eu-central-1.elb.amazonaws.com"
+pytestmark = pytest.mark.slow
+
+
+def add_endpoint(site: Site, labels: str, **options: object) -> None:
+    hostnames = [f"{each}.{site.domain}" for each in labels]
+    overrides = [{"hostname": each, "options": options} for each in hostnames]
+    spec = {"hostnames": hostnames, "targets": [{"type": "Hostname", "value": BALANCER}], "overrides": overrides}
+    site.cluster.apply(manifest("EndpointRecordSet", PLATFORM, "web", spec, "endpoint.dns.appthrust.io/v1alpha1"))
+
+
+def generated_forms(site: Site) -> set[tuple[str, int | None]]:
+    """Return the types and TTLs of the generated RecordSets, once they have settled."""
+    site.cluster.world.sleep(60.0)
+    generated = [each for each in site.cluster.list(RECORD_SETS) if each["spec"]["name"] != ANCHOR]
+    assert [each["status"] for each in generated if not is_programmed(each)] == []
+    return {(each["spec"]["type"], each["spec"].get("ttl")) for each in generated}
+
+
+@pytest.mark.parametrize(
+    ("provider", "shared", "native"),
+    [("route53", {("CNAME", 30)}, {("A", None), ("AAAA", None)}), ("cloudflare", {("CNAME", 60)}, {("CNAME", 60)})],
+)
+def test_a_source_has_a_form_for_both_places_and_passes_the_guard(
+    provider: str, shared: object, native: object
+) -> None:
+    with run_site(HOSTED, provider) as (site, zone):
+        away = zone.destination(provider)
+        for view in (site.public, away):
+            site.cluster.patch(view.zone_class(), {"spec": {"changeGuard": {"maxPercent": 20, "minRecords": 2}}})
+        add_endpoint(site, "abc", ttl=30)
+        hosted = generated_forms(site)
+
+        for destination, final in [(away, native), (site.public, hosted)]:
+            preview = site.cluster.cli.run(
+                "zone", "move", site.domain, "--zone-class", f"{PLATFORM}/{destination.name}", "--dry-run"
+            )
+            assert preview.code == 0, preview.stderr
+            zone.start(destination)
+            zone.wait_for("Ready")
+            assert site.public.answers("a", "CNAME") == only(f"{BALANCER}.")
+            assert generated_forms(site) == shared
+            zone.edit(step="Finish")
+            zone.wait_for("Finished")
+            assert generated_forms(site) == final
+
+
+def test_a_move_does_not_take_a_source_out_from_behind_its_proxy() -> None:
+    with run_site("cloudflare") as (site, zone):
+        add_endpoint(site, "a", proxied=True)
+        before = generated_forms(site)
+        zone.start(zone.destination(HOSTED))
+        assert generated_forms(site) == before
+        assert zone.status["phase"] == "Refused"
+        assert "in its source" in zone.status["problems"][0]
+
+
+def add_reverse_zone(site: Site) -> MovingZone:
+    view = View(site.cluster, "reverse", "2.0.192.in-addr.arpa")
+    site.cluster.apply(view.zone_class(), view.zone(reverse={}))
+    view.wait_for("1", f"{ANCHOR}.{site.domain}.", rdtype="PTR")
+    return MovingZone(view, view.zone(reverse={}))
+
+
+def test_pointers_stay_when_both_zones_move_and_their_old_classes_are_deleted() -> None:
+    with run_site(HOSTED, "rfc2136") as (site, forward):
+        reverse = add_reverse_zone(site)
+        for zone in (forward, reverse):
+            away = zone.destination("rfc2136", f"next-{zone.view.name}")
+            zone.start(away, step="Finish")
+            zone.wait_for("Finished")
+            site.cluster.delete(zone.view.zone_class())
+        site.cluster.world.sleep(20.0)
+        away.wait_for("1", f"{ANCHOR}.{site.domain}.", rdtype="PTR")
+
+
+def test_another_server_group_is_refused_until_the_owner_decides_about_pointers_and_the_delegation() -> None:
+    with run_site(HOSTED) as (site, _):
+        cluster, reverse = site.cluster, add_reverse_zone(site)
+        view = View(cluster, "lab", f"lab.{site.domain}")
+        inside = replace(view, name="inside", group=INTERNAL_GROUP)
+        child = MovingZone(view, view.zone(delegation={"ttl": 5}))
+        cluster.apply(view.zone_class(), inside.zone_class(), child.manifest)
+        wait_until_programmed(cluster, child.manifest)
+
+        refused = cluster.cli.run("zone", "move", f"{PLATFORM}/lab", "--zone-class", f"{PLATFORM}/inside", "--dry-run")
+        assert "spec.reverse.zones" in refused.stderr
+        child.start(inside)
+        child.wait_for("Refused")
+        delegation, pointers = child.status["problems"]
+        assert "spec.delegation.serverGroup" in delegation
+        assert "spec.reverse.zones" in pointers
+
+        cluster.patch(reverse.manifest, {"spec": {"reverse": {"zones": [site.public.name]}}})
+        child.manifest["spec"]["delegation"]["serverGroup"] = ""
+        child.edit(step="Finish")
+        child.wait_for("Finished")
+
+
+def test_a_move_adds_no_revision_and_suspends_the_verification_of_withdrawals() -> None:
+    with run_site("external") as (site, zone):
+        cluster = site.cluster
+        for _ in range(2):
+            PATHS["service"].publish(site, site.change(SHOP, "www"))
+            cluster.world.sleep(10.0)
+
+        def is_verified() -> bool:
+            (withdrawal,) = cluster.list(RECORD_WITHDRAWALS)
+            return (condition(withdrawal, "Ready") or {}).get("status") == "True"
+
+        def revision() -> int:
+            cluster.world.sleep(10.0)
+            return int(cluster.list(ZONE_HISTORIES)[0]["spec"]["revision"])
+
+        before = revision()
+        zone.start(zone.destination(HOSTED), step="Finish")
+        zone.wait_for("Finished")
+        cluster.world.sleep(10.0)
+        cluster.world.suspend(3600.0)  # The new place assumes this TTL for an address that it never had.
+        cluster.world.poll_until(is_verified, lambda: str(cluster.list(RECORD_WITHDRAWALS)))
+        assert revision() == before
+        publish(site, SHOP, "shop")
+        assert revision() == before + 1
+
+        assert is_verified()
+        zone.start(site.public)
+        cluster.world.sleep(5.0)
+        assert not is_verified()
