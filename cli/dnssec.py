@@ -15,7 +15,9 @@ from cli.connection import AllNamespacesOption, ConnectionFlags, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.zone.arguments import ZONE_HELP
 from cli.zone.lifecycle_command import disable_command, enable_command
-from controllers.api.group import DNSSEC_NAMESPACE, SECRETS
+from controllers.api.delegation import read_dnskeys
+from controllers.api.group import DNSSEC_NAMESPACE, SECRETS, ZONES
+from controllers.api.zone import parse_zone
 from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
 from controllers.providers.hosted.dnssec.rollover import add_keys
 from controllers.providers.hosted.dnssec.secret import (
@@ -208,7 +210,11 @@ def import_command(
             live = await client.get(SECRETS, namespace=secret.namespace, name=secret.name)
             data = merge_keys(live.get("data", {}), manifest["data"])
             is_standby = STANDBY_ENTRY in data
-            if not is_standby and data[STATE_ENTRY] != manifest["data"][STATE_ENTRY]:
+            if await _has_moving_zone_with(client, zone_namespace, ring):
+                # The Secret may have the keys of an earlier stay. The manager replaces them when the zone arrives.
+                data[STANDBY_ENTRY] = manifest["data"][STATE_ENTRY]
+                is_standby = False
+            elif not is_standby and data[STATE_ENTRY] != manifest["data"][STATE_ENTRY]:
                 raise CommandError(
                     f"{domains[0]} already has keys in Secret {secret}; if no DS record refers to them, "
                     "delete the Zone and the Secret, and import again"
@@ -220,6 +226,15 @@ def import_command(
         return 0
 
     run_with_client(connection, store)
+
+
+async def _has_moving_zone_with(client: Client, namespace: str, ring: KeyRing) -> bool:
+    """Return whether a Zone that moves, or has moved, is signed with exactly these keys."""
+    for zone in map(parse_zone, (await client.list(ZONES, namespace=namespace)).items):
+        provider = zone.status.provider
+        if zone.spec.moves and provider is not None and read_dnskeys(provider.data) == ring.dnskeys:
+            return True
+    return False
 
 
 def generate_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Mapping
 from typing import Annotated, Any, Final
 
@@ -22,6 +23,8 @@ CDS_FIELD: Final = "cds"
 DELETE_DS: Final = "0 0 0 00"
 """The CDS record that asks for the removal of all DS records (RFC 8078 section 4)."""
 MAX_CDS_RECORDS: Final = 16
+DNSKEYS_FIELD: Final = "dnskeys"
+MAX_DNSKEYS: Final = 16
 GLUE_FIELD: Final = "glue"
 MAX_GLUE_RECORDS: Final = 64
 
@@ -37,6 +40,16 @@ class CdsData(Model):
             "If absent, the parent keeps those that it has.",
             json_schema_extra={
                 "items": {"type": "string", "description": "Key tag, algorithm, digest type and digest."}
+            },
+        ),
+    ] = None
+    dnskeys: Annotated[
+        tuple[str, ...] | None,
+        Field(
+            max_length=MAX_DNSKEYS,
+            description="DNSKEY set of a signed zone. The zone moves only to a place that reports the same.",
+            json_schema_extra={
+                "items": {"type": "string", "description": "Key tag, algorithm and SHA-256 digest of the rdata."}
             },
         ),
     ] = None
@@ -77,3 +90,17 @@ def read_cds(data: Mapping[str, Any] | None) -> tuple[str, ...] | None:
     if not isinstance(records, list | tuple) or not records:
         return None
     return tuple(str(each) for each in records[:MAX_CDS_RECORDS] if each != DELETE_DS)
+
+
+def describe_dnskey(rdata: bytes) -> str:
+    """Return the entry of `dnskeys` for a DNSKEY record in wire format. The tag is that of RFC 4034 appendix B."""
+    total = (sum(rdata[::2]) << 8) + sum(rdata[1::2])
+    tag = (total + (total >> 16)) & 0xFFFF
+    algorithm = int.from_bytes(rdata[3:4])
+    return f"{tag} {algorithm} {hashlib.sha256(rdata).hexdigest()}"
+
+
+def read_dnskeys(data: Mapping[str, Any] | None) -> frozenset[str] | None:
+    """Return the keys in a zone's provider data. The set is empty if the zone is unsigned, and None if it does not say."""
+    keys = (data or {}).get(DNSKEYS_FIELD)
+    return frozenset(map(str, keys[:MAX_DNSKEYS])) if isinstance(keys, list | tuple) else None

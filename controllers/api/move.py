@@ -9,6 +9,7 @@ from typing import Annotated, Any, Final
 from pydantic import Field
 
 from controllers.api.meta import FullRef, NamespacedRef, ProviderRef
+from kube.objects import ObjectKey
 from zonemodel.model import Model
 
 MAX_MOVES: Final = 100
@@ -110,3 +111,8 @@ def place_name(zone: str, place: int | None) -> str:
 def zone_name_of(name: str) -> str:
     """Return the Zone's name in a result of `place_name`."""
     return re.sub(r"\.place-[0-9]+\Z", "", name)
+
+
+def zone_of_place(place: ObjectKey) -> ObjectKey:
+    """Return the key of the Zone, given that of a place's first ZoneUnit."""
+    return ObjectKey(place.namespace, zone_name_of(place.name))

@@ -319,6 +319,12 @@ class ZoneUnitStatus(Model):
         ),
     ] = ()
 
+    @property
+    def zone_data(self) -> Mapping[str, Any]:
+        """The provider data that was last reported for the zone."""
+        provider = self.zone.provider if self.zone is not None else None
+        return (provider.data or {}) if provider is not None else {}
+
 
 ZoneUnit = ApiObject[ZoneUnitSpec, ZoneUnitStatus]
 parse_zone_unit = make_parser(ZoneUnitSpec, ZoneUnitStatus, all_annotations=True)

@@ -239,6 +239,13 @@ spec:
                 items:
                   type: string
                   description: Key tag, algorithm, digest type and digest.
+              dnskeys:
+                type: array
+                description: DNSKEY set of a signed zone. The zone moves only to a place that reports the same.
+                maxItems: 16
+                items:
+                  type: string
+                  description: Key tag, algorithm and SHA-256 digest of the rdata.
               hostedZone:
                 type: string
                 description: Name of the HostedZone, in the Zone's namespace, that contains the published snapshot.

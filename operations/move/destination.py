@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from itertools import count, zip_longest
 from typing import Any, Final
 
+from controllers.api.delegation import read_dnskeys
 from controllers.api.group import ZONE_CLASSES
 from controllers.api.meta import NamespacedRef
 from controllers.api.move import Move, MoveStep
@@ -112,6 +113,8 @@ def _inherit(spec: Manifest, old: Side, *, is_remote: bool) -> None:
         # The SOA record's first field names one of the old servers.
         if soa := {name: value for name, value in old.parameters.get("soa", {}).items() if name != "mname"}:
             spec["parameters"]["soa"] = soa
+    elif old.zone.status.provider is not None and read_dnskeys(old.zone.status.provider.data):
+        spec["parameters"]["dnssec"] = {"enabled": True}
 
 
 def _select(values: Mapping[str, Any], settings: Mapping[str, str]) -> Manifest:

@@ -122,6 +122,7 @@ class Validator:
 
     def __init__(self, view: View, *labels: str) -> None:
         self._view = view
+        self.groups = [view.group]
         self._caches = ResolverCaches(view.domain)
         self._problems: list[str] = []
         names = [f"{label}.{view.domain}" for label in (ANCHOR, "missing", *labels)]
@@ -159,7 +160,7 @@ class Validator:
         now = cluster.world.time()
         for server in NAME_SERVERS:
             self._caches.forget(server, now)
-        for server in cluster.ready_servers(self._view.group):
+        for server in [each for group in self.groups for each in cluster.ready_servers(group)]:
             for name, rdtype in self._questions:
                 self._caches.see(server, cluster.query(server, name, rdtype), now)
         self._problems += self._caches.problems(now)

@@ -44,6 +44,9 @@ class FakePrimary:
     def add_zone(self, domain: str, text: str = ZONE_TEXT) -> None:
         self.zones[dns.name.from_text(domain)] = dns.zone.from_text(text, domain, relativize=False)
 
+    def remove_zone(self, domain: str) -> None:
+        del self.zones[dns.name.from_text(domain)]
+
     def records(self, domain: str) -> set[Record]:
         zone = self.zones[dns.name.from_text(domain)]
         return {(name.to_text(True), rdata.rdtype.name, ttl, str(rdata)) for name, ttl, rdata in zone.iterate_rdatas()}
@@ -112,7 +115,7 @@ class FakePrimary:
 
 def _transfer(zone: dns.zone.Zone, request: dns.message.Message) -> list[bytes]:
     soa = zone.find_rrset("@", RdataType.SOA)
-    others = [zone.find_rrset(name, each.rdtype) for name, each in zone.iterate_rdatasets() if each != soa]
+    others = [zone.find_rrset(name, each.rdtype, each.covers) for name, each in zone.iterate_rdatasets() if each != soa]
     rrsets, messages, context = [soa, *(each for each in others if each.rdtype != RdataType.SOA), soa], [], None
     for start in range(0, len(rrsets), RECORDS_PER_MESSAGE):
         reply = dns.message.make_response(request)

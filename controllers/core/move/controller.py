@@ -28,11 +28,13 @@ from controllers.core.move.copies import (
 from controllers.core.move.parents import (
     find_manual_delegations,
     find_missing_glue,
+    find_shadowing_servers,
     is_referral_current,
     name_servers_of,
 )
 from controllers.core.move.phases import Evidence, next_phase
 from controllers.core.move.progress import Backlog, find_failures, find_stuck_deletions, live_items
+from controllers.core.move.signing import find_key_mismatch
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.zoneunit.cache import ClaimResult
 from controllers.core.zoneunit.compose import Composition
@@ -314,6 +316,7 @@ class _Step:
         )
         if is_in_place:
             return problems
+        problems += find_key_mismatch(self.inputs, destination)
         problems += find_failures(self.zone, memory.active, memory.standby)
         family, child = self._read_family()
         if child is not None and name_servers_of(destination.units):
@@ -325,7 +328,10 @@ class _Step:
         is_old_place = standby.place < self.inputs.place
         problems = self._find_manual_delegations(standby, self.inputs)
         until = self._drain_until() if is_old_place else self.now
-        is_still_used = bool(problems) or until is None or until > self.now
+        is_cached = until is None or until > self.now
+        if not problems and not is_cached:  # Until then, the old servers must keep the zone.
+            problems = self._find_shadowing_servers(standby)
+        is_still_used = bool(problems) or is_cached
         evidence = Evidence(None, has_given_up_place=True, is_still_used=is_still_used and not _is_released(standby))
         phase = next_phase(self._phase, evidence)
         if phase is MovePhase.RETIRING:
@@ -336,7 +342,8 @@ class _Step:
         problems += await self._write(
             standby, self.memory.standby, self._plan_copy(standby, await self._translate(standby))
         )
-        is_timed = until is not None and until > self.now
+        # A time that has passed stays too. The wait would otherwise start again while something else holds the place.
+        is_timed = until != self.now
         return self._status(phase, problems, drain_until=format_time(until) if until and is_timed else None)
 
     def _drain_until(self) -> datetime | None:
@@ -390,6 +397,10 @@ class _Step:
     def _find_manual_delegations(self, leaving: ZoneInputs, staying: ZoneInputs) -> list[str]:
         family, child = self._read_family()
         return list(find_manual_delegations(family, child, leaving.units, staying.units)) if child is not None else []
+
+    def _find_shadowing_servers(self, leaving: ZoneInputs) -> list[str]:
+        family, child = self._read_family()
+        return list(find_shadowing_servers(family, child, leaving)) if child is not None else []
 
     def _status(self, phase: MovePhase, problems: Sequence[str] = (), **changes: object) -> MoveStatus:
         listed = [each[:MAX_PROBLEM_CHARS] for each in problems[:MAX_PROBLEMS]]

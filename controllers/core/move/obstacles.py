@@ -14,7 +14,9 @@ from controllers.api.zone_unit import ZoneUnit, find_missing_part
 from controllers.core.declaration.name_servers import name_server_names
 from controllers.core.delegation.family import Lookups
 from controllers.core.move.copies import AWAITING_CONVERSION, Copies, evaluate_place
+from controllers.core.move.neighbors import find_missing_cuts
 from controllers.core.move.progress import is_in_conflict
+from controllers.core.move.signing import find_signing_obstacle
 from controllers.core.move.views import find_view_changes
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.field import MAX_NAME_CHARS, format_errors
@@ -59,7 +61,7 @@ def find_zone_obstacle(current: ZoneInputs, destination: ZoneInputs, move: Move)
         return "The Zone's name is too long for the names of further ZoneUnits."
     if isinstance(result := evaluate_place(destination), ConditionResult):
         return f"The Zone is not accepted at ZoneClass {target}: {result.message}"
-    return _find_provider_obstacle(current, destination, move)
+    return _find_provider_obstacle(current, destination, move) or find_signing_obstacle(current, destination)
 
 
 def _find_provider_obstacle(current: ZoneInputs, destination: ZoneInputs, move: Move) -> str | None:
@@ -96,6 +98,7 @@ def find_content_obstacles(
     if destination.units or not is_same_servers(current, destination):
         yield from find_occupants(destination, lookups.units_at(current.units[0].spec.zone.domain_name))
         yield from find_view_changes(current, destination, lookups, zones)
+        yield from find_missing_cuts(current, destination, lookups, zones)
         yield from find_conflicts(active)
 
 

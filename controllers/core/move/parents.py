@@ -3,14 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Final
 
+from controllers.api.condition import Reason
+from controllers.api.group import GROUP
 from controllers.api.record_set import RecordSet
+from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.delegation.family import Child, Family
 from controllers.core.delegation.plan import has_records, is_live
 from controllers.core.delegation.records import MissingGlueError, build_referral
-from controllers.core.zoneunit.inputs import zone_key_of
+from controllers.core.zoneunit.inputs import ZoneInputs, zone_key_of
 from zonemodel.records import RecordType
+
+RFC2136: Final = f"rfc2136.{GROUP}"
+_ZONE_IS_GONE: Final = (Reason.EXTERNAL_RESOURCE_NOT_FOUND, Reason.PROVIDER_ACCESS_DENIED)
+"""Some servers deny the transfer of a zone that they do not have."""
 
 
 def name_servers_of(units: Sequence[ZoneUnit]) -> tuple[str, ...]:
@@ -31,6 +39,32 @@ def find_manual_delegations(
                 f"{parent.manual_ns.title} in Zone {parent.key} delegates to servers that will stop answering. "
                 f"Change it to {', '.join(wanted)}."
             )
+
+
+def find_shadowing_servers(family: Family, child: Child, leaving: ZoneInputs) -> Iterator[str]:
+    """Yield why the `leaving` place would go on answering in spite of the delegation.
+
+    A server that has both a parent and its child answers from the child, and RFC 2136 cannot remove a zone.
+    """
+    status = leaving.units[0].status.zone
+    if leaving.units[0].spec.provider.name != RFC2136 or status is None or not status.name_servers:
+        return
+    if any(each.reason in _ZONE_IS_GONE for each in status.conditions):
+        return
+    abandoned = set(status.name_servers) - child.name_servers
+    for parent in filter(child.trusts, family.parents):
+        has_common_server = not abandoned.isdisjoint(name_servers_of([parent.unit]))
+        if has_common_server or _have_same_identity(parent.zone_class, leaving.zone_class):
+            yield (
+                f"The servers of Zone {parent.key} answer from their own copy of the zone instead of delegating. "
+                "Remove the zone from their configuration. It is kept up to date until then."
+            )
+
+
+def _have_same_identity(first: ZoneClass | None, second: ZoneClass | None) -> bool:
+    if first is None or second is None or first.spec.provider.name != second.spec.provider.name:
+        return False
+    return (first.meta.namespace, first.spec.identity_ref) == (second.meta.namespace, second.spec.identity_ref)
 
 
 def find_missing_glue(family: Family, destination: Child) -> Iterator[str]:

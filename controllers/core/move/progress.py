@@ -56,7 +56,9 @@ def live_items(place: MergedZoneUnit) -> Iterator[UnitRecordSet]:
 def find_failures(zone: Zone, active: MergedZoneUnit, standby: MergedZoneUnit) -> Iterator[str]:
     """Yield what the provider of the standby place has refused."""
     if (failure := find_failure(zone_conditions_at(standby, zone))) is not None:
-        yield f"The other place does not publish the zone: {failure.message}"
+        # Providers name the field of a Zone that has not moved.
+        message = failure.message.replace("spec.adoption", "spec.moves[].adoption")
+        yield f"The other place does not publish the zone: {message}"
         return
     for item in live_items(active):
         failure = find_failure(conditions_at(standby, item))

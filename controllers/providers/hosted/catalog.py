@@ -57,10 +57,12 @@ class Catalogs:
 
     def for_zone_unit(self, change: Change[ZoneUnit]) -> list[ObjectKey]:
         """Return the same for a ZoneUnit, whose events can arrive before or after those of its HostedZone."""
-        unit = change.new or change.old
-        if unit is None or not _changes_existence(change):
+        units = [each for each in (change.old, change.new) if each is not None]
+        changes_scope = len({each.spec.zone.zone_class_ref.namespace for each in units}) > 1  # The zone has moved.
+        if not changes_scope and not _changes_existence(change):
             return []
-        return [each.key for each in (self._members(unit) if unit.spec.zone.catalog else self._listing(unit))]
+        affected = (self._members(unit) if unit.spec.zone.catalog else self._listing(unit) for unit in units)
+        return [each.key for found in affected for each in found]
 
     def _listing(self, unit: ZoneUnit | None) -> list[ZoneUnit]:
         return [] if unit is None or unit.spec.zone.catalog else self._in_scope_of(unit, CATALOG_INDEX)

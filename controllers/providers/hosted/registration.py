@@ -29,8 +29,8 @@ from controllers.providers.registration import (
     ProviderRegistration,
     RunningProvider,
 )
+from controllers.providers.shared.gauges import SERVED_ZONE_INVALID, STALE_SERVERS
 from controllers.runtime.controller import Watches
-from controllers.runtime.metrics import SERVED_ZONE_INVALID, STALE_SERVERS
 from controllers.runtime.rbac import OWN_NAMESPACE, READ_VERBS, WATCH_VERBS, WRITE_VERBS, allow
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from controllers.api.delegation import CDS_FIELD, GLUE_FIELD
+from controllers.api.delegation import CDS_FIELD, DNSKEYS_FIELD, GLUE_FIELD, MAX_DNSKEYS, describe_dnskey
 from controllers.probe.client import DnsClient
 from controllers.providers.rfc2136.client import Primary, PrimaryClient
 from controllers.providers.rfc2136.codec import build_update
@@ -60,6 +60,7 @@ class PrimaryBackend(Backend):
         self._listing = Listing(rrsets)
         found = {CDS_FIELD: apex_cds(self._listing, self._domain), GLUE_FIELD: apex_glue(self._listing, self._domain)}
         data = {name: records for name, records in found.items() if records}
+        data[DNSKEYS_FIELD] = sorted(map(describe_dnskey, self._client.signing_keys))[:MAX_DNSKEYS]
         return RemoteZone(zone_id, apex_name_servers(self._listing, self._domain), LIMITS, data, requires_glue=True)
 
     async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:

@@ -95,6 +95,8 @@ class PrimaryClient:
         self._credential = "the TSIG key" if primary.key is not None else "the manager's address"
         self.address: Address | None = None
         """The address that last accepted a connection."""
+        self.signing_keys: list[bytes] = []
+        """The DNSKEY rdata in the last transfer, if the zone was signed."""
 
     async def transfer(self) -> list[RRset] | None:
         """Return the zone's record sets (RFC 5936), or None if the server says that it does not have the zone."""
@@ -109,6 +111,7 @@ class PrimaryClient:
             raise
         if len(zone.records) > MAX_TRANSFER_RECORDS:
             raise ProviderError(f"The zone exceeds {MAX_TRANSFER_RECORDS} records.")
+        self.signing_keys = find_signing_keys(zone.records, self._apex)
         return await asyncio.to_thread(group_records, zone.records)
 
     async def update(self, update: dns.update.UpdateMessage) -> None:
@@ -169,6 +172,15 @@ class PrimaryClient:
                 return no_response(f"The server sent no valid response to the {operation}.")
             case _:
                 assert_never(error.failure)
+
+
+def find_signing_keys(records: Iterable[Record], apex: WireName) -> list[bytes]:
+    """Return the rdata of a zone's DNSKEY set. Without the private keys, a server can have the set but signs nothing."""
+    at_apex = [each for each in records if each.owner == apex]
+    signed_types = {int.from_bytes(each.rdata[:2]) for each in at_apex if each.rdtype == rdtype.RRSIG}
+    if not signed_types >= {rdtype.SOA, rdtype.DNSKEY}:
+        return []
+    return [each.rdata for each in at_apex if each.rdtype == rdtype.DNSKEY]
 
 
 def group_records(records: Iterable[Record]) -> list[RRset]:

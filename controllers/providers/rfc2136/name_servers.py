@@ -7,11 +7,13 @@ import struct
 from collections.abc import Sequence
 from dataclasses import dataclass
 from ipaddress import ip_address
+from itertools import takewhile
 from typing import Final
 
 import dns.exception
 import dns.flags
 import dns.message
+import dns.name
 import dns.rdatatype
 import dns.tsig
 
@@ -27,7 +29,7 @@ from controllers.providers.shared.lifecycle.rrset import RRset
 from kube import system
 from kube.objects import ObjectKey
 from zonemodel import rdtype
-from zonemodel.name import Fqdn
+from zonemodel.name import Fqdn, ancestors
 from zonemodel.protocol.client import Client, PrimaryError
 from zonemodel.protocol.tsig import TsigKey
 from zonemodel.records import RecordType
@@ -141,7 +143,9 @@ async def find_unserved(
             "To wait for other servers, set spec.parameters.nameServers in the ZoneClass."
         )
         return {item.key: message for item in items}
-    lagging = await asyncio.gather(*(_find_lagging(clients, servers, item.desired) for item in items))
+    lagging = await asyncio.gather(
+        *(_find_lagging(clients, servers, item.desired, _find_cut(listing, domain, item.desired)) for item in items)
+    )
     return {
         item.key: f"The primary has the records, but name server {name} does not answer with them yet."
         for item, name in zip(items, lagging, strict=True)
@@ -172,10 +176,36 @@ def _rrsets(listing: Listing, name: str) -> list[RRset]:
     return [record for record in listing.at_name(name) if isinstance(record, RRset)]
 
 
-async def _find_lagging(clients: Sequence[DnsClient], servers: Sequence[NameServer], desired: RRset) -> str | None:
+def _find_cut(listing: Listing, domain: str, desired: RRset) -> str | None:
+    """Return the child zone whose referral has these records. A DS set is the parent's own data."""
+    if desired.type is RecordType.DS:
+        return None
+    for name in takewhile(lambda each: each != domain, (desired.name, *ancestors(desired.name))):
+        if any(each.type is RecordType.NS for each in _rrsets(listing, name)):
+            return name
+    return None
+
+
+async def _has_zone(clients: Sequence[DnsClient], address: Address, domain: str) -> bool:
+    apex = dns.name.from_text(domain)
+    for client in clients:
+        reply = await client.query(address, Question(domain, rdtype.SOA), QUERY_TIMEOUT_S)
+        if not isinstance(reply, dns.message.Message) or not reply.flags & dns.flags.AA:
+            continue
+        if any(each.name == apex and each.rdtype == rdtype.SOA for each in reply.answer):
+            return True
+    return False
+
+
+async def _find_lagging(
+    clients: Sequence[DnsClient], servers: Sequence[NameServer], desired: RRset, cut: str | None
+) -> str | None:
     for server in servers:
         for address in server.addresses:
-            if not await _answers_with(clients, address, desired):
+            if await _answers_with(clients, address, desired):
+                continue
+            # A server that also has the child answers from that zone, and never shows the referral.
+            if cut is None or not await _has_zone(clients, address, cut):
                 return server.name
     return None
 

@@ -77,6 +77,13 @@ spec:
                 items:
                   type: string
                   description: Key tag, algorithm, digest type and digest.
+              dnskeys:
+                type: array
+                description: DNSKEY set of a signed zone. The zone moves only to a place that reports the same.
+                maxItems: 16
+                items:
+                  type: string
+                  description: Key tag, algorithm and SHA-256 digest of the rdata.
               glue:
                 type: array
                 description: Addresses of the name servers that are inside the zone, for its parent.

@@ -1,4 +1,4 @@
-"""A signed Zone can be renamed or moved to another namespace without a negative answer or new keys."""
+"""A signed Zone can be renamed, or moved to another namespace or class, without a negative answer or new keys."""
 
 from __future__ import annotations
 
@@ -48,3 +48,26 @@ async def test_zone_is_replaced_without_a_gap(harness: Harness, changes_namespac
     harness.assert_answered([NEW])
     assert harness.answer("@", "DNSKEY") == keys
     assert harness.serial() > serial
+
+
+@pytest.mark.slow
+@pytest.mark.cluster
+async def test_zone_moves_only_to_a_class_that_signs(harness: Harness) -> None:
+    first, plain, signing = zone_class(dnssec={"enabled": True}), zone_class(), zone_class(dnssec={"enabled": True})
+    plain["metadata"]["name"] = signing["metadata"]["name"] = "next"
+    for manifest in (first, plain, zone(harness.domain), OLD.manifest()):
+        await harness.apply(manifest)
+    await harness.until_programmed(RECORD_SETS, OLD.name)
+    keys = harness.answer("@", "DNSKEY")
+
+    moving = zone(harness.domain)
+    moving["spec"]["moves"] = [
+        {"zoneClassRef": {"name": "next"}, "provider": plain["spec"]["provider"], "step": "Finish"}
+    ]
+    await harness.apply(moving)
+    await harness.until_exists(ZONES, ZONE, lambda obj: "Set dnssec.enabled" in str(obj["status"].get("move")))
+    await harness.apply(signing)
+    await harness.until_exists(ZONES, ZONE, lambda obj: obj["status"]["move"]["phase"] == "Finished")
+    await harness.until_programmed(ZONES, ZONE)
+    assert keys
+    assert harness.answer("@", "DNSKEY") == keys

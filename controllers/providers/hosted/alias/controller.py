@@ -153,6 +153,12 @@ class AliasResolver:
         zone.resolved = tuple(resolved)
         return zone.resolved
 
+    def is_resolving(self, key: ObjectKey) -> bool:
+        """Return whether the resolvers have yet to answer, or to fail, for a target in the zone's last `apply`."""
+        zone = self._zones[key]
+        targets = filter(None, map(zone.external_target, zone.routes))
+        return not all(map(self._refresher.get, targets))
+
     def record_publication(self, published: LoadedZone, group: str = DEFAULT_SERVER_GROUP) -> None:
         """Resolve the targets in a zone from its newly published records."""
         if self._zones_of(group).load(published):

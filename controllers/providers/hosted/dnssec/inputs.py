@@ -9,7 +9,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from controllers.api.condition import PROGRAMMED
+from controllers.api.condition import PROGRAMMED, ConditionType, find_condition
+from controllers.api.delegation import read_dnskeys
 from controllers.api.zone_unit import ZoneUnit
 from controllers.probe.address import Address
 from controllers.probe.round import Server
@@ -22,6 +23,7 @@ from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotHi
 from controllers.providers.hosted.zoneunit.status import compute_rollout
 from controllers.providers.hosted.zoneunit.ttl_history import UNSIGNED_UNTIL
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject, PublishDecision
+from controllers.providers.shared.places import is_on_standby
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
@@ -71,6 +73,22 @@ class SignedRollout:
     is_served: bool
 
 
+@dataclass(frozen=True, slots=True)
+class ActivePlace:
+    """The place of a moving zone whose keys the standby must use.
+
+    Attributes:
+        group: Its server group, or None unless it is hosted.
+        dnskeys: The keys that its provider reports, or None if it does not.
+        is_current: Whether its provider has reported since the Zone was last edited, for example to start the move.
+    """
+
+    group: str | None = None
+    published: PublishedZone | None = None
+    dnskeys: frozenset[str] | None = None
+    is_current: bool = False
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ZoneInputs:
     """The inputs of one step of key management.
@@ -80,6 +98,8 @@ class ZoneInputs:
         header: The zone's SOA and name servers. It is set whenever `policy` is.
         published: The zone's HostedZone or, until it has one, that of the Zone that it replaces.
         moved_from: The namespace whose keys the zone takes over with its owner's consent, until the zone is published.
+        is_moving: Whether the zone has two places.
+        follows: The active place, if this one is on standby.
         reports_keys: Whether the ZoneUnit's status lists keys.
         record_keys: The published record sets, or None before the first publication of this leadership term.
     """
@@ -93,6 +113,8 @@ class ZoneInputs:
     endpoints: tuple[Server, ...] = ()
     published: PublishedZone | None = None
     moved_from: str | None = None
+    is_moving: bool = False
+    follows: ActivePlace | None = None
     rollout: SignedRollout | None = None
     reports_keys: bool = False
     record_keys: Collection[RecordKey] | None = None
@@ -121,9 +143,28 @@ def gather_inputs(
         endpoints=view.endpoints,
         published=PublishedZone.from_manifest(manifest) if manifest else None,
         moved_from=moved_from.namespace if moved_from else None,
+        is_moving=view.other_place is not None or bool(main.spec.zone.standby),
+        follows=find_active_place(view),
         rollout=_signed_rollout(view, decision, history, signing) if history else None,
         reports_keys=bool(reported_keys(main)),
         record_keys=(history.entries or {}) if history else None,
+    )
+
+
+def find_active_place(view: HostedView) -> ActivePlace | None:
+    """Return the place that this one follows, or None unless it is on standby."""
+    own, other = view.parts[0], view.other_place
+    if not is_on_standby(own, other):
+        return None
+    if other is None:  # Its ZoneUnits are being rebuilt.
+        return ActivePlace()
+    conditions = other.status.zone.conditions if other.status.zone is not None else ()
+    programmed = find_condition(conditions, ConditionType.PROGRAMMED)
+    return ActivePlace(
+        group=other.spec.zone.group if other.spec.provider.name == own.spec.provider.name else None,
+        published=PublishedZone.from_manifest(view.other_manifest) if view.other_manifest else None,
+        dnskeys=read_dnskeys(other.status.zone_data),
+        is_current=programmed is not None and programmed.observed_generation == own.spec.zone.observed_generation,
     )
 
 
@@ -140,8 +181,4 @@ def _signed_rollout(
 
 def reported_keys(main: ZoneUnit) -> Sequence[Mapping[str, Any]]:
     """Return the keys in a ZoneUnit's status."""
-    zone = main.status.zone
-    if zone is None or zone.provider is None:
-        return []
-    data = zone.provider.data or {}
-    return list(data.get("dnssec", {}).get("keys", ()))
+    return list(main.status.zone_data.get("dnssec", {}).get("keys", ()))

@@ -18,6 +18,7 @@ from dns.dnssecalgs.ecdsa import PrivateECDSA
 from dns.dnssectypes import Algorithm
 from pydantic import TypeAdapter
 
+from controllers.api.delegation import describe_dnskey
 from controllers.providers.hosted.parameters import DnssecPolicy
 from kube import system
 
@@ -160,6 +161,11 @@ class KeyRing:
         if not self.policy.enabled:
             return []
         return self.select(Role.KSK, KeyState.READY, KeyState.ACTIVE)
+
+    @property
+    def dnskeys(self) -> frozenset[str]:
+        """The DNSKEY set in the form in which providers report it."""
+        return frozenset(describe_dnskey(key.record.to_wire()) for key in self.keys)
 
     @property
     def is_in_use(self) -> bool:

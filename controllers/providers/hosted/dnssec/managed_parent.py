@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, select_active
 from controllers.providers.shared.context import DOMAIN_INDEX, ZONE_INDEX
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey
@@ -32,7 +32,8 @@ def find_managed_parent(units: Informer[ZoneUnit], child: ZoneUnit) -> ManagedPa
     """Return the closest Zone that encloses `child`. Of several with the same domain, prefer one that delegates."""
     domain, group = child.spec.zone.domain_name, child.spec.zone.group
     # If the child has a Zone in a parent's server group, that parent's delegation and DS records are for that Zone.
-    other_groups = {each.spec.zone.group for each in units.by_index(DOMAIN_INDEX, domain)} - {group}
+    views = [each.spec.zone for each in select_active(units.by_index(DOMAIN_INDEX, domain))]
+    other_groups = {each.group for each in views if each.ref != child.spec.zone.ref} - {group}
     enclosing = _closest_enclosing_units(units, domain)
     same_group = [each for each in enclosing if each.spec.zone.group == group]
     candidates = []
@@ -53,7 +54,7 @@ def find_managed_parent(units: Informer[ZoneUnit], child: ZoneUnit) -> ManagedPa
 
 def _closest_enclosing_units(units: Informer[ZoneUnit], domain: str) -> Collection[ZoneUnit]:
     for ancestor in ancestors(domain):
-        found = units.by_index(DOMAIN_INDEX, ancestor)
+        found = select_active(units.by_index(DOMAIN_INDEX, ancestor))
         if found:
             return found
     return ()

@@ -3,6 +3,9 @@
 Each step is stored in the Secret before it is published, and its waiting period starts only after the name servers
 report it. An interruption can therefore only lengthen a step. The HostedZone carries a copy of the state, which exposes a
 lost Secret and overrides one that was restored from an older backup.
+
+While a zone has two places, no key is added and no waiting period runs. The standby signs only with the keys of the
+active place, which it copies if that is hosted too.
 """
 
 from __future__ import annotations
@@ -16,7 +19,7 @@ from typing import Any, Final
 import structlog
 
 from controllers.api.condition import Reason, condition_false
-from controllers.api.delegation import CDS_FIELD, DELETE_DS
+from controllers.api.delegation import CDS_FIELD, DELETE_DS, DNSKEYS_FIELD
 from controllers.api.group import SECRETS
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.dnssec.clock import (
@@ -26,7 +29,15 @@ from controllers.providers.hosted.dnssec.clock import (
     jump_across_restart,
     trust_clock,
 )
-from controllers.providers.hosted.dnssec.inputs import SignedRollout, ZoneInputs, gather_inputs, reported_keys
+from controllers.providers.hosted.dnssec.inputs import (
+    ActivePlace,
+    PublishedZone,
+    SignedRollout,
+    ZoneInputs,
+    find_active_place,
+    gather_inputs,
+    reported_keys,
+)
 from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
 from controllers.providers.hosted.dnssec.parent import ParentCheck, ParentMonitor, ParentRequest
 from controllers.providers.hosted.dnssec.rollover import (
@@ -47,14 +58,14 @@ from controllers.providers.hosted.dnssec.secret import (
     secret_name,
 )
 from controllers.providers.hosted.dnssec.status import Phase, build_status
-from controllers.providers.hosted.dnssec.zone_keys import CHECKING_PARENT, ZoneKeys
+from controllers.providers.hosted.dnssec.zone_keys import AWAITING_KEYS, CHECKING_PARENT, ZoneKeys
 from controllers.providers.hosted.parameters import DnssecPolicy, parse_address_port
 from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION, Signing
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotHistory
 from controllers.providers.hosted.zoneunit.ttl_history import MAX_CACHE_TTL_S
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject, PublishAction, PublishDecision
 from controllers.providers.shared.context import ControllerContext
-from controllers.runtime.metrics import DNSSEC_ERROR, SIGNATURE_EXPIRY
+from controllers.providers.shared.gauges import DNSSEC_ERROR, SIGNATURE_EXPIRY
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, KubeError, RetryableError
 from kube.informer import Change, Informer
@@ -112,7 +123,8 @@ class KeyManager:
     def zones_for_secret(self, change: Change[KeySecret]) -> list[ObjectKey]:
         if change.new is None:
             self._written.forget(change.key)
-        return [key for key, zone in self._zones.items() if zone.secret_key == change.key]
+        # A standby place follows the Secret of another server group.
+        return [key for key, zone in self._zones.items() if zone.secret_key == change.key or zone.is_moving]
 
     def zones_for_clock_jump(self, jump: ClockJump) -> list[ObjectKey]:
         _log.warning("system clock jumped", seconds=jump.size_s, signed_zones=len(self._zones))
@@ -122,8 +134,22 @@ class KeyManager:
         """Drop a zone's cached state. Its Secret stays, because the parent may still have the DS record."""
         self.parents.forget(key)
         if self._zones.pop(key, None):
-            with suppress(KeyError):
-                DNSSEC_ERROR.remove(str(key))
+            DNSSEC_ERROR.remove(key)
+
+    async def release(self, view: HostedView) -> None:
+        """Forget a terminating zone. If it lives on in another server group that has its keys, delete them here.
+
+        A later view in this group would otherwise sign with them.
+        """
+        self.forget(view.key)
+        active = find_active_place(view)
+        if active is None or active.group is None or view.conflicting_zones:
+            return
+        domain = view.parts[0].spec.zone.domain_name
+        own = self._get_secret(self._secret_key(view.key.namespace, domain, view.group))
+        kept = self._get_secret(self._secret_key(view.key.namespace, domain, active.group))
+        if own is not None and kept is not None and own.private_keys.items() <= kept.private_keys.items():
+            await self._delete(own)
 
     async def prepare(
         self, view: HostedView, main: ZoneUnit, decision: PublishDecision, history: SnapshotHistory | None
@@ -149,10 +175,10 @@ class KeyManager:
         Raises:
             KubeError: Writing the Secret failed in a way that a retry can fix. Other failures are in the result.
         """
-        secret_key = ObjectKey(self._namespace, secret_name(inputs.key.namespace, inputs.domain, inputs.group))
+        secret_key = self._secret_key(inputs.key.namespace, inputs.domain, inputs.group)
         secret = self._get_secret(secret_key)
         handed_over = self._find_handed_over_secret(inputs, secret)
-        ring = _newest_ring(handed_over or secret, inputs)
+        ring = _newest_ring(handed_over or secret, inputs.published)
         if not _dnssec_applies(ring, inputs):
             self.forget(inputs.key)
             if secret is not None and inputs.policy is not None:
@@ -163,16 +189,17 @@ class KeyManager:
         if zone is None or zone.secret_key != secret_key:  # A Zone can be recreated with another domain.
             zone = self._zones[inputs.key] = ZoneKeys(inputs.key, inputs.domain, secret_key)
         zone.load(secret, ring or KeyRing(()))
+        zone.is_moving = inputs.is_moving
         zone.problem = ""
         zone.signing.error = None
         try:
             self._require_access()
-            if ring is None:
-                _require_first_use(zone, inputs)
-            if handed_over is not None:
-                await self._take_over(zone, handed_over)
-            if await self._follow_clock(zone, inputs):
-                await self._step(zone, inputs)
+            if inputs.follows is not None and inputs.follows.group is not None:
+                await self._copy_keys(zone, inputs, inputs.follows)
+            else:
+                if ring is None:
+                    _require_first_use(zone, inputs)
+                await self._manage_keys(zone, inputs, handed_over)
             _require_private_keys(zone)
         except KeyUnavailableError as error:
             zone.signing.error = condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, f"Cannot sign the zone. {error}")
@@ -181,7 +208,7 @@ class KeyManager:
     def report(self, main: ZoneUnit, zone: ZoneKeys, manifest: ManifestObject | None) -> dict[str, Any]:
         """Update the error metric and return the DNSSEC part of `status.provider.data`."""
         action = zone.next_action()
-        DNSSEC_ERROR.labels(str(main.key)).set(action is not None and action.phase is Phase.ERROR)
+        DNSSEC_ERROR.set(main.key, action is not None and action.phase is Phase.ERROR)
         if action is None:
             return {}
         expiration_s = manifest.time_s(EXPIRATION_ANNOTATION) if manifest else 0
@@ -194,16 +221,17 @@ class KeyManager:
         is_disabling = bool(zone.ring.keys) and not zone.ring.policy.enabled
         # Until a key is offered, the parent may have the DS record of imported keys, which must stay.
         cds = [DELETE_DS] if is_disabling else list(status.ds)
-        return {"dnssec": data, CDS_FIELD: cds} if cds else {"dnssec": data}
+        published = PublishedZone.from_manifest(manifest).ring if manifest else None
+        fields = {"dnssec": data, CDS_FIELD: cds, DNSKEYS_FIELD: sorted((published or zone.ring).dnskeys)}
+        return {name: value for name, value in fields.items() if value}
 
     def export_expiry(self, view: HostedView) -> None:
         """Export the expiry of the published signatures, even if the zone cannot be reconciled."""
         expiration_s = view.manifest.time_s(EXPIRATION_ANNOTATION) if view.manifest else 0
         if expiration_s:
-            SIGNATURE_EXPIRY.labels(str(view.key)).set_function(lambda: expiration_s - self._now_s())
+            SIGNATURE_EXPIRY.set_function(view.key, lambda: expiration_s - self._now_s())
         else:
-            with suppress(KeyError):
-                SIGNATURE_EXPIRY.remove(str(view.key))
+            SIGNATURE_EXPIRY.remove(view.key)
 
     def wait_s(self, zone: ZoneKeys) -> float | None:
         """Return the delay until the next timed step. Servers and parent checks trigger the other steps."""
@@ -222,6 +250,9 @@ class KeyManager:
 
     def _now_s(self) -> int:
         return int(self._context.wall_clock().timestamp())
+
+    def _secret_key(self, namespace: str, domain: str, group: str) -> ObjectKey:
+        return ObjectKey(self._namespace, secret_name(namespace, domain, group))
 
     def _get_secret(self, key: ObjectKey) -> KeySecret | None:
         cached = self.secrets.get(key)
@@ -242,9 +273,11 @@ class KeyManager:
         """Delete the Secret that remains after signing was disabled."""
         # An unreadable state can belong to private keys that are still needed, and imported keys wait to be used.
         ring = secret.ring
-        if ring is None or ring.keys:
-            return
-        with suppress(KubeError):  # An empty key ring does no harm.
+        if ring is not None and not ring.keys:
+            await self._delete(secret)
+
+    async def _delete(self, secret: KeySecret) -> None:
+        with suppress(KubeError):  # No zone depends on this, so it must not hold one up.
             meta = secret.meta
             await self._client.delete(SECRETS, **meta.key._asdict(), resource_version=meta.resource_version)
 
@@ -252,9 +285,7 @@ class KeyManager:
         """Return the Secret of the namespace that the zone is moving from, unless it has been copied already."""
         if inputs.moved_from is None:
             return None
-        source = self._get_secret(
-            ObjectKey(self._namespace, secret_name(inputs.moved_from, inputs.domain, inputs.group))
-        )
+        source = self._get_secret(self._secret_key(inputs.moved_from, inputs.domain, inputs.group))
         if source is None or source.ring is None or not source.ring.is_in_use:
             return None
         own_ring = own.ring if own else None
@@ -262,10 +293,59 @@ class KeyManager:
             return None
         return source
 
-    async def _take_over(self, zone: ZoneKeys, source: KeySecret) -> None:
-        """Copy the private keys of `zone.ring`. They replace any that remain from an earlier Zone in this namespace."""
-        if not await self._save(zone, zone.ring, source.data):
+    async def _manage_keys(self, zone: ZoneKeys, inputs: ZoneInputs, handed_over: KeySecret | None) -> None:
+        if handed_over is not None:
+            await self._replace_keys(zone, zone.ring, handed_over.data)
+        if inputs.follows is not None and not await self._match_keys(zone, inputs, inputs.follows):
+            zone.signing.error = AWAITING_KEYS
+        elif await self._follow_clock(zone, inputs):
+            await self._step(zone, inputs)
+
+    async def _replace_keys(
+        self, zone: ZoneKeys, ring: KeyRing, private_keys: Mapping[str, bytes], retire: Collection[str] = ()
+    ) -> None:
+        """Store a ring instead of any that remains from an earlier Zone or stay, which must not be used if this fails."""
+        if not await self._save(zone, replace(ring, revision=zone.ring.revision), private_keys, retire):
             raise KeyUnavailableError(zone.problem)
+
+    async def _copy_keys(self, zone: ZoneKeys, inputs: ZoneInputs, active: ActivePlace) -> None:
+        """Give a standby the state of the hosted place that it follows, so that it can take over at any moment."""
+        assert active.group is not None, "it is hosted"
+        # The active place watches the parent and the clock for both.
+        self.parents.forget(zone.key)
+        zone.ds_mismatch = False
+        zone.clock_offset_s = self.clock.offset_s()
+
+        source = self._get_secret(self._secret_key(inputs.key.namespace, inputs.domain, active.group))
+        ring = _newest_ring(source, active.published)
+        if source is not None and ring is not None and ring.is_in_use:
+            # A rollover that was requested during the move takes place after it.
+            requested = source.meta.annotations.get(RETIRE_ANNOTATION, "").split()
+            retire = [key.id for key in ring.keys if key.id in requested]
+            if not _is_copy(zone, ring, source, retire):
+                await self._replace_keys(zone, ring, source.private_keys, retire)
+        elif active.published is not None and not active.published.is_signed:
+            if zone.ring.is_in_use:
+                await self._replace_keys(zone, KeyRing(()), {})
+        elif not (inputs.was_signed and zone.ring.keys):
+            zone.signing.error = AWAITING_KEYS
+
+    async def _match_keys(self, zone: ZoneKeys, inputs: ZoneInputs, active: ActivePlace) -> bool:
+        """Give a standby the keys that another provider signs with, if they are here. Return whether it can be published."""
+        if zone.ring.is_in_use and not inputs.was_signed and not active.is_current:
+            return False  # The keys are from an earlier stay, and an old report cannot tell whether they still apply.
+        wanted = active.dnskeys
+        if wanted is None or wanted == zone.ring.dnskeys:
+            return True
+        imported = zone.secret.standby if zone.secret else None
+        if imported is not None and imported.dnskeys == wanted:
+            await self._replace_keys(zone, replace(zone.ring, keys=imported.keys), {})
+            return True
+        if inputs.was_signed:
+            return True  # Resolvers may depend on these signatures. The move reports the difference.
+        if not wanted and zone.ring.is_in_use:  # The zone has become unsigned since it was last here.
+            await self._replace_keys(zone, KeyRing(()), {})
+        return not wanted
 
     async def _follow_clock(self, zone: ZoneKeys, inputs: ZoneInputs) -> bool:
         """Adapt the ring to a jump of the clock. Return False if that cannot be stored, so its times are unreliable."""
@@ -310,7 +390,7 @@ class KeyManager:
             return
 
         ring = zone.ring
-        if _was_restored_after_unsigning(ring, inputs):
+        if _may_have_been_unsigned(ring, inputs):
             # Unsigned answers may be cached, so a DS record is no safer than for new keys.
             ring = set_state(ring, ring.select(Role.KSK), KeyState.PUBLISHED)
             ring = replace(ring, policy=policy)
@@ -321,7 +401,7 @@ class KeyManager:
             ring = self._advance(zone, inputs)
 
         new_private_keys: Mapping[str, bytes] = {}
-        if policy.enabled:
+        if policy.enabled and not inputs.is_moving:
             ring, new_private_keys = add_keys(ring, zone.requested(RETIRE_ANNOTATION), self._now_s())
 
         is_secret_outdated = zone.secret is not None and zone.secret.ring != ring
@@ -347,11 +427,14 @@ class KeyManager:
     def _advance(self, zone: ZoneKeys, inputs: ZoneInputs) -> KeyRing:
         """Return the ring after the transitions that the name servers and the parent allow."""
         ring, now_s = zone.ring, self._now_s()
+        if zone.is_paused:
+            ring = restart_waits(ring)
         is_served = False
         rollout = inputs.rollout
         if rollout is not None and rollout.config == zone.signing.config:
-            ring = _observe_ttls(ring, rollout, inputs, now_s)
             is_served = rollout.is_served
+            if not zone.is_paused:  # The place that the zone has left may still serve higher TTLs.
+                ring = _observe_ttls(ring, rollout, inputs, now_s)
         # Lost keys can never be served again. They get here only to be removed, which depends on the parent alone.
         if not is_served and not zone.missing:
             return ring
@@ -366,6 +449,12 @@ class KeyManager:
                 return restart_waits(set_state(ring, ring.offered, KeyState.READY))
 
         advanced = advance(ring, parent, now_s, _propagation_delay_s(ring.policy, inputs))
+        if zone.is_paused:
+            return restart_waits(advanced)
+        return self._protect_children(zone, inputs, ring, advanced)
+
+    def _protect_children(self, zone: ZoneKeys, inputs: ZoneInputs, ring: KeyRing, advanced: KeyRing) -> KeyRing:
+        """Return `advanced`, or `ring` if that step would make a child zone fail validation."""
         child = self._find_undelegated_child(inputs) if advanced.offered else None
         if child is None:
             return advanced
@@ -412,16 +501,24 @@ class KeyManager:
                 return child
         return None
 
-    async def _save(self, zone: ZoneKeys, ring: KeyRing, new_private_keys: Mapping[str, bytes]) -> bool:
-        """Store a ring under a new revision, and use it only if that succeeds. Return whether it did."""
+    async def _save(
+        self, zone: ZoneKeys, ring: KeyRing, new_private_keys: Mapping[str, bytes], retire: Collection[str] = ()
+    ) -> bool:
+        """Store a ring under a new revision, and use it only if that succeeds. Return whether it did.
+
+        `retire` has the IDs of keys whose rollover is to be requested.
+        """
         # Taking the time keeps revisions increasing after the state was lost or restored from a backup.
         ring = replace(ring, revision=max(ring.revision + 1, self._now_s()))
         old = zone.secret
+        entries = {**old.data, **new_private_keys} if old else new_private_keys
+        manifest = build_secret(zone.secret_key, ring, entries, old.meta if old else None)
+        if retire:
+            manifest["metadata"].setdefault("annotations", {})[RETIRE_ANNOTATION] = " ".join(retire)
         try:
             if old is None:
-                stored = await self._client.create(SECRETS, build_secret(zone.secret_key, ring, new_private_keys))
+                stored = await self._client.create(SECRETS, manifest)
             else:
-                manifest = build_secret(zone.secret_key, ring, {**old.data, **new_private_keys}, old.meta)
                 stored = await self._client.update(SECRETS, manifest)
         except (RetryableError, Conflict, AlreadyExists):
             raise
@@ -444,10 +541,20 @@ def _ds_records(zones: Collection[ZoneKeys]) -> frozenset[str]:
     return frozenset(ds_record(domain, key, digest) for domain, key in keys for digest in ("SHA256", "SHA384"))
 
 
-def _newest_ring(secret: KeySecret | None, inputs: ZoneInputs) -> KeyRing | None:
+def _is_copy(zone: ZoneKeys, ring: KeyRing, source: KeySecret, retire: Collection[str]) -> bool:
+    """Return whether a standby's Secret has the active place's `ring`, its requests, and the keys that `source` can give."""
+    own = zone.secret
+    if own is None or own.ring != replace(ring, revision=zone.ring.revision):
+        return False
+    unusable = [key.entry for key in ring.keys if key.entry not in zone.private]
+    can_repair = any(source.data.get(entry) not in (None, own.data.get(entry)) for entry in unusable)
+    return not can_repair and set(retire) <= set(zone.requested(RETIRE_ANNOTATION))
+
+
+def _newest_ring(secret: KeySecret | None, zone: PublishedZone | None) -> KeyRing | None:
     """Return the state in the Secret or its copy in the HostedZone, whichever is newer, or None if neither is valid."""
     stored = secret.ring if secret else None
-    published = inputs.published.ring if inputs.published else None
+    published = zone.ring if zone else None
     rings = [ring for ring in (stored, published) if ring is not None]
     return max(rings, key=lambda ring: ring.revision, default=None)
 
@@ -457,6 +564,8 @@ def _dnssec_applies(ring: KeyRing | None, inputs: ZoneInputs) -> bool:
     if inputs.was_signed:
         return True
     if ring is not None and ring.is_in_use:
+        return True
+    if inputs.follows is not None and inputs.follows.dnskeys:
         return True
     return inputs.policy is not None and inputs.policy.enabled
 
@@ -489,10 +598,11 @@ def _effective_policy(zone: ZoneKeys, configured: DnssecPolicy) -> DnssecPolicy:
     return policy.model_copy(update={"enabled": False})
 
 
-def _was_restored_after_unsigning(ring: KeyRing, inputs: ZoneInputs) -> bool:
-    """Return whether a ring offers DS records although the zone is published without signatures."""
+def _may_have_been_unsigned(ring: KeyRing, inputs: ZoneInputs) -> bool:
+    """Return whether a ring offers DS records although the zone is published without signatures, or has been away."""
+    is_returning = inputs.follows is not None and not inputs.was_signed
     is_published_unsigned = inputs.published is not None and not inputs.published.is_signed
-    return is_published_unsigned and bool(ring.offered)
+    return (is_published_unsigned or is_returning) and bool(ring.offered)
 
 
 def _observe_ttls(ring: KeyRing, rollout: SignedRollout, inputs: ZoneInputs, now_s: int) -> KeyRing:

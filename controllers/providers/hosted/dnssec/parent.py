@@ -143,7 +143,7 @@ class ParentMonitor:
         parent = find_managed_parent(self._units, unit)
         note = ""
         if parent is not None:
-            note = f"dns-api does this in Zone {parent.unit.key} if it can; see the status of the zone's delegation."
+            note = f"dns-api does this in Zone {parent.unit.spec.zone.ref.key} if it can; see the status of the zone's delegation."
         if parent is not None and not parent.is_trusted_by(unit):
             parent = None
 

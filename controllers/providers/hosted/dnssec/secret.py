@@ -21,7 +21,8 @@ NO_DS_ANNOTATION: Final = f"{GROUP}/keys-without-ds"
 """The IDs of keys that the operator confirms to have no DS record. It lasts while signing is disabled."""
 STATE_ENTRY: Final = "state.json"
 STANDBY_ENTRY: Final = "standby.json"
-"""A restored or imported state. It replaces the current one if the parent's DS records refer only to its keys."""
+"""A restored or imported state. It replaces the current one if the parent's DS records refer only to its keys,
+or if a zone that moves here is signed with them."""
 RESTORE_HINT: Final = "Restore it from a backup, or run `dns-api dnssec reset`."
 
 
@@ -50,6 +51,10 @@ class KeySecret:
     def ring(self) -> KeyRing | None:
         """The stored state, or None if it is missing or invalid."""
         return parse_ring(self.data.get(STATE_ENTRY, b""))
+
+    @property
+    def private_keys(self) -> dict[str, bytes]:
+        return {entry: pem for entry, pem in self.data.items() if entry.endswith(".pem")}
 
     @property
     def standby(self) -> KeyRing | None:

@@ -8,6 +8,7 @@ from typing import Final
 from dns.dnssecalgs.base import GenericPrivateKey
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.move import zone_of_place
 from controllers.providers.hosted.dnssec.clock import ClockJump
 from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record, load_private_key
 from controllers.providers.hosted.dnssec.parent import ParentCheck
@@ -23,6 +24,10 @@ RESERVED: Final = "type: the apex DNSKEY, CDS and CDNSKEY records of a signed zo
 CHECKING_PARENT: Final = condition_false(
     Reason.PROVIDER_CHANGE_PENDING, "Checking that the parent zone has no DS record before generating keys."
 )
+AWAITING_KEYS: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING, "Waiting for the keys of the zone that is moving."
+)
+_PAUSED: Final = "Key changes wait until the zone's move is finished or cancelled."
 
 
 def _reserved_name(item: DesiredRecordSet) -> str | None:
@@ -35,11 +40,12 @@ class ZoneKeys:
     """A zone's key ring and private keys, and what is known about its parent.
 
     Attributes:
-        key: The Zone.
+        key: The zone's first ZoneUnit.
         private: The usable private keys, by their entry in the Secret.
         signing: The instructions for the publisher.
         problem: Something that needs the operator's attention but does not prevent signing.
         ds_mismatch: Whether the parent's last complete answer had DS records, but none for these keys.
+        is_moving: Whether the zone has two places, which must keep the same keys.
         clock_offset_s: The clock's offset when the ring was last checked for jumps, or None before the first time.
         clock_jump: The last jump of the clock, unless it has been reversed.
     """
@@ -54,6 +60,7 @@ class ZoneKeys:
     parent_check: ParentCheck | None = None
     problem: str = ""
     ds_mismatch: bool = False
+    is_moving: bool = False
     clock_offset_s: float | None = None
     clock_jump: ClockJump | None = None
     _reserved: NameCache = field(default_factory=lambda: NameCache(_reserved_name))
@@ -109,7 +116,7 @@ class ZoneKeys:
         return (
             f"The parent has DS records for {self.domain}, but their keys are not here, so no keys were generated and "
             "the zone is unsigned. Run `dns-api dnssec import` or `dns-api restore` to add those keys, or remove the DS "
-            f"records. To sign with new keys in spite of them, run `dns-api dnssec generate {self.key}`."
+            f"records. To sign with new keys in spite of them, run `dns-api dnssec generate {zone_of_place(self.key)}`."
         )
 
     def _describe_ds_mismatch(self) -> str:
@@ -124,16 +131,29 @@ class ZoneKeys:
     def next_action(self) -> NextAction | None:
         """Return the phase and the next action, or None if the zone is unsigned and nothing is wrong."""
         failure = self.failure
-        if failure is CHECKING_PARENT:
-            return NextAction(Phase.SIGNING, CHECKING_PARENT.message)
+        if failure is not None and failure.reason is Reason.PROVIDER_CHANGE_PENDING:
+            return NextAction(Phase.SIGNING, failure.message)
         problem = failure.message if failure else self.problem
         if not problem:
-            return next_action(self.ring, self._parent_note()) if self.ring.keys else None
+            return self._next_step()
         if self._is_disabling:
             problem += (
                 f" The zone becomes unsigned after its DS records are removed from the parent. {self._parent_note()}"
             )
         return NextAction(Phase.ERROR, problem)
+
+    def _next_step(self) -> NextAction | None:
+        if not self.ring.keys:
+            return NextAction(Phase.SIGNING, _PAUSED) if self.is_paused else None
+        action = next_action(self.ring, self._parent_note())
+        if self.is_paused and action.phase is not Phase.WAITING_FOR_DS:
+            return NextAction(action.phase, _PAUSED)
+        return action
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether no waiting period runs. Turning signing off goes on, because it depends on the parent alone."""
+        return self.is_moving and self.ring.policy.enabled
 
     @property
     def _is_disabling(self) -> bool:
@@ -144,7 +164,8 @@ class ZoneKeys:
         note = check.note if check else ""
         has_answer = check is not None and check.found is not None
         if self._is_disabling and not has_answer and not self.requested(NO_DS_ANNOTATION):
-            note += f" If the domain is private and has no DS record, run `dns-api dnssec confirm-no-ds {self.key}`."
+            zone = zone_of_place(self.key)
+            note += f" If the domain is private and has no DS record, run `dns-api dnssec confirm-no-ds {zone}`."
         return note.strip()
 
     def reject_reserved(self, parts: tuple[DesiredRecordSets, ...]) -> tuple[DesiredRecordSets, ...]:

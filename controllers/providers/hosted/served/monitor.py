@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
@@ -14,8 +13,8 @@ from controllers.probe.client import DnsClient
 from controllers.probe.round import Server
 from controllers.providers.hosted.served.validate import ExpectedZone, find_problem
 from controllers.providers.hosted.zoneunit.view import ManifestObject
+from controllers.providers.shared.gauges import SERVED_ZONE_INVALID
 from controllers.runtime.controller import Channel, Controller, Requeue
-from controllers.runtime.metrics import SERVED_ZONE_INVALID
 from kube import system
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import ServerState
@@ -73,8 +72,7 @@ class ServedZoneMonitor:
 
     def forget(self, key: ObjectKey) -> None:
         self._zones.pop(key, None)
-        with suppress(KeyError):
-            SERVED_ZONE_INVALID.remove(str(key))
+        SERVED_ZONE_INVALID.remove(key)
 
     async def check(self, key: ObjectKey) -> Requeue | None:
         """Query every address of every server, and update the zone's result and metric."""
@@ -91,7 +89,7 @@ class ServedZoneMonitor:
         if problem is not None and zone.is_suspect:
             failure = condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, problem)
         zone.is_suspect = problem is not None
-        SERVED_ZONE_INVALID.labels(str(key)).set(failure is not None)
+        SERVED_ZONE_INVALID.set(key, failure is not None)
         if failure != zone.failure:
             zone.failure = failure
             self.changed.publish(key)

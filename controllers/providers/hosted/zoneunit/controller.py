@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from math import inf
@@ -66,12 +65,13 @@ from controllers.providers.hosted.zoneunit.view import (
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedState, WithdrawalObserver
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter
 from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.gauges import STALE_SERVERS
 from controllers.providers.shared.health.tracker import ItemCodec, ZoneHealth
 from controllers.providers.shared.keys import KeyMapper
+from controllers.providers.shared.places import zones_for_other_place
 from controllers.providers.shared.reporter import MIN_REQUEUE_S, StatusReporter
 from controllers.providers.shared.status import StatusDelay
 from controllers.runtime.controller import BATCH_DELAY_S, Channel, Controller, Requeue, Watches, old_and_new
-from controllers.runtime.metrics import STALE_SERVERS
 from controllers.runtime.recorder import EventType
 from controllers.runtime.writes import send_patches
 from kube.client import Client
@@ -85,6 +85,9 @@ RETAINED: Final = "HostedZoneRetained"
 DELETION_POLL_S: Final = 5.0
 CHANGING_GROUP: Final = condition_false(
     Reason.PROVIDER_CHANGE_PENDING, "Removing the zone from a server group that its ZoneClass does not name."
+)
+RESOLVING_ALIASES: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING, "Resolving the targets of the zone's aliases."
 )
 _ITEM_CODEC: Final = ItemCodec(
     WeightedRouting, build_desired, lambda item, error: replace(item, entry=None, error=error)
@@ -361,6 +364,9 @@ class ZoneUnitReconciler:
             await self._publisher.unpublish(view, state)
             self._aliases.forget(view.key)
             return PublishResult(view.manifest, None, decision.programmed or CHANGING_GROUP)
+        if main.spec.zone.standby and view.manifest is None and self._aliases.is_resolving(view.key):
+            # Servers that have the parent, or that the delegation already names, answer from the first snapshot.
+            return PublishResult(None, None, RESOLVING_ALIASES)
         publication = await self._publisher.publish(view, main, decision, state, items, signing)
         if (published := _published_records(view.key, publication, state.history)) is not None:
             self._aliases.record_publication(published, view.group)
@@ -378,7 +384,7 @@ class ZoneUnitReconciler:
                 self._emit_event(view.parts[0], RETAINED, message)
             return Requeue(min(await self._renew_signatures(view.key), DELETION_POLL_S))
 
-        self._dnssec.forget(view.key)
+        await self._dnssec.release(view)
         self.served.forget(view.key)
         _export_stale_servers(view.key, 0)
         self.secondaries.forget(view.key)
@@ -399,7 +405,7 @@ class ZoneUnitReconciler:
         replacement = find_replacement(view, self._context.binding)
         if view.manifest is None or replacement is None or supersedes(replacement.manifest, view.manifest):
             return None
-        return replacement.unit.spec.zone.place_key
+        return replacement.unit.spec.zone.ref.key
 
     def _emit_event(self, part: ZoneUnit, reason: str, message: str) -> None:
         regarding, related = (
@@ -411,10 +417,9 @@ class ZoneUnitReconciler:
 
 def _export_stale_servers(zone: ObjectKey, count: int) -> None:
     if count:
-        STALE_SERVERS.labels(str(zone)).set(count)
-        return
-    with suppress(KeyError):
-        STALE_SERVERS.remove(str(zone))
+        STALE_SERVERS.set(zone, count)
+    else:
+        STALE_SERVERS.remove(zone)
 
 
 def _published_records(
@@ -452,6 +457,9 @@ def setup_zone_unit_controller(
             yield from keys.zones_for_zone_unit(change)
 
     watches.watch(context.informers.zone_units, zones_for_zone_unit, controller)
+    watches.watch(
+        context.informers.zone_units, partial(zones_for_other_place, context.informers.zone_units), controller
+    )
     watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
     watches.watch(context.informers.providers, keys.zones_for_provider, controller)
     watches.watch(context.converted_classes, keys.zones_using_class, controller)

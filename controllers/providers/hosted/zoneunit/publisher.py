@@ -393,7 +393,8 @@ class SnapshotPublisher:
         elif known is not None:
             return known  # The manifest was deleted. The next one needs its serial and the records that were kept.
         else:
-            history = SnapshotHistory()
+            # Secondaries may follow a zone from one server group to another.
+            history = SnapshotHistory(serial=view.other_manifest.spec.serial if view.other_manifest else None)
         state.history, state.layout = history, None
         return history
 

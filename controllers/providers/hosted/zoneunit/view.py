@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.group import ENDPOINT_SLICES, HOSTED_ZONES
+from controllers.api.move import zone_of_place
 from controllers.api.provider import Provider
 from controllers.api.zone import is_following
 from controllers.api.zone_class import ZoneClass
@@ -35,6 +36,7 @@ from controllers.providers.hosted.servers import (
 )
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import DOMAIN_INDEX, ControllerContext
+from controllers.providers.shared.places import find_other_place
 from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S
 from controllers.providers.shared.view import (
     ZoneUnitPhase,
@@ -185,7 +187,10 @@ class ConflictingZone:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostedView(ZoneUnitView):
-    """A ZoneUnit view with its snapshot, and its server group's live name servers and other Zones for the domain."""
+    """A ZoneUnit view with its snapshot, and its server group's live name servers and other Zones for the domain.
+
+    While the Zone moves, `other_place` is part 0 of its other place, and `other_manifest` any snapshot there.
+    """
 
     manifest: ManifestObject | None
     pages: Mapping[str, PageObject]
@@ -194,6 +199,8 @@ class HostedView(ZoneUnitView):
     endpoints: tuple[Server, ...] = ()
     unready: tuple[str, ...] = ()
     group: str = DEFAULT_SERVER_GROUP
+    other_place: ZoneUnit | None = None
+    other_manifest: ManifestObject | None = None
 
     @property
     def is_in_other_group(self) -> bool:
@@ -230,6 +237,7 @@ def gather(
     group = zone_unit.parts[0].spec.zone.group if zone_unit.parts else _group_of_snapshot(manifest)
     slices = informers.slices_of(group)
     same_domain = _find_conflicting_zones(context, informers, mutations, zone_unit.parts[0]) if zone_unit.parts else ()
+    other = find_other_place(context.informers.zone_units, zone_unit.parts[0]) if zone_unit.parts else None
     return HostedView(
         key=key,
         parts=zone_unit.parts,
@@ -243,6 +251,8 @@ def gather(
         unready=unready_servers(slices),
         conflicting_zones=tuple(each for each in same_domain if each.group == group),
         group=group,
+        other_place=other,
+        other_manifest=_get_manifest(informers, mutations, other.key) if other is not None else None,
     )
 
 
@@ -332,7 +342,7 @@ def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -
         domain = main.spec.zone.domain_name
         conflict = condition_false(
             Reason.PROVIDER_CONFLICT,
-            f"Zone {winner} already uses {domain}. Only one Zone can serve a domain. "
+            f"Zone {zone_of_place(winner)} already uses {domain}. Only one Zone can serve a domain. "
             "For a second view, use another server group.",
         )
         return PublishDecision(PublishAction.CONFLICT, accepted, conflict)

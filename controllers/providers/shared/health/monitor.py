@@ -12,11 +12,12 @@ from controllers.api.routing import HealthCheck, HealthState
 from controllers.probe.address import Address
 from controllers.probe.client import TIMEOUT_S, NetworkDnsClient
 from controllers.probe.delegation import AddressResolver, HostAddresses, system_resolvers
+from controllers.providers.shared.gauges import UNHEALTHY_RECORD_SETS
 from controllers.providers.shared.health.answer import LIMIT_REACHED
 from controllers.providers.shared.health.check import Checker, Outcome, Result, Target
 from controllers.providers.shared.health.networks import AllowedNetworks
 from controllers.runtime.controller import Controller, Requeue
-from controllers.runtime.metrics import HEALTH_CHECKS, UNHEALTHY_RECORD_SETS
+from controllers.runtime.metrics import HEALTH_CHECKS
 from kube import system
 
 DEFAULT_NAMESPACE_LIMIT: Final = 100

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Generic, TypeVar
 
 from controllers.api.condition import ConditionResult, ConditionStatus, Reason
 from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.move import zone_of_place
 from controllers.api.routing import (
     HEALTH,
     ROUTING,
@@ -22,13 +22,13 @@ from controllers.api.routing import (
     read_health,
 )
 from controllers.api.zone_unit import UnitRecordSet, UnitZone, ZoneUnitStatus
+from controllers.providers.shared.gauges import UNHEALTHY_RECORD_SETS
 from controllers.providers.shared.health.answer import apply_selection, summarize_health
 from controllers.providers.shared.health.check import Target
 from controllers.providers.shared.health.monitor import HealthMonitor, Subscription
 from controllers.providers.shared.health.selection import Selection, select_values
 from controllers.providers.shared.status import ItemHealth, ItemResult, ZoneUnitItem
 from controllers.runtime.controller import Channel
-from controllers.runtime.metrics import UNHEALTHY_RECORD_SETS
 from controllers.runtime.recorder import EventRecorder, EventType
 from kube.objects import ObjectKey, ObjectReference
 from zonemodel.name import Fqdn
@@ -172,7 +172,7 @@ class ZoneHealth(Generic[ItemT]):
             _reselect(self._items[item.key])
 
         for key in previous.keys() - self._items:
-            _export_health(key, None)
+            _export_health(self._zone, key, None)
         self._stale = (self._stale & self._items.keys()) | {item.key for item in added}
 
     def _replace_subscriptions(self, old: Sequence[Subscription], new: Sequence[Subscription]) -> None:
@@ -229,7 +229,7 @@ class ZoneHealth(Generic[ItemT]):
         """Update what an item publishes and reports from its selection."""
         key, policy = item.declared.key, item.policy
         if policy is None:
-            _export_health(key, None)
+            _export_health(self._zone, key, None)
             return
         served = item.selection.served
         if served != item.served:
@@ -250,10 +250,11 @@ class ZoneHealth(Generic[ItemT]):
         item.health = ItemHealth(
             summarize_health(values, self._provider.monitor.config_file), {HEALTH: [each.dump() for each in values]}
         )
-        _export_health(key, item.health)
+        _export_health(self._zone, key, item.health)
 
     def _emit_events(self, key: ObjectKey, before: Sequence[ValueHealth], after: Sequence[ValueHealth]) -> None:
-        regarding, zone = ObjectReference.from_key(RECORD_SETS, key), ObjectReference.from_key(ZONES, self._zone)
+        regarding = ObjectReference.from_key(RECORD_SETS, key)
+        zone = ObjectReference.from_key(ZONES, zone_of_place(self._zone))
         for old, new in zip(before, after, strict=True):
             if new.state is old.state:
                 continue
@@ -307,13 +308,12 @@ def _saved_health(statuses: Iterable[ZoneUnitStatus]) -> dict[ObjectKey, tuple[V
     return {entry.key: read_health(entry.provider.data) for entry in entries if entry.provider is not None}
 
 
-def _export_health(key: ObjectKey, health: ItemHealth | None) -> None:
+def _export_health(place: ObjectKey, key: ObjectKey, health: ItemHealth | None) -> None:
     """Keep a series only while a RecordSet needs attention, so that their number stays small."""
     if health is not None and _needs_attention(health.condition):
-        UNHEALTHY_RECORD_SETS.labels(str(key)).set(1)
-        return
-    with suppress(KeyError):
-        UNHEALTHY_RECORD_SETS.remove(str(key))
+        UNHEALTHY_RECORD_SETS.set(place, 1, key)
+    else:
+        UNHEALTHY_RECORD_SETS.remove(place, key)
 
 
 def _needs_attention(healthy: ConditionResult) -> bool:

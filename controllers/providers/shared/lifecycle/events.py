@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.move import zone_of_place
 from controllers.runtime.recorder import EventRecorder, EventType
 from kube.objects import ObjectKey, ObjectReference
 
@@ -18,7 +19,7 @@ class ZoneEvents:
 
     def __init__(self, recorder: EventRecorder, zone: ObjectKey) -> None:
         self._recorder = recorder
-        self._zone = ObjectReference.from_key(ZONES, zone)
+        self._zone = ObjectReference.from_key(ZONES, zone_of_place(zone))
 
     def on_zone(self, reason: str, message: str, kind: EventType = EventType.NORMAL) -> None:
         self._recorder.event(self._zone, kind, reason, message)

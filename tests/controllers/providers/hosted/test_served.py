@@ -14,6 +14,7 @@ import dns.message
 import dns.rdata
 import dns.rrset
 import pytest
+from prometheus_client import REGISTRY
 
 from controllers.probe.address import Address
 from controllers.probe.answer import TIMED_OUT, Answer, Question
@@ -22,7 +23,6 @@ from controllers.probe.round import Server
 from controllers.providers.hosted.parameters import DAY_S
 from controllers.providers.hosted.served.monitor import ServedZoneMonitor, build_expectations
 from controllers.providers.hosted.served.validate import ExpectedZone, find_problem
-from controllers.runtime.metrics import SERVED_ZONE_INVALID
 from tests.controllers.providers.hosted.builders import KEY, manifest, report
 from tests.controllers.providers.hosted.dnssec.test_signer import DOMAIN, NOW, ORIGIN, new_signer, parse_zone
 from tests.controllers.providers.hosted.harness import INTERVALS, Harness, item
@@ -111,7 +111,7 @@ async def test_failure_is_reported_after_two_checks_and_cleared_after_one() -> N
         requeue = await monitor.check(KEY)
         assert requeue is not None
         failure = monitor.expect(KEY, {SERVER: SIGNED})
-        assert SERVED_ZONE_INVALID.labels(str(KEY))._value.get() == (failure is not None)
+        assert REGISTRY.get_sample_value("dns_api_served_zone_invalid", {"zone": str(KEY)}) == (failure is not None)
         results.append((failure is not None and "ns-a" in failure.message, requeue.after_s))
     assert results == [(False, 60), (False, 10), (True, 10), (True, 10), (False, 60)]
     assert changed.call_count == 2

@@ -8,6 +8,7 @@ from typing import Any
 from unittest.mock import Mock
 
 import pytest
+from prometheus_client import REGISTRY
 
 from controllers.api.delegation import read_cds
 from controllers.providers.hosted.dnssec.inputs import PublishedZone
@@ -26,7 +27,6 @@ from controllers.providers.hosted.dnssec.secret import (
 )
 from controllers.providers.hosted.parameters import DAY_S, DnssecPolicy
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey
-from controllers.runtime.metrics import DNSSEC_ERROR
 from kube.errors import Conflict, Forbidden
 from kube.objects import ObjectKey
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY, build_items
@@ -195,7 +195,7 @@ async def test_lost_keys_are_replaced_only_after_a_reset(secure: Rig, lost: str)
     assert await secure.run(100 * DAY_S) == BROKEN
     assert (secure.ids, secure.reason, secure.api.writes) == (old, "ExternalResourceNotFound", writes)
     assert secure.action.endswith(RESTORE_HINT)
-    assert DNSSEC_ERROR.labels(str(KEY))._value.get() == 1
+    assert REGISTRY.get_sample_value("dns_api_dnssec_error", {"zone": str(KEY)}) == 1
 
     secure.annotate(ABANDON_ANNOTATION, old)
     await secure.run()
@@ -204,7 +204,7 @@ async def test_lost_keys_are_replaced_only_after_a_reset(secure: Rig, lost: str)
         await secure.run(UNSIGN_S)
     assert await secure.run() == SIGNING
     assert set(old).isdisjoint(secure.ids)
-    assert DNSSEC_ERROR.labels(str(KEY))._value.get() == 0
+    assert REGISTRY.get_sample_value("dns_api_dnssec_error", {"zone": str(KEY)}) == 0
 
 
 async def test_reset_waits_for_the_ds_record_to_go(secure: Rig) -> None:

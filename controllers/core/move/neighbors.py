@@ -1,0 +1,62 @@
+"""Hosted parents and children without a zone cut, whose answers depend on sharing servers. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from controllers.api.delegation import read_dnskeys
+from controllers.api.server_group import group_of_class
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import items_of
+from controllers.core.delegation.family import Child, Lookups, Parent, read_family
+from controllers.core.zoneunit.inputs import ZoneInputs
+from zonemodel.hosted_zone import GROUP as HOSTED
+from zonemodel.name import is_at_or_below
+
+
+def find_missing_cuts(
+    current: ZoneInputs, destination: ZoneInputs, lookups: Lookups, zones: Iterable[Zone]
+) -> Iterator[str]:
+    """Yield the parents and children that a move to other servers would separate or bring together with harm.
+
+    A standby is never held back as a new child is (ADR 0024), so such a move does not start.
+    """
+    old_group, new_group = _hosted_group(current), _hosted_group(destination)
+    domain = current.units[0].spec.zone.domain_name
+    related = [zone for zone in zones if is_at_or_below(zone.spec.domain_name, domain)]
+    for parent, child in _find_undelegated(lookups, related):
+        staying = parent.unit if child.key == current.key else child.units[0]
+        if current.key not in (parent.key, child.key) or staying.spec.provider.name != HOSTED:
+            continue
+        fix = "Turn its delegation on, or add NS records for it to that Zone."
+        if staying.spec.zone.group == old_group:
+            yield f"Zone {child.key} resolves only because it shares the name servers of Zone {parent.key}. {fix}"
+        elif staying.spec.zone.group == new_group and _would_be_contradicted(lookups, parent):
+            yield f"Zone {child.key} would take over names of Zone {parent.key}, which does not delegate it. {fix}"
+
+
+def _hosted_group(place: ZoneInputs) -> str | None:
+    assert place.zone is not None, "only a Zone has places"
+    if place.zone.spec.provider.name != HOSTED:
+        return None
+    if place.units:
+        return place.units[0].spec.zone.group
+    return group_of_class(place.zone_class) if place.zone_class is not None else None
+
+
+def _find_undelegated(lookups: Lookups, zones: Iterable[Zone]) -> Iterator[tuple[Parent, Child]]:
+    for zone in sorted(zones, key=lambda each: each.key):
+        family = read_family(lookups, zone.meta.namespace, zone.spec.domain_name)
+        child = next((each for each in family.children if each.key == zone.key), None)
+        if child is None:
+            continue
+        for parent in filter(child.trusts, family.parents):
+            if not parent.is_read_only and parent.manual_ns is None and parent.generated_ns is None:
+                yield parent, child
+
+
+def _would_be_contradicted(lookups: Lookups, parent: Parent) -> bool:
+    """Return whether a parent has records that the child would hide, or proves that there is no such zone."""
+    if read_dnskeys(parent.unit.status.zone_data):
+        return True
+    return any(is_at_or_below(item.name, parent.name) for item in items_of(lookups.units_of(parent.key)))
