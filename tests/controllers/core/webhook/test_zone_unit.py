@@ -27,7 +27,7 @@ INVALID_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("zone", {"spec.zone": ABSENT}, {("spec.zone", "REQUIRED")}),
     ("zone.ref", {"spec.zone.ref": ABSENT}, {("spec.zone.ref", "REQUIRED")}),
     ("zone.ref.name", {"spec.zone.ref.name": "X"}, {("spec.zone.ref.name", "INVALID"), ("metadata.name", "INVALID")}),
-    ("zone.place", 2),
+    ("zone.zoneClassRef", {"spec.zone.zoneClassRef.namespace": ""}, {("spec.zone.zoneClassRef.namespace", "REQUIRED")}),
     ("zone.observedGeneration", {"spec.zone.observedGeneration": -1}, {("spec.zone.observedGeneration", "INVALID")}),
     ("zone.domainName", {"spec.zone.domainName": "Example.com"}, {("spec.zone.domainName", "INVALID")}),
     ("zone.adoption", {"spec.zone.adoption": {"zoneID": 1}}, {("spec.zone.adoption.zoneID", "TYPE_INVALID")}),
