@@ -37,9 +37,15 @@ ADDRESS, NEW_ADDRESS = "192.0.2.20", "192.0.2.220"
 class Route53:
     """An existing hosted zone. `flag` is the Helm argument that leads the manager to it."""
 
+    fake: FakeAws
     client: Any
     zone_id: str
     flag: str
+
+    def count_writes(self) -> int:
+        return sum(
+            (each.operation, each.zone_id) == ("ChangeResourceRecordSets", self.zone_id) for each in self.fake.calls
+        )
 
     def records(self) -> dict[tuple[str, str], list[str]]:
         found = self.client.list_resource_record_sets(HostedZoneId=self.zone_id)["ResourceRecordSets"]
@@ -110,7 +116,7 @@ def route53() -> Iterator[Route53]:
         client = boto3.Session(KEY_ID, SECRET, region_name="us-east-1").client("route53", endpoint_url=fake.url)
         zone = client.create_hosted_zone(Name=DOMAIN, CallerReference="existing")["HostedZone"]
         flag = environment_flag(AWS_ENDPOINT_URL=fake.url, **runtime_credentials())
-        yield Route53(client, zone["Id"].removeprefix("/hostedzone/"), flag)
+        yield Route53(fake, client, zone["Id"].removeprefix("/hostedzone/"), flag)
 
 
 @pytest.fixture
@@ -123,7 +129,7 @@ def cloudflare() -> Iterator[FakeCloudflare]:
 
 def test_one_install_publishes_on_the_built_in_servers(cluster: Cluster) -> None:
     load_balancer = f"--set=providers.hosted.server.service.externalIPs={{{node.ADDRESS}}}"
-    succeeds(helm(cluster, "install", "hosted", "", load_balancer))
+    succeeds(helm(cluster, "install", "hosted", "", "--wait", load_balancer))
     wait_for_state(cluster, "Live")
     cluster.site.wait_for_answer(HOST, [ADDRESS])
 
@@ -146,7 +152,7 @@ def test_release_comes_and_goes_without_deleting_records(cluster: Cluster, route
     def release(verb: str, *flags: str) -> Result:
         return helm(cluster, verb, "route53", route53.zone_id, route53.flag, *flags)
 
-    succeeds(release("install"))
+    succeeds(release("install", "--wait"))  # Flux waits too.
     wait_for_state(cluster, "Live")
     assert route53.records()[HOST, "A"] == [ADDRESS]
 
@@ -162,17 +168,20 @@ def test_release_comes_and_goes_without_deleting_records(cluster: Cluster, route
     succeeds(release("upgrade", added, f"--set=zones.domains[1].zoneID={other.removeprefix('/hostedzone/')}"))
     eventually(cluster, lambda: programmed(cluster, "example.org")["status"] == "True", "the adoption")
 
-    records = route53.records()
+    records, writes = route53.records(), route53.count_writes()
+    assert writes > 0
     succeeds(release("upgrade", "--set-json=zones.allowedRecordSets=[]"))
     wait_for_state(cluster, "Frozen")
-    succeeds(release("upgrade", "--set-json=zones.domains=[]"))
+    for feature in ("endpoint.ingressSource", "providers.route53"):
+        succeeds(release("upgrade", "--set-json=zones.domains=[]", f"--set={feature}.enabled=false"))
+        cluster.wait_for_rollout("manager")
     kept = cluster.kubectl.json("get", "zones,zoneclasses,route53identities")["items"]
     assert [each["metadata"].get("deletionTimestamp") for each in kept] == [None] * 4
     succeeds(release("upgrade"))
     wait_for_state(cluster, "Live")
     cluster.helm.ok("uninstall", "dns-api")
     cluster.cli.ok("uninstall")
-    assert route53.records() == records
+    assert (route53.records(), route53.count_writes()) == (records, writes)
 
     # The new release changes an object that was kept, while no manager runs.
     status = {"status": {"loadBalancer": {"ingress": [{"ip": NEW_ADDRESS}]}}}
@@ -184,7 +193,7 @@ def test_release_comes_and_goes_without_deleting_records(cluster: Cluster, route
 
     wait_for_state(cluster, "Live")
     succeeds(release("upgrade", "--set-json=zones.domains=[]"))
-    succeeds(cluster.cli.run("zone", "delete", DOMAIN, "-n", NAMESPACE, "--keep-records", "--yes"))
+    succeeds(cluster.cli.run("zone", "delete", DOMAIN, "-n", NAMESPACE, "--keep-records", "--force", "--yes"))
     assert route53.records()[HOST, "A"] == [NEW_ADDRESS]
 
 
