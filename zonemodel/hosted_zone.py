@@ -26,6 +26,8 @@ PLURAL: Final = "hostedzones"
 
 Digest = Annotated[str, Field(pattern=r"^sha256:[0-9a-f]{64}$")]
 
+AWAITS_CUT_ANNOTATION: Final = f"{GROUP}/awaits-cut"
+"""Marks the manifest of a new zone. A name server that has its signed parent loads it only together with the zone cut."""
 SERVER_GROUP_LABEL: Final = f"{GROUP}/server-group"
 """The label of a manifest and its pages that names the group of name servers that serves them."""
 DEFAULT_SERVER_GROUP: Final = ""

@@ -57,6 +57,7 @@ from operations.zones.creation import CreateZone, describe_network
 from operations.zones.eviction import describe_eviction, evictions_of, parse_eviction, propose_eviction
 from operations.zones.history import format_content, propose_rollback
 from operations.zones.secondary import with_primaries
+from operations.zones.split import with_parents_records
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import APEX, Fqdn, OwnerName
 from zonemodel.records import BODY_FIELDS, CORE_TYPES, RecordType
@@ -128,12 +129,16 @@ async def _create_zones(request: Request, namespace: str) -> Page | Redirect:
     delegate = False if "no-delegate" in request.form else None
     key_text = request.field("tsig") or None
     steps = [await CreateZone.build(client, each, delegate=delegate, key_text=key_text) for each in missing]
-    proposal = Proposal(steps, notes=describe_network(text, domains) or [f"This creates {steps[0]}."])
+    reader = Reader(client, request.cluster.namespace)
+    with_records = [each for step in steps for each in await with_parents_records(reader, step)]
+    proposal = Proposal(with_records, notes=describe_network(text, domains) or [f"This creates {steps[0]}."])
 
     dialog = Dialog(Redirect("/", f"Created {pluralize(len(steps), 'reverse zone')}."), verb="Create all of them")
     if len(domains) == 1:
         dialog = Dialog(
-            Redirect(zone_path(steps[0].zone), f"Created {domains[0]}."), verb="Create zone", always_asks=False
+            Redirect(zone_path(steps[0].zone), f"Created {domains[0]}."),
+            verb="Create zone",
+            always_asks=bool(proposal.changes),
         )
     if missing[0].connection:  # A wrong address or key is shown in the form, where it can be corrected.
         dialog = replace(dialog, wait_s=CONNECT_WAIT_S)

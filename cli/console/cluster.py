@@ -216,6 +216,8 @@ def _find_zone_problems(zone: StoredZone) -> Iterator[Problem]:
         fix = "Review and approve the change, or restore the previous values."
         if blocked.cause is BlockCause.DELETION_PROTECTION:
             fix = "The records are still published. Review the deletion, and approve it if it is intended."
+        if blocked.cause is BlockCause.HIDDEN_NAMES:
+            fix = "The parent zone still answers. Add the records to this zone, or approve their loss."
         yield report(Status.WARNING, "Approval required", blocked.message, fix, f"{path}/approve")
     if not zone.status.conditions and zone.is_readable:
         fix = "If this persists, check that the manager is running."

@@ -27,6 +27,7 @@ from operations.change.records import is_served
 from operations.change.steps import AwaitZone
 from operations.diagnose.health import Health, read_health
 from operations.output.errors import CommandError
+from operations.output.notices import warn
 from operations.output.ordering import zone_order
 from operations.read.apex import is_hosted
 from operations.read.classless import is_classless_zone, reverse_zones
@@ -44,6 +45,7 @@ from operations.zones.reverse import describe_forward_zones
 from operations.zones.saved import SavedZone
 from operations.zones.secondary import secondary_status, with_primaries
 from operations.zones.settings import EditClass, edit_classes, is_disabling, is_signed, propose_settings
+from operations.zones.split import TakeRecords, with_parents_records
 from operations.zones.undelete import RestoreZone, find_undeletable, propose_cancellation, propose_restoration
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import Fqdn
@@ -91,7 +93,7 @@ def create_command(
         ),
     ] = None,
     yes: Annotated[
-        bool, typer.Option("--yes", "-y", help="Do not ask before hiding a parent's records or creating several zones.")
+        bool, typer.Option("--yes", "-y", help="Do not ask before moving a parent's records or creating several zones.")
     ] = False,
     *,
     source: SecondaryFlags,
@@ -134,18 +136,35 @@ def create_command(
         zones, steps = parse_each(StoredZone.parse, await reader.list_visible(ZONES)), list[Step]()
         for request in (build_request(each, reader.namespace) for each in names):
             if zone := next((each for each in zones if is_requested_zone(each, request)), None):
-                _require_same(zone, request, delegate)
-                steps.append(AwaitZone(zone, is_served, is_declared=True))
+                steps += await _continue_creation(reader, zone, request, delegate)
             else:
-                steps.append(await CreateZone.build(reader.client, request, delegate=delegate, key_text=key_text))
+                creation = await CreateZone.build(reader.client, request, delegate=delegate, key_text=key_text)
+                steps += await with_parents_records(reader, creation)
         return Proposal(steps, notes=describe_network(name, names))
 
     plan = run_change(flags, propose, ask=None if yes else _ask_to_create, then=partial(_report_creation, flags))
     if flags.dry_run:
-        flags.report("\n".join(_describe_creation(each, "would create") for each in plan.proposal.steps))
+        flags.report("\n".join(_describe_creation(each, "would create") for each in _zone_steps(plan)))
+
+
+async def _continue_creation(
+    reader: Reader, zone: StoredZone, request: ZoneRequest, delegate: bool | None
+) -> list[Step]:
+    steps = await with_parents_records(reader, AwaitZone(zone, is_served, is_declared=True))
+    if any(isinstance(each, TakeRecords) for each in steps):  # An interrupted command is repeated with all its flags.
+        warn(f"zone {zone.domain} already exists and keeps its settings; only its records are left to move")
+    else:
+        _require_same(zone, request, delegate)
+    return steps
+
+
+def _zone_steps(plan: Plan) -> list[Step]:
+    return [each for each in plan.proposal.steps if not isinstance(each, TakeRecords)]
 
 
 def _ask_to_create(plan: Plan) -> str:
+    if plan.proposal.steps_of(TakeRecords):
+        return "Take these records along into the new zone?"
     if len(plan.proposal.steps) > 1:
         return "Create them?"
     return "Create the zone anyway?" if plan.has(Severity.OUTAGE) else ""
@@ -156,7 +175,7 @@ def _describe_creation(step: Step, verb: str) -> str:
 
 
 async def _report_creation(flags: WriteFlags, client: Client, plan: Plan) -> None:
-    for step in plan.proposal.steps:
+    for step in _zone_steps(plan):
         flags.report(_describe_creation(step, "created"))
         if flags.wait:
             (effect,) = step.effects()

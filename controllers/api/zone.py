@@ -362,12 +362,15 @@ class BlockCause(StrEnum):
     CHANGE_GUARD = "ChangeGuard"
     DELETION_PROTECTION = "DeletionProtection"
     LASTING_DELEGATION = "LastingDelegation"
+    HIDDEN_NAMES = "HiddenNames"
 
 
 class BlockedChange(Model):
     """A change that waits for a user's confirmation."""
 
-    cause: Annotated[BlockCause, Field(description="ChangeGuard, DeletionProtection or LastingDelegation.")]
+    cause: Annotated[
+        BlockCause, Field(description="ChangeGuard, DeletionProtection, LastingDelegation or HiddenNames.")
+    ]
     confirmation: Annotated[
         str, Field(description=f"Value of the annotation {CONFIRM_CHANGE} that confirms exactly this change.")
     ]

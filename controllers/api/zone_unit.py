@@ -10,6 +10,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from enum import StrEnum
 from functools import cached_property
 from typing import Annotated, Any, Final, Protocol, TypeVar
 
@@ -37,6 +38,13 @@ ITEM_KEYS: Final = ["recordSetNamespace", "recordSetName"]
 def part_name(zone: str, part: int) -> str:
     """Return the object name of a part: the zone's name for part 0, else `<zone>.part-<k>`."""
     return zone if part == 0 else f"{zone}.part-{part}"
+
+
+class Awaited(StrEnum):
+    """What a new hosted zone needs before the name servers of its parent may answer from it."""
+
+    NAMES = "Names"
+    DELEGATION = "Delegation"
 
 
 class UnitZone(Model):
@@ -88,6 +96,13 @@ class UnitZone(Model):
         Field(
             description="Set on part 0 of a secondary or catalog zone whose Zone is rejected, missing or terminating. "
             "The provider leaves the zone's content unchanged."
+        ),
+    ] = None
+    awaits: Annotated[
+        Awaited | None,
+        Field(
+            description="Set on a new hosted zone that must not answer yet, because it lacks Names of its parent or the "
+            "Delegation in a signed one. It has no effect on a zone that is served."
         ),
     ] = None
     keep_records: Annotated[

@@ -201,6 +201,13 @@ spec:
                     type: boolean
                     description: Set on part 0 of a secondary or catalog zone whose Zone is rejected, missing or terminating.
                       The provider leaves the zone's content unchanged.
+                  awaits:
+                    type: string
+                    description: Set on a new hosted zone that must not answer yet, because it lacks Names of its parent or
+                      the Delegation in a signed one. It has no effect on a zone that is served.
+                    enum:
+                    - Names
+                    - Delegation
                   keepRecords:
                     type: boolean
                     description: Set on part 0 just before it is deleted, if the zone and its records must stay at the provider

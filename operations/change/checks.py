@@ -25,7 +25,16 @@ from operations.read.classless import is_private_reverse_zone
 from operations.read.glue import read_zone_class, retains_records
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
-from operations.read.store import Owner, Record, derivation_in, is_refused, is_unpublished, list_records, short_name
+from operations.read.store import (
+    Owner,
+    Record,
+    derivation_in,
+    is_for_source,
+    is_refused,
+    is_unpublished,
+    list_records,
+    short_name,
+)
 from operations.read.switches import find_health_warnings
 from zonemodel.name import is_at_or_below
 from zonemodel.records import RecordType
@@ -159,24 +168,31 @@ async def names_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
     for child in evidence.having(Fate.CREATED):
         own = (change for each in evidence.effects if each.zone.key == child.zone.key for change in each.changes)
         taken_over = {str(each.new) for each in own if each.new and not each.new.disabled}
-        for parent in _find_parents(child, await evidence.read_zones()):
+        for parent in find_parents(child, await evidence.read_zones()):
             below = find_answered_below(await evidence.read_records(parent), child.zone.domain)
-            if hidden := [each for each in below if str(each) not in taken_over]:
+            staying = [each for each in below if not _follows_source(each, child.zone)]
+            if hidden := [each for each in staying if str(each) not in taken_over]:
                 problem = f"the new zone {child.zone.domain} hides {format_list(hidden, _MAX_LISTED)}"
-                yield Concern(f"{problem} of Zone {short_name(parent.key)}; add them to the new zone", Severity.OUTAGE)
+                fix = "it takes over only after you add them to it, or confirm their loss"
+                yield Concern(f"{problem} of Zone {short_name(parent.key)}; {fix}", Severity.OUTAGE)
+
+
+def _follows_source(record: Record, child: StoredZone) -> bool:
+    """Return whether the manager will publish the record of a source, such as an Ingress, in a new zone too."""
+    return is_for_source(record.manifest) and record.key.namespace == child.key.namespace
 
 
 async def wildcards_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
     """Report a wildcard that stops answering for a new zone's names. Nothing tells whether any of them is in use."""
     for child in evidence.having(Fate.CREATED):
         domain = child.zone.domain
-        for parent in _find_parents(child, await evidence.read_zones()):
+        for parent in find_parents(child, await evidence.read_zones()):
             if found := find_wildcard_above(await evidence.read_records(parent), parent.domain, domain):
                 problem = f"{format_list(found, _MAX_LISTED)} will no longer answer for {domain} and the names below it"
                 yield Concern(f"{problem}; the new zone needs its own records for those that are in use")
 
 
-def _find_parents(child: Effect, zones: Sequence[StoredZone]) -> list[StoredZone]:
+def find_parents(child: Effect, zones: Sequence[StoredZone]) -> list[StoredZone]:
     """Return the Zones that answer for a new zone's names until it exists."""
     domain = child.zone.domain
     # The view of another team's Zone is unknown, so it may be the same.

@@ -8,8 +8,9 @@ from contextlib import suppress
 from typing import Final, TypeVar
 
 from controllers.api.group import ZONES
+from controllers.api.zone import BlockCause
 from kube.client import Client
-from kube.errors import Forbidden
+from kube.errors import Forbidden, NotFound
 from kube.ratelimit import map_concurrently
 from operations.change.proposal import Wait
 from operations.change.records import MAX_CONCURRENT_WRITES, Change, discard_rejected, wait_for_changes
@@ -19,10 +20,12 @@ from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.conditions import WaitState
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
+from operations.read.reader import fetch_zone
 from operations.read.store import guard_message
 from operations.read.waiting import wait_for
 
 PROGRESS_DELAY_S: Final = 3
+_SETTLE_S: Final = 5
 _T = TypeVar("_T")
 
 
@@ -81,31 +84,51 @@ async def wait_unless_blocked(
 
     With `discard`, new RecordSets that are rejected are deleted again.
     """
+    if problems := await unless_blocked(
+        client, zone, wait_for_changes(client, written, timeout_s, on_progress), timeout_s
+    ):
+        discarded = await discard_rejected(client, written) if discard else []
+        if discarded and len(written) > len(discarded):
+            raise CommandError("\n  ".join(["the change is saved, except for these records:", *problems]))
+        raise wait_error(problems, discarded=bool(discarded))
 
-    def is_blocked(obj: Manifest | None) -> WaitState:
-        return WaitState(obj is not None and guard_message(obj) not in ("", guard_message(zone.manifest)))
 
-    async def find_block() -> str:
-        """Return the guard's message, or an empty string if there is none or the user cannot watch the Zone."""
-        with suppress(Forbidden):
-            if zone.is_readable:
-                await wait_for(client, ZONES, [zone.manifest], is_blocked, timeout_s)
-                return guard_message(await client.get(ZONES, **zone.key._asdict()))
-        return ""
-
-    served = asyncio.create_task(wait_for_changes(client, written, timeout_s, on_progress))
-    blocked = asyncio.create_task(find_block())
+async def unless_blocked(client: Client, zone: StoredZone, waiting: Awaitable[_T], timeout_s: float) -> _T:
+    """Return the result of `waiting`. Raises NotInEffectError as soon as the zone needs a confirmation."""
+    served = asyncio.ensure_future(waiting)
+    blocked = asyncio.create_task(_find_block(client, zone, timeout_s))
     try:
         await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)
         if not served.done() and (message := blocked.result()):
             command = f"dns-api zone confirm {zone.key}"
             raise NotInEffectError(f"the change is saved but needs confirmation; run `{command}`\n  {message}")
-        if problems := await served:
-            discarded = await discard_rejected(client, written) if discard else []
-            if discarded and len(written) > len(discarded):
-                raise CommandError("\n  ".join(["the change is saved, except for these records:", *problems]))
-            raise wait_error(problems, discarded=bool(discarded))
+        return await served
     finally:
         served.cancel()
         blocked.cancel()
         await asyncio.gather(served, blocked, return_exceptions=True)
+
+
+async def _find_block(client: Client, zone: StoredZone, timeout_s: float) -> str:
+    """Return the guard's message, or an empty string if there is none or the user cannot watch the Zone."""
+
+    def is_blocked(obj: Manifest | None) -> WaitState:
+        return WaitState(obj is not None and guard_message(obj) not in ("", guard_message(zone.manifest)))
+
+    if not zone.is_readable:
+        return ""
+    with suppress(Forbidden, NotFound):
+        await wait_for(client, ZONES, [zone.manifest], is_blocked, timeout_s)
+        seen, current = None, await fetch_zone(client, zone.key)
+        # A new child zone lacks names only for a moment if their RecordSets are on their way.
+        while lacks_names(current) and current.status.blocked_change != seen:
+            seen = current.status.blocked_change
+            await asyncio.sleep(_SETTLE_S)
+            current = await fetch_zone(client, zone.key)
+        return guard_message(current.manifest)
+    return ""
+
+
+def lacks_names(zone: StoredZone) -> bool:
+    """Return whether a child zone is held back, because it would hide records of its parent."""
+    return zone.status.blocked_change is not None and zone.status.blocked_change.cause is BlockCause.HIDDEN_NAMES

@@ -10,7 +10,7 @@ from controllers.api.group import ZONES
 from kube.client import Client
 from operations.change.proposal import Effect, Fate, Step, Wait, WriteContext
 from operations.change.records import Change, is_served
-from operations.change.waiting import wait_error
+from operations.change.waiting import unless_blocked, wait_error
 from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_required
@@ -83,6 +83,9 @@ class CreateZone(Step):
         return partial(self._wait, context.client, zone)
 
     async def _wait(self, client: Client, zone: StoredZone, timeout_s: float) -> None:
+        await unless_blocked(client, zone, self._wait_until_live(client, zone, timeout_s), timeout_s)
+
+    async def _wait_until_live(self, client: Client, zone: StoredZone, timeout_s: float) -> None:
         if self.request.primaries:
             await wait_for_new_zone(client, zone, has_tried_transfer, timeout_s)
             await wait_for_transfer(client, zone, timeout_s)

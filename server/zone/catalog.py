@@ -5,7 +5,8 @@ Zones are replaced atomically, so a query sees exactly one version.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from operator import add
 from pathlib import Path
 
@@ -41,6 +42,7 @@ class Catalog:
         self.transfers: dict[WireName, Transfer] = {}
         self.namespaces: dict[WireName, str] = {}
         self.change_handlers: list[ZoneChangeHandler] = []
+        self._deferred: list[tuple[WireName, Zone | None, Zone | None]] | None = None
         self.complete = False
         self.out_of_zone_counts = new_qtype_counts()
 
@@ -74,10 +76,24 @@ class Catalog:
             self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, counts)
             self._notify_handlers(apex, before, None)
 
+    @contextmanager
+    def as_one_change(self) -> Iterator[None]:
+        """Run the change handlers only after the block, which must not await."""
+        self._deferred = deferred = []
+        try:
+            yield
+        finally:
+            self._deferred = None
+            for change in deferred:
+                self._notify_handlers(*change)
+
     def _put(self, apex: WireName, _zone: Zone | None, /) -> None:
         self.query_counts.setdefault(apex, new_qtype_counts())
 
     def _notify_handlers(self, apex: WireName, before: Zone | None, after: Zone | None) -> None:
+        if self._deferred is not None:
+            self._deferred.append((apex, before, after))
+            return
         for handler in self.change_handlers:
             handler(apex, before, after)
 

@@ -497,11 +497,12 @@ spec:
                 properties:
                   cause:
                     type: string
-                    description: ChangeGuard, DeletionProtection or LastingDelegation.
+                    description: ChangeGuard, DeletionProtection, LastingDelegation or HiddenNames.
                     enum:
                     - ChangeGuard
                     - DeletionProtection
                     - LastingDelegation
+                    - HiddenNames
                   confirmation:
                     type: string
                     description: Value of the annotation dns.appthrust.io/confirm-change that confirms exactly this change.

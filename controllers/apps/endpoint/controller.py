@@ -9,11 +9,13 @@ from functools import partial
 from typing import Any, Final
 
 from controllers.api.condition import (
+    AdvisoryType,
     ConditionStatus,
     ConditionType,
     Reason,
     changed_conditions,
     find_condition,
+    is_condition_true,
     summarize_condition,
 )
 from controllers.api.endpoint import (
@@ -350,4 +352,14 @@ def _metadata_fingerprint(meta: ObjectMeta) -> tuple[object, ...]:
 def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
     annotations = [zone.meta.annotations.get(name) for name in ZONE_ANNOTATIONS]
     accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
-    return zone.meta.uid, zone.spec, zone.deleting, annotations, accepted, hosted_zone_id(zone), other_place(zone)
+    is_delegated = is_condition_true(zone.status.conditions, AdvisoryType.DELEGATED)
+    return (
+        zone.meta.uid,
+        zone.spec,
+        zone.deleting,
+        annotations,
+        accepted,
+        is_delegated,
+        hosted_zone_id(zone),
+        other_place(zone),
+    )

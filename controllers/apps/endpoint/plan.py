@@ -15,7 +15,7 @@ from itertools import chain
 from typing import Any, Final
 
 from controllers.api.adoption import generated_adoption
-from controllers.api.condition import ConditionStatus, ConditionType, find_condition
+from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, find_condition
 from controllers.api.endpoint import (
     CONVERSION_KIND,
     EXPECTED_RECORDS_SIZE,
@@ -65,7 +65,8 @@ from controllers.apps.endpoint.selection import (
     find_zone_rejection,
 )
 from kube.objects import ObjectKey, ResourceRef
-from zonemodel.name import Fqdn, relative_to, validate_absolute_name
+from zonemodel.hosted_zone import GROUP as HOSTED
+from zonemodel.name import Fqdn, ancestors, relative_to, validate_absolute_name
 from zonemodel.records import RecordType
 
 DIGEST_CHARS: Final = 10
@@ -543,4 +544,18 @@ def _is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[Hostnam
     if zone is not None and find_zone_rejection(zone) is not None:
         # A rejected Zone keeps serving the records that it already has, and may be accepted again.
         return not inputs.context.is_published(existing)
-    return all(plan.programmed for plan in plans)
+    return all(plan.programmed and not _awaits_delegation(plan.zone, zone) for plan in plans)
+
+
+def _awaits_delegation(new: Zone | None, old: Zone | None) -> bool:
+    """Return whether `new` is a child zone whose names are still answered from its parent `old`."""
+    if new is None or old is None or old.spec.domain_name not in ancestors(new.spec.domain_name):
+        return False
+    delegated = find_condition(new.status.conditions, AdvisoryType.DELEGATED)
+    if delegated is not None and delegated.status is ConditionStatus.TRUE:
+        return False
+    if new.spec.delegation is not None:
+        return True
+    # A name server that has both zones answers from the child without a delegation.
+    are_hosted = new.spec.provider.name == old.spec.provider.name == HOSTED
+    return delegated is not None and not are_hosted

@@ -159,6 +159,8 @@ class OcclusionIndex:
             return True
         if other.tenant == self._children.get(cut.name):
             return True  # That namespace holds the child Zone, so it keeps control of the name.
+        if self._is_from_zone_owner(cut) and self._children.get(cut.name) == cut.tenant:
+            return True  # The authority rule has admitted that child, so `other` is moving there.
         if other.type is RecordType.DS and other.name == cut.name and self._is_from_zone_owner(other):
             return True
         if not other.allowed and self._is_from_zone_owner(cut):

@@ -324,7 +324,13 @@ def _state_of(zone: Zone | None) -> tuple[object, ...]:
     if zone is None:
         return ()
     is_accepted = is_condition_true(zone.status.conditions, ConditionType.ACCEPTED)
-    return zone.meta.finalizers, zone.meta.annotations, is_accepted, zone.status.name_servers
+    return (
+        zone.meta.finalizers,
+        zone.meta.annotations,
+        is_accepted,
+        zone.status.name_servers,
+        zone.status.blocked_change,
+    )
 
 
 def _request_of(unit: ZoneUnit | None) -> tuple[object, ...]:

@@ -175,6 +175,7 @@ class Family:
 
     children: Sequence[Child]
     parents: Sequence[Parent]
+    lookups: Lookups
 
     def children_of(self, parent: Parent) -> list[Child]:
         """Return the Zones to which a parent's delegation can refer. Those of its own view hide the others."""
@@ -197,7 +198,7 @@ def read_family(lookups: Lookups, namespace: str, domain: str) -> Family:
     zones = (zone for zone in lookups.zones_at(domain) if zone.meta.namespace == namespace)
     ordered = sorted(zones, key=lambda zone: (zone.meta.creation_timestamp, zone.key))
     children = [child for zone in ordered if (child := _read_child(lookups, zone)) is not None]
-    return Family(children, list(_read_parents(lookups, domain)) if children else [])
+    return Family(children, list(_read_parents(lookups, domain)) if children else [], lookups)
 
 
 def _read_child(lookups: Lookups, zone: Zone) -> Child | None:
@@ -217,9 +218,9 @@ def _read_parents(lookups: Lookups, domain: str) -> Iterator[Parent]:
     for ancestor in ancestors(domain):
         units = [unit for unit in lookups.units_at(ancestor) if unit.spec.part == 0]
         for unit in sorted(units, key=lambda each: each.key):
-            if unit.spec.zone.group in nearer_groups:
-                continue
-            if (parent := _read_parent(lookups, unit, domain.removesuffix(f".{ancestor}"))) is not None:
+            parent = _read_parent(lookups, unit, domain.removesuffix(f".{ancestor}"))
+            # A delegation stays where it is until a new Zone in between is delegated itself.
+            if parent is not None and (parent.group not in nearer_groups or parent.generated_ns is not None):
                 yield parent
         nearer_groups.update(unit.spec.zone.group for unit in units)
 

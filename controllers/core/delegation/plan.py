@@ -24,6 +24,7 @@ from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.ttl import minimum_ttl_s
 from controllers.core.delegation.family import Child, Family, Parent
 from controllers.core.delegation.records import MissingGlueError, build_ds, build_referral, delegation_ttl_s, derive
+from controllers.core.delegation.takeover import Handover
 from controllers.generated.derived import DerivedPlan, DerivedRecord, plan_derived
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import GROUP as HOSTED
@@ -35,7 +36,7 @@ _NO_PARENT: Final = condition_false(
     Reason.NOT_DELEGATED, "No Zone in the same view is the parent of this one. Create it, or turn delegation off."
 )
 _WAITING_FOR_CHILD: Final = condition_unknown(
-    Reason.DELEGATION_PENDING, "The zone is delegated as soon as its name servers answer."
+    Reason.DELEGATION_PENDING, "The zone is delegated as soon as it serves the names that it takes over."
 )
 
 
@@ -233,7 +234,7 @@ class _ParentPlanner:
 
     def _build_referral(self, child: Child) -> list[RecordSetSpec]:
         """Return the current NS and glue record sets of a Zone, or none if they cannot be written now."""
-        if not child.answers or self._parent.zone is None:
+        if self._parent.zone is None or not Handover(self._family, child).may_delegate(self._parent):
             self._plan.awaited.add(child.key)
             return []
         try:
@@ -310,7 +311,7 @@ class _ParentPlanner:
     def _evaluate_unmet_request(self, child: Child, target: Child | None) -> ConditionResult:
         if obstacle := self._find_obstacle():
             return condition_false(Reason.DELEGATION_FAILED, obstacle)
-        if not child.answers:
+        if not Handover(self._family, child).may_delegate(self._parent):
             self._plan.awaited.add(child.key)
             return _WAITING_FOR_CHILD
         return self._explain_not_delegated(target)

@@ -772,6 +772,7 @@ def build_empty_part(zone: Zone, inputs: ZoneInputs, payloads: Converted) -> Zon
         secondary=zone.spec.secondary,
         place=inputs.place or None,
         catalog=zone.spec.catalog or None,
+        awaits=inputs.awaits,
     )
     provider = ProviderRef(name=zone.spec.provider.name, version=contracts_of(inputs)[1].version.name)
     return ZoneUnitSpec(provider=provider, zone=unit_zone)

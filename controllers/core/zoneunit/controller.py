@@ -25,6 +25,7 @@ from controllers.api.condition import (
     ConditionType,
     Reason,
     changed_conditions,
+    condition_unknown,
     find_condition,
     is_condition_true,
     status_cache_key,
@@ -47,7 +48,8 @@ from controllers.core.declaration.authority import consent_inputs, overlap_keys
 from controllers.core.declaration.owner import find_hidden
 from controllers.core.declaration.zone_rule import deletion_blocked_reason, validate_references
 from controllers.core.delegation.controller import DelegationReconciler
-from controllers.core.delegation.family import find_lasting_delegation
+from controllers.core.delegation.family import Lookups, find_lasting_delegation
+from controllers.core.delegation.takeover import evaluate_takeover
 from controllers.core.move.controller import MoveReconciler
 from controllers.core.move.progress import combine_results
 from controllers.core.providercontract.contract import ContractCache
@@ -276,6 +278,7 @@ class CoreReconciler:
             move.wait_s,
             BATCH_DELAY_S if stored.postponed else 0.0,
             POLL_S if stored.held or plan.inputs.is_crd_terminating else 0.0,
+            POLL_S if inputs.blocked_takeover else 0.0,  # The parent's records can go.
             *map(_finalizer_retry_s, (*finalizer_failures.values(), *removal_failures.values())),
         )
 
@@ -317,6 +320,8 @@ class CoreReconciler:
             inputs = replace(inputs, lasting_delegation=find_lasting_delegation(self._informers, inputs.zone))
         if inputs.included_zone is not None:
             inputs = replace(inputs, find_included=partial(find_included, self._informers, inputs.included_zone))
+        takeover = evaluate_takeover(Lookups.from_informers(self._informers), inputs.zone)
+        inputs = replace(inputs, awaits=takeover.awaits, blocked_takeover=takeover.blocked)
         cutoff = format_time(self._wall_clock() - REPLACEMENT_GRACE)
         return replace(inputs, replacement_cutoff=cutoff, is_crd_terminating=cache.progress.is_crd_terminating)
 
@@ -431,7 +436,7 @@ class CoreReconciler:
                 blocked_reason=_deletion_advice(zone, inputs, composition),
                 blocked_change=blocked_change,
             )
-        stuck = _blocked_result(composition) or composition.write_error
+        stuck = _blocked_result(composition) or composition.write_error or _blocked_takeover_result(inputs)
         return project_zone(
             zone,
             composition.zone_result,
@@ -638,6 +643,12 @@ def _blocked_result(composition: Composition) -> ConditionResult | None:
     return composition.change_set.blocked_result if composition.change_set is not None else None
 
 
+def _blocked_takeover_result(inputs: ZoneInputs) -> ConditionResult | None:
+    """Return an Unknown result, which is written late. The missing RecordSets usually follow their Zone at once."""
+    blocked = inputs.blocked_takeover
+    return condition_unknown(Reason.RECONCILING, blocked.with_instructions()) if blocked is not None else None
+
+
 def _blocked_change(zone: Zone, inputs: ZoneInputs, composition: Composition) -> BlockedChange | None:
     """Return what a user has to confirm next. A zone's records are deleted before the zone, so they come first."""
     if composition.change_set is not None and composition.change_set.report is not None:
@@ -646,7 +657,7 @@ def _blocked_change(zone: Zone, inputs: ZoneInputs, composition: Composition) ->
         return BlockedChange(
             cause=BlockCause.LASTING_DELEGATION, confirmation=zone.meta.uid, message=inputs.lasting_delegation
         )
-    return None
+    return inputs.blocked_takeover
 
 
 def _deletion_advice(zone: Zone, inputs: ZoneInputs, composition: Composition) -> str:

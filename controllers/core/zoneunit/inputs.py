@@ -16,9 +16,9 @@ from controllers.api.move import Place
 from controllers.api.provider import Provider, parse_provider
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalWaiver
-from controllers.api.zone import Zone, parse_zone
+from controllers.api.zone import BlockedChange, Zone, parse_zone
 from controllers.api.zone_class import ChangeGuard, ZoneClass, parse_zone_class
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitParser, items_of
+from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, ZoneUnitParser, items_of
 from controllers.core.declaration.authority import AuthorityResult, ZoneDirectory, domain_keys
 from controllers.core.providercontract.contract import Contract, ContractCache, UnresolvedVersion, provider_not_found
 from controllers.core.providercontract.conversion import ConversionKey, ConversionOutcome
@@ -81,6 +81,7 @@ class ZoneInputs:
     `find_included` returns its live items at some names. A preview has none, because it shows the result and not the waits.
     `lasting_delegation` says why a terminating Zone's deletion needs confirmation, if a delegation would outlast it.
     `place` is the number of the place that `units` have, or will have. `standby` is the other place of a Zone that is moving.
+    `awaits` and `blocked_takeover` say why a child zone does not take over from its parent yet.
     `references_result` is the result of `validate_references`, if it is known. Several steps need it, and it reads every part.
     """
 
@@ -109,6 +110,8 @@ class ZoneInputs:
     lasting_delegation: str = ""
     place: int = 0
     standby: ZoneInputs | None = None
+    awaits: Awaited | None = None
+    blocked_takeover: BlockedChange | None = None
 
     def labels_of(self, namespace: str) -> Mapping[str, str] | None:
         """Return a namespace's labels, or None if the namespace is not in the cache."""

@@ -10,6 +10,7 @@ from typing import Any, Final
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from server.sources.hosted.content import EncodedPage, PageLines, SnapshotContent, SnapshotHeader, encode_page
 from zonemodel.hosted_zone import (
+    AWAITS_CUT_ANNOTATION,
     GROUP,
     KIND,
     PLURAL,
@@ -53,6 +54,7 @@ class Manifest:
     inline: EncodedPage | None = None
     pages: tuple[PageRef, ...] = ()
     error: str = ""
+    awaits_cut: bool = False
 
     @property
     def creation_key(self) -> tuple[str, ObjectKey]:
@@ -93,7 +95,8 @@ def _decode_manifest(meta: ObjectMeta, spec: Mapping[str, Any], status: Mapping[
     except ValueError as error:
         domain = spec.get("domainName")
         return Manifest(*identity, domain=Fqdn(domain) if isinstance(domain, str) else None, error=_format_error(error))
-    return Manifest(*identity, header.domain, header, parsed.digest or "", inline, parsed.pages)
+    awaits_cut = AWAITS_CUT_ANNOTATION in meta.annotations
+    return Manifest(*identity, header.domain, header, parsed.digest or "", inline, parsed.pages, awaits_cut=awaits_cut)
 
 
 def _valid_status_entries(status: Mapping[str, Any]) -> Iterator[ServerStatus]:
@@ -179,5 +182,5 @@ def assemble_all(objects: Iterable[Mapping[str, Any]]) -> dict[ObjectKey, Snapsh
     decoded = [decode(each) for each in objects]
     pages = {each.key: each for each in decoded if isinstance(each, PageObject)}
     manifests = sorted((each for each in decoded if isinstance(each, Manifest)), key=lambda each: each.creation_key)
-    results = {each.key: assemble(each, pages.get) for each in manifests}
+    results = {each.key: None if each.awaits_cut else assemble(each, pages.get) for each in manifests}
     return {key: result if isinstance(result, SnapshotContent) else None for key, result in results.items()}

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -24,6 +25,7 @@ from server.sources.hosted.content import (
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError, validate_changes, validate_zone
 from server.zone.version import Zone
+from zonemodel import rdtype
 from zonemodel.name import Fqdn, WireName, to_wire
 from zonemodel.rrset import RRset
 
@@ -38,6 +40,11 @@ class ServedSnapshot:
     key: ObjectKey
     content: SnapshotContent
     zone: Zone
+
+    def denies_cut(self, child: Fqdn) -> bool:
+        """Return whether the zone is signed, and thus proves that there is no such child (RFC 4035 section 5.2)."""
+        is_signed = bool(self.content.header.soa_signatures)
+        return is_signed and rdtype.NS not in self.zone.index.rrsets_at(to_wire(child))
 
 
 class SnapshotStore:
@@ -76,19 +83,37 @@ class SnapshotStore:
         domain = self._domains.get(key)
         return None if domain is None else self._by_domain[domain]
 
-    async def replace(self, key: ObjectKey, content: SnapshotContent) -> None:
+    async def replace(
+        self, key: ObjectKey, content: SnapshotContent, children: Iterable[tuple[ObjectKey, SnapshotContent]] = ()
+    ) -> list[ServedSnapshot]:
         """Serve a snapshot, replacing any previous one for the same domain or HostedZone.
 
+        Those of the waiting `children` that it delegates are served from the same moment, and are returned.
         Raises InvalidZoneError, and changes nothing, if the snapshot is invalid or cannot be loaded.
         """
-        domain = content.header.domain
-        previous = self._by_domain.get(domain)
+        snapshot = await self._load(key, content)
+        delegated = []
+        for child_key, child in children:
+            if not snapshot.denies_cut(child.header.domain):
+                with suppress(InvalidZoneError):  # The child's own reconcile reports it.
+                    delegated.append(await self._load(child_key, child))
+        with self._catalog.as_one_change():
+            for each in (*delegated, snapshot):
+                self._install(each)
+        return delegated
+
+    async def _load(self, key: ObjectKey, content: SnapshotContent) -> ServedSnapshot:
         try:
-            zone = await self._build_zone(previous, content)
+            return ServedSnapshot(key, content, await self._build_zone(self.at(content.header.domain), content))
         except InvalidZoneError:
             raise
         except ValueError as error:  # A value cannot be encoded in wire format.
             raise InvalidZoneError(str(error)) from error
+
+    def _install(self, snapshot: ServedSnapshot) -> None:
+        key, content, zone = snapshot.key, snapshot.content, snapshot.zone
+        domain = content.header.domain
+        previous = self._by_domain.get(domain)
         if self.other_source(domain) is not None:
             return  # A master file was added in the meantime.
         secondary = content.header.secondary
@@ -101,7 +126,7 @@ class SnapshotStore:
             self.remove(key)
         if previous is not None:
             self._domains.pop(previous.key, None)
-        self._by_domain[domain] = ServedSnapshot(key, content, zone)
+        self._by_domain[domain] = snapshot
         self._domains[key] = domain
 
     def remove(self, key: ObjectKey) -> None:

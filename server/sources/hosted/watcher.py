@@ -41,10 +41,11 @@ from server.sources.hosted.store import SnapshotStore
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, ServerState, group_selector
-from zonemodel.name import Fqdn, WireName, validate_domain_name
+from zonemodel.name import Fqdn, WireName, ancestors, validate_domain_name
 from zonemodel.protocol.record import is_newer
 
 _DOMAIN_INDEX: Final = "domain"
+_AWAITED_PARENT_INDEX: Final = "awaited-parent"
 _CONTACT_INTERVAL_S: Final = 30.0
 
 log = structlog.get_logger(__name__)
@@ -81,6 +82,7 @@ class HostedZoneWatcher:
             policy=WATCH_POLICY if peers else None,
         )
         self._informer.add_index(_DOMAIN_INDEX, _index_by_domain)
+        self._informer.add_index(_AWAITED_PARENT_INDEX, _index_by_awaited_parent)
         self._informer.subscribe(self._on_change)
         self._reporter = StatusReporter(client, name, self._get_manifest)
         self._informer.on_rollback = self._reporter.forget_writes
@@ -225,6 +227,8 @@ class HostedZoneWatcher:
                 self._queue.add(change.key)
                 for candidate in self._manifests_for_domain(obj.domain)[:1]:  # One reconcile covers the whole domain.
                     self._queue.add(candidate.key)
+                for child in self._informer.keys_by_index(_AWAITED_PARENT_INDEX, obj.domain):
+                    self._queue.add(child)
 
     def _may_be_referenced(self, page: PageObject) -> bool:
         """Return False for a page of an earlier or a future snapshot. The event of its manifest covers the latter."""
@@ -253,6 +257,8 @@ class HostedZoneWatcher:
             self.store.withhold(manifest.domain)
 
     async def _apply(self, manifest: Manifest) -> None:
+        if self._find_awaited_parent(manifest) is not None:
+            return
         key = manifest.key
         result = self._evaluate(manifest)
         if isinstance(result, IncompleteSnapshot):
@@ -269,6 +275,26 @@ class HostedZoneWatcher:
         if rejection and any(server.digest for server in manifest.servers):
             self._withhold(manifest)
         self._report(manifest, rejection)
+
+    def _find_awaited_parent(self, manifest: Manifest) -> Fqdn | None:
+        """Return the domain that must delegate a new zone first. Until then, answers from that zone would be bogus."""
+        domain = manifest.domain
+        if not manifest.awaits_cut or domain is None or self.store.at(domain) is not None:
+            return None
+        for above in map(Fqdn, ancestors(domain)):
+            if self._manifests_for_domain(above):
+                parent = self.store.at(above)
+                return above if parent is None or parent.denies_cut(domain) else None
+        return None
+
+    def _find_waiting_children(self, parent: Fqdn) -> list[tuple[ObjectKey, SnapshotContent]]:
+        children = []
+        for each in self._informer.by_index(_AWAITED_PARENT_INDEX, parent):
+            if isinstance(each, Manifest) and self._find_awaited_parent(each) == parent:
+                content = self._evaluate(each)
+                if isinstance(content, SnapshotContent):
+                    children.append((each.key, content))
+        return children
 
     def _evaluate(self, manifest: Manifest) -> SnapshotContent | IncompleteSnapshot | RejectedSnapshot:
         domain = manifest.domain
@@ -289,7 +315,10 @@ class HostedZoneWatcher:
 
     async def _serve(self, key: ObjectKey, content: SnapshotContent) -> None:
         before = self.store.get(key)
-        await self.store.replace(key, content)
+        for child in await self.store.replace(key, content, self._find_waiting_children(content.header.domain)):
+            self._queue.add(child.key)
+            if self._cache_writer is not None:
+                self._cache_writer.store(child.key, child.content)
         if self._cache_writer is not None and (before is None or before.content != content):
             self._cache_writer.store(key, content)
 
@@ -351,3 +380,8 @@ def _has_stale_serial(new: SnapshotContent, served: SnapshotContent) -> bool:
 def _index_by_domain(obj: Manifest | PageObject) -> Iterator[Fqdn]:
     if isinstance(obj, Manifest) and obj.domain is not None:
         yield obj.domain
+
+
+def _index_by_awaited_parent(obj: Manifest | PageObject) -> Iterator[str]:
+    if isinstance(obj, Manifest) and obj.awaits_cut and obj.domain is not None:
+        yield from ancestors(obj.domain)

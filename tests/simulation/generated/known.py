@@ -43,24 +43,6 @@ def _after(finding: Finding, event: str) -> bool:
     return any(event in each.events for each in finding.zones)
 
 
-# New children
-
-
-@_known(seed=21, steps=[2])
-def child_hides_names_of_its_parent(finding: Finding) -> bool:
-    """A new child zone takes the parent's records below its domain offline."""
-    is_covered = finding.record is not None and finding.record.label.endswith(".lab")
-    return is_covered and finding.is_missing and _after(finding, "child created")
-
-
-@_known(seed=65, steps=[1])
-def child_answers_before_its_parent_has_the_cut(finding: Finding) -> bool:
-    """A name server answers from a hosted child while the signed parent proves that it does not exist."""
-    if finding.kind != "cut" or finding.promise != "signed_zone_validates":
-        return False
-    return finding.zones[0].exists.is_changing
-
-
 # Moves
 
 

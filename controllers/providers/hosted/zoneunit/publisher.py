@@ -15,7 +15,7 @@ import structlog
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.group import GROUP
-from controllers.api.zone_unit import ZoneUnit
+from controllers.api.zone_unit import Awaited, ZoneUnit
 from controllers.providers.hosted.dnssec.signer import SigningConfig, ZoneSigner
 from controllers.providers.hosted.parameters import ZoneHeader, in_zone_name_servers, without_addresses
 from controllers.providers.hosted.zoneunit.content import (
@@ -59,7 +59,7 @@ from controllers.runtime.writes import run_concurrently
 from kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError
 from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey
-from zonemodel.hosted_zone import ServerState
+from zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION, ServerState
 from zonemodel.name import Fqdn
 from zonemodel.rrset import RRset
 from zonemodel.snapshot import rrsets
@@ -71,6 +71,9 @@ EXPIRATION_ANNOTATION: Final = f"{GROUP}/signature-expiration"
 PAGE_COUNT_ANNOTATION: Final = f"{GROUP}/page-count"
 _VALID_PAGE_COUNTS: Final = frozenset(str(2**exponent) for exponent in range(20))
 MAX_MESSAGE_CHARS: Final = 512
+AWAITING_NAMES: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING, "The zone is not served until it has the names that it takes from its parent."
+)
 UNKNOWN_CONTENT: Final = condition_false(
     Reason.RECONCILE_ERROR,
     "Updates are paused because a page of the published snapshot is missing and may contain records to preserve.",
@@ -208,6 +211,8 @@ class _Commit:
 
     @property
     def is_needed(self) -> bool:
+        if self.existing is not None and _has_outdated_mark(self.existing, self.owner):
+            return True
         return self.changes_content or self.repairs_manifest or self.serial_to_exceed is not None
 
 
@@ -235,6 +240,8 @@ class SnapshotPublisher:
         signing: Signing,
     ) -> PublishResult:
         """Publish the zone as far as `decision` allows. Raises KubeError for retryable failures."""
+        if _awaits_names(view, main):
+            return PublishResult(None, None, AWAITING_NAMES)
         history = await self._sync_history(view, decision, state, items, signing)
         published = history.entries
         if published is None and history.salvaged and self._signatures_expire_soon(view, signing):
@@ -279,6 +286,8 @@ class SnapshotPublisher:
         self, view: HostedView, main: ZoneUnit, decision: PublishDecision, state: ZoneCache, zone: GeneratedZone
     ) -> PublishResult:
         """Publish a catalog zone or the copy of a secondary zone. Raises KubeError for retryable failures."""
+        if _awaits_names(view, main):
+            return PublishResult(None, None, AWAITING_NAMES)
         history = await self._sync_history(view, decision, state, (), Signing())
         page_count = state.layout.page_count if state.layout is not None else _published_page_count(view)
         layout = build_layout(view.key.name, zone.header, zone.entries, page_count, state.layout)
@@ -306,11 +315,12 @@ class SnapshotPublisher:
         if existing is not None:
             published = existing.spec.digest, existing.spec.serial, existing.spec.secondary
             needs_repair = main.meta.uid not in existing.meta.owner_uids or not _is_intact(existing, history)
+            needs_repair |= _has_outdated_mark(existing, main)
             if published == (layout.digest, zone.serial, zone.secondary) and not needs_repair:
                 history.record_manifest(existing.meta, zone.serial)
                 return existing
 
-        plan = ManifestPlan(layout, zone.serial, None, {}, (), view.group, zone.secondary)
+        plan = ManifestPlan(layout, zone.serial, None, _build_mark(main), (), view.group, zone.secondary)
         manifest = await self._writer.publish(view.key, main, plan, existing)
         self._mutations.record(view.key, manifest.meta.resource_version, manifest)
         history.record_manifest(manifest.meta, zone.serial)
@@ -462,6 +472,8 @@ class SnapshotPublisher:
             restored=commit.discarded_serial is not None,
             signed=signer is not None,
         )
+        annotations.pop(AWAITS_CUT_ANNOTATION, None)
+        annotations |= _build_mark(commit.owner)
         annotations.pop(PAGE_COUNT_ANNOTATION, None)
         if commit.layout.page_count:
             annotations[PAGE_COUNT_ANNOTATION] = str(commit.layout.page_count)
@@ -495,6 +507,19 @@ class SnapshotPublisher:
         if page.name in view.pages:
             return True
         return self._mutations.latest(ObjectKey(view.key.namespace, page.name), None, None) is not None
+
+
+def _awaits_names(view: HostedView, main: ZoneUnit) -> bool:
+    return main.spec.zone.awaits is Awaited.NAMES and view.manifest is None
+
+
+def _build_mark(main: ZoneUnit) -> dict[str, str]:
+    return {AWAITS_CUT_ANNOTATION: "true"} if main.spec.zone.awaits is not None else {}
+
+
+def _has_outdated_mark(manifest: ManifestObject, main: ZoneUnit) -> bool:
+    """A mark that stayed would keep a restarted name server from loading the zone, if its delegation is gone by then."""
+    return manifest.awaits_cut and main.spec.zone.awaits is None
 
 
 def _select_content(

@@ -49,6 +49,10 @@ SERVED_EXCEPT_BY_STALE: Final = condition_unknown(
     Reason.PROVIDER_CHANGE_PENDING, "Served by all name servers except stale ones. The Zone's conditions say which."
 )
 """The update gateway acknowledges a change on this condition. No other result of this provider is Unknown."""
+AWAITING_CUT: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING,
+    "The zone is not served until its signed parent delegates it. See the Zone's Delegated condition.",
+)
 UNAVAILABLE: Final = condition_false(Reason.PROVIDER_UNAVAILABLE, "No name server is live.")
 
 
@@ -195,6 +199,8 @@ def build_item_results(
     decision: PublishDecision,
 ) -> list[list[ItemResult]]:
     """Return the RecordSet results, grouped by ZoneUnit part."""
+    if _is_staged(publication):
+        return _blocked_results(parts, AWAITING_CUT, published=False)
     content, blocked_reason = publication.content, publication.blocked_reason
     if blocked_reason is not None and (content is None or publication.manifest is None):
         return _blocked_results(parts, blocked_reason, published=publication.manifest is not None)
@@ -209,6 +215,12 @@ def build_item_results(
         else [evaluator.evaluate(item, disposition) for item, disposition in zip(items, dispositions, strict=True)]
         for items, dispositions, names in zip(parts, content.dispositions, content.names, strict=True)
     ]
+
+
+def _is_staged(publication: PublishResult) -> bool:
+    """Return whether the snapshot waits for its zone cut on every name server."""
+    manifest = publication.manifest
+    return manifest is not None and manifest.awaits_cut and not manifest.servers
 
 
 def warn_about_weights(
@@ -241,9 +253,10 @@ def build_zone_result(
     decision: PublishDecision,
 ) -> ZoneResult:
     """Return the zone's result. Publication problems take precedence over server reports."""
+    progress = AWAITING_CUT if _is_staged(publication) else rollout.zone_condition(history.revision)
     return ZoneResult(
         accepted=decision.accepted,
-        programmed=decision.programmed or publication.blocked_reason or rollout.zone_condition(history.revision),
+        programmed=decision.programmed or publication.blocked_reason or progress,
         name_servers=tuple(server.name for server in decision.header.name_servers)
         if decision.header is not None
         else (),

@@ -54,6 +54,7 @@ from kube.informer import Informer
 from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import (
+    AWAITS_CUT_ANNOTATION,
     DEFAULT_SERVER_GROUP,
     HostedZoneSpec,
     HostedZoneStatus,
@@ -76,6 +77,10 @@ class ManifestObject:
     @property
     def zone_key(self) -> ObjectKey:
         return self.meta.key
+
+    @property
+    def awaits_cut(self) -> bool:
+        return AWAITS_CUT_ANNOTATION in self.meta.annotations
 
     def time_s(self, annotation: str) -> int:
         """Return the Unix time in an annotation, or 0 if it is missing or invalid."""

@@ -75,11 +75,18 @@ def create_zone(run: Run, dice: Dice) -> None:
     waiting = [each for each in run.installation.later if "created" not in each.events]
     zone = dice.pick("zone", (each for each in waiting if all(map(_is_at_rest(run), _needed_by(zone=each)))))
     zone.events.add("created")
-    if zone.parent is not None:
-        zone.parent.events.add("child created")
+    covered = zone.parent.records.get(("db.lab", "A")) if zone.parent is not None else None
+    if covered is not None:
+        run.settle()
     prepare(run, zone)
     manifest = zone_manifest(run.cluster, zone)
-    if dice.chance("command", 0.7):
+    uses_command = dice.chance("command", 0.7)
+    if covered is not None:
+        if not uses_command:  # The parent must go on answering for as long as the child lacks the name.
+            run.cluster.apply(manifest)
+            run.world.sleep(30.0)
+        covered.is_abandoned = True  # The model cannot follow a name into another zone. test_split.py does.
+    if uses_command:
         arguments = ["--name", zone.name, "--zone-class", f"{PLATFORM}/{zone.name}", "-n", zone.namespace, "--yes"]
         interruption = edits.draw_interruption(run, dice, edits.editable(run, _needed_by(zone)), 2)
         if run.command("zone", "create", zone.domain, *arguments, interruption=interruption).code == 0:
@@ -90,6 +97,8 @@ def create_zone(run: Run, dice: Dice) -> None:
             "zoneClassRef"
         ]  # It is immutable, and the command has its own form.
     run.cluster.apply(manifest)
+    if covered is not None:
+        edits.send(run, dice, covered, ABSENT)
     run.settle()
     fill(run, dice, zone)
 

@@ -1,0 +1,209 @@
+"""When a child Zone may take over names from its parents. This module does no I/O.
+
+A generated delegation passes the names on, and so does a name server of the parent that loads the child. Both wait
+until the child has them all, or their loss is confirmed. See docs/adr/0024-splits-and-undeletion.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections import defaultdict
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass
+from typing import Final
+
+from controllers.api.condition import AdvisoryType, ConditionType, Reason, is_condition_true
+from controllers.api.derived import CHILD_DS, DELEGATION, WILDCARD, derivation_of
+from controllers.api.group import CONFIRM_CHANGE
+from controllers.api.zone import BlockCause, BlockedChange, Zone
+from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, items_of
+from controllers.core.declaration.name_servers import name_server_names
+from controllers.core.declaration.owner import find_hidden
+from controllers.core.delegation.family import Child, Family, Lookups, Parent, read_family
+from kube.text import format_list
+from zonemodel.hosted_zone import GROUP as HOSTED
+from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn
+from zonemodel.records import RecordType
+
+_MAX_LISTED: Final = 10
+Names = set[tuple[str, RecordType]]
+"""Record sets, by their name relative to the child and their type."""
+
+
+@dataclass(frozen=True, slots=True)
+class Takeover:
+    """What the first snapshot of a hosted child waits for, and the loss of names that needs confirmation."""
+
+    awaits: Awaited | None = None
+    blocked: BlockedChange | None = None
+
+
+def evaluate_takeover(lookups: Lookups, zone: Zone | None) -> Takeover:
+    """Decide for any Zone. This reads the parents' records only while a takeover is ahead."""
+    if zone is None or zone.deleting or zone.spec.catalog:
+        return Takeover()
+    above = [unit for domain in ancestors(zone.spec.domain_name) for unit in lookups.units_at(domain)]
+    if not above:
+        return Takeover()
+    is_unserved = _is_unserved(lookups, zone)
+    wants_delegation = zone.spec.delegation is not None
+    if not is_unserved and (not wants_delegation or is_condition_true(zone.status.conditions, AdvisoryType.DELEGATED)):
+        return Takeover()
+
+    family = read_family(lookups, zone.meta.namespace, zone.spec.domain_name)
+    child = next((each for each in family.children if each.key == zone.key), None)
+    if child is None:  # Only stored records count, and the ZoneUnit is yet to be written.
+        return Takeover(Awaited.NAMES if is_unserved else None)
+    handover = Handover(family, child)
+    return Takeover(handover.find_awaited() if is_unserved else None, handover.find_blocked())
+
+
+def _is_unserved(lookups: Lookups, zone: Zone) -> bool:
+    """Return whether a Zone is hosted, and its name servers have yet to answer from any Zone of its domain."""
+    if zone.spec.provider.name != HOSTED:
+        return False
+    units = [each for each in lookups.units_at(zone.spec.domain_name) if each.spec.part == 0]
+    own = next((each for each in units if each.spec.zone.ref.key == zone.key), None)
+    was_published = zone.status.provider is not None and "hostedZone" in (zone.status.provider.data or {})
+    if own is None:
+        return not was_published
+    if was_published and own.spec.zone.awaits is None:
+        return False  # A ZoneUnit that is being rebuilt has no status.
+    return not any(_is_served(each) for each in units if _share_servers(each, own))
+
+
+def _is_served(unit: ZoneUnit) -> bool:
+    status = unit.status.zone
+    if status is None or not _has_provider_data(unit, "hostedZone"):
+        return False
+    return unit.spec.zone.awaits is None or is_condition_true(status.conditions, ConditionType.PROGRAMMED)
+
+
+def _has_provider_data(unit: ZoneUnit, field: str) -> bool:
+    provider = unit.status.zone.provider if unit.status.zone is not None else None
+    return provider is not None and field in (provider.data or {})
+
+
+def _share_servers(first: ZoneUnit, second: ZoneUnit) -> bool:
+    are_hosted = first.spec.provider.name == second.spec.provider.name == HOSTED
+    return are_hosted and first.spec.zone.group == second.spec.zone.group
+
+
+def _keeps_answering(parent_type: RecordType, child_types: Collection[RecordType]) -> bool:
+    """Return whether the child's records at a name stand in for one record set of the parent. Values may differ."""
+    if parent_type is RecordType.CNAME:
+        return bool(child_types)
+    return parent_type in child_types or RecordType.CNAME in child_types
+
+
+class Handover:
+    """The names that pass from the parents of a family to one of its Zones."""
+
+    def __init__(self, family: Family, child: Child) -> None:
+        self._lookups = family.lookups
+        self._child = child
+        self._parents = [each for each in family.parents if self._takes_from(family, each)]
+
+    def find_awaited(self) -> Awaited | None:
+        """Return what keeps the name servers from answering from a hosted child that they do not serve yet."""
+        neighbors = [each for each in self._parents if self._is_neighbor(each) and self._answers(each)]
+        if any(map(self._would_lose_names, neighbors)):
+            return Awaited.NAMES
+        signed = [each for each in neighbors if _has_provider_data(each.unit, "dnssec")]
+        if any(self._child.zone.spec.delegation is not None or self._find_covered(each) for each in signed):
+            return Awaited.DELEGATION
+        # The parent's ZoneUnit has the NS records before its name servers do.
+        is_cut_on_its_way = not neighbors and self._child.units[0].spec.zone.awaits is Awaited.DELEGATION
+        return Awaited.DELEGATION if is_cut_on_its_way else None
+
+    def find_blocked(self) -> BlockedChange | None:
+        """Return the loss that needs confirmation, if any."""
+        losing = [each for each in self._parents if self._answers(each) and self._would_lose_names(each)]
+        if not losing:
+            return None
+        message = (
+            f"The zone does not take over from Zone {losing[0].key} yet, because it lacks "
+            f"{format_list(self._describe_losses(), _MAX_LISTED)}. "
+            "Add those records to it, or confirm that they go offline."
+        )
+        return BlockedChange(cause=BlockCause.HIDDEN_NAMES, confirmation=self._hash_losses(), message=message)
+
+    def may_delegate(self, parent: Parent) -> bool:
+        """Return whether a parent can refer to the child now, without a lame delegation or an unconfirmed loss."""
+        is_staged = self._is_staged_beside(parent)
+        if not is_staged and not self._child.answers:
+            return False
+        if not self._child.trusts(parent) or not self._answers(parent):
+            return True
+        if self._would_lose_names(parent):
+            return False
+        return is_staged or self._find_missing(parent, self._live_items()) <= self._find_missing(parent)
+
+    def _is_staged_beside(self, parent: Parent) -> bool:
+        """Return whether the parent's name servers have the child's snapshot, and load it when they get the cut."""
+        main = self._child.units[0]
+        is_waiting = main.spec.zone.awaits is Awaited.DELEGATION and self._is_neighbor(parent)
+        is_pending = self._child.programmed_reason == Reason.PROVIDER_CHANGE_PENDING
+        return is_waiting and is_pending and _has_provider_data(main, "hostedZone")
+
+    def _takes_from(self, family: Family, parent: Parent) -> bool:
+        child = self._child
+        if not child.trusts(parent) or parent.is_read_only or parent.is_external:
+            return False
+        is_target = child.is_in_view_of(parent) and any(each is child for each in family.children_of(parent))
+        return self._is_neighbor(parent) or (is_target and child.zone.spec.delegation is not None)
+
+    def _is_neighbor(self, parent: Parent) -> bool:
+        return _share_servers(parent.unit, self._child.units[0])
+
+    def _answers(self, parent: Parent) -> bool:
+        """Return whether queries for the child's names are still answered from a parent."""
+        if parent.manual_ns is not None or parent.generated_ns is not None:
+            return False
+        return not self._is_neighbor(parent) or _is_unserved(self._lookups, self._child.zone)
+
+    def _would_lose_names(self, parent: Parent) -> bool:
+        confirmation = self._child.zone.meta.annotations.get(CONFIRM_CHANGE)
+        return bool(self._find_missing(parent)) and confirmation != self._hash_losses()
+
+    def _describe_losses(self) -> list[str]:
+        # The parents that have delegated count too, so that one confirmation lasts until the last of them has.
+        missing = {each for parent in self._parents for each in self._find_missing(parent)}
+        domain = Fqdn(self._child.zone.spec.domain_name)
+        return sorted(f"{owner_fqdn(OwnerName(name), domain)} {kind}" for name, kind in missing)
+
+    def _hash_losses(self) -> str:
+        return hashlib.sha256("\n".join(self._describe_losses()).encode()).hexdigest()[:16]
+
+    def _find_missing(self, parent: Parent, items: Iterable[UnitRecordSet] | None = None) -> Names:
+        """Return the covered record sets that `items` lack. The default is all items of the child."""
+        child = self._child
+        types: dict[str, list[RecordType]] = defaultdict(list)
+        for name in name_server_names(child.zone, child.zone_class):  # Their addresses need no RecordSet.
+            types[name] += [RecordType.A, RecordType.AAAA]
+        for item in items_of(child.units) if items is None else items:
+            if not item.deletion_requested:
+                types[item.name].append(item.type)
+        return {(name, kind) for name, kind in self._find_covered(parent) if not _keeps_answering(kind, types[name])}
+
+    def _live_items(self) -> list[UnitRecordSet]:
+        results = (each for unit in self._child.units for each in unit.status.record_sets)
+        live = {each.key for each in results if is_condition_true(each.conditions, ConditionType.PROGRAMMED)}
+        return [item for item in items_of(self._child.units) if item.key in live]
+
+    def _find_covered(self, parent: Parent) -> Names:
+        """Return the record sets that a parent would answer with if it were not for the child."""
+        cut = parent.name
+        below = (item for item in items_of(self._lookups.units_of(parent.key)) if is_at_or_below(item.name, cut))
+        items = [item for item in below if self._belongs_in_child(item, cut)]
+        hidden = find_hidden(items, parent.unit.spec.zone.domain_name)
+        visible = (item for item in items if item.key not in hidden)
+        return {(APEX if item.name == cut else item.name.removesuffix(f".{cut}"), item.type) for item in visible}
+
+    def _belongs_in_child(self, item: UnitRecordSet, cut: str) -> bool:
+        if item.deletion_requested or (item.name == cut and item.type in (RecordType.NS, RecordType.DS)):
+            return False
+        claim = self._lookups.record_set(item.key)
+        derivation = derivation_of(claim) if claim is not None else None
+        # Generated glue and DS records follow their NS records, and the copy of a wildcard is no name of its own.
+        return item.type is RecordType.NS or derivation not in (DELEGATION, CHILD_DS, WILDCARD)

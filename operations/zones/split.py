@@ -1,0 +1,140 @@
+"""Taking a parent's records along into a new child zone.
+
+The manager holds the child back until it has them all, so they are copied first and deleted once it has taken over.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Final
+
+from controllers.api.group import DESCRIPTION, RECORD_SETS
+from controllers.api.reverse import PTR_ANNOTATION
+from controllers.api.server_group import group_in
+from kube.client import Client
+from kube.errors import Forbidden
+from operations.change.builder import record_set_object_name
+from operations.change.checks import find_parents
+from operations.change.diff import Section, compare_changes
+from operations.change.occlusion import find_answered_below
+from operations.change.proposal import Effect, Step, Wait, WriteContext
+from operations.change.records import Change, apply_changes, check_changes
+from operations.change.steps import AwaitZone, WriteRecords
+from operations.change.waiting import lacks_names, unless_blocked, wait_error, wait_unless_blocked
+from operations.read.apex import is_hosted
+from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
+from operations.read.reader import Reader, fetch_zone
+from operations.read.store import Record, is_for_child_zone, is_unpublished, list_records, short_name
+from operations.zones.creation import CreateZone
+from operations.zones.parent import wait_for_delegation
+from zonemodel.name import APEX, relative_to
+from zonemodel.records import RecordType
+
+FIELD_MANAGER: Final = "dns-api-zone"
+_KEPT_ANNOTATIONS: Final = (DESCRIPTION, PTR_ANNOTATION)
+
+
+@dataclass(frozen=True, slots=True)
+class TakeRecords(Step):
+    """Create the `copies` in a child zone, and make the `deletions` in its parent once nobody is answered from there."""
+
+    child: StoredZone
+    parent: StoredZone
+    copies: Sequence[Change]
+    deletions: Sequence[Change]
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.child, self.copies)]  # The deletions change no answer.
+
+    def sections(self) -> Sequence[Section]:
+        sides = ((self.child, self.copies), (self.parent, self.deletions))
+        return [Section(compare_changes(changes), f"Zone {short_name(zone.key)}") for zone, changes in sides]
+
+    def manifests(self) -> Sequence[Manifest]:
+        return [each.record.manifest for each in self.copies]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        await check_changes(client, [*self.copies, *self.deletions], FIELD_MANAGER)
+        return ()
+
+    async def write(self, context: WriteContext) -> Wait | None:
+        client, timeout_s = context.client, context.timeout_s
+        child = await fetch_zone(client, self.child.key)
+        await apply_changes(client, self.copies, FIELD_MANAGER)
+        # Some copies may be from an interrupted command.
+        moved = {str(each.record) for each in (*self.copies, *self.deletions)}
+        copies = [Change(None, each) for each in await _read(client, child) if str(each) in moved]
+        await wait_unless_blocked(client, child, copies, timeout_s)
+        if child.spec.delegation is not None:
+            delegation = wait_for_delegation(client, child, timeout_s)
+            if problems := await unless_blocked(client, child, delegation, timeout_s):
+                raise wait_error(problems)
+        return await WriteRecords([Effect(self.parent, self.deletions)], FIELD_MANAGER).write(context)
+
+
+async def with_parents_records(reader: Reader, step: CreateZone | AwaitZone) -> list[Step]:
+    """Add a step that takes along the records that the user maintains by hand, if there are any. Raises KubeError.
+
+    For a zone that exists, that step continues an interrupted one.
+    """
+    taking = None
+    with suppress(Forbidden):
+        taking = await _plan(reader, step)
+    if taking is None:
+        return [step]
+    return [replace(step, precedes_records=True) if isinstance(step, CreateZone) else step, taking]
+
+
+async def _plan(reader: Reader, step: CreateZone | AwaitZone) -> TakeRecords | None:
+    child = step.zone
+    group = step.server_group if isinstance(step, CreateZone) else group_in(child.provider_data)
+    others = [each for each in await reader.list_zones() if each.key != child.key]
+    parents = find_parents(Effect(child, server_group=group), others)
+    if len(parents) != 1 or child.spec.read_only_reason:  # Records of several views must not be mixed.
+        return None
+    (parent,) = parents
+    existing = {str(each): each for each in await _read(reader.client, child)}
+    # A record that has been hidden for long must not come back because a script repeats the command.
+    may_copy = isinstance(step, CreateZone) or lacks_names(child)
+    takes_over = child.spec.delegation is not None or (is_hosted(child) and is_hosted(parent))
+
+    copies, deletions = [], []
+    for original in find_answered_below(await _read(reader.client, parent), child.domain):
+        copy = _build_copy(original, parent, child)
+        if copy is None:
+            continue
+        if may_copy and str(copy) not in existing:
+            copies.append(Change(None, copy))
+            existing[str(copy)] = copy
+        if takes_over and str(copy) in existing and existing[str(copy)].format_lines() == original.format_lines():
+            deletions.append(Change(original, None))
+    return TakeRecords(child, parent, copies, deletions) if copies or deletions else None
+
+
+async def _read(client: Client, zone: StoredZone) -> list[Record]:
+    records = await list_records(client, [zone], zone.key.namespace)
+    published = (each for each in records if not each.meta.deleting and not is_unpublished(each.manifest))
+    return [each for each in published if not is_for_child_zone(each.manifest)]
+
+
+def _build_copy(original: Record, parent: StoredZone, child: StoredZone) -> Record | None:
+    """Return None if the record is not the user's to move, or cannot be the same in the child."""
+    name = relative_to(original.fqdn, child.domain)
+    if name is None or original.owner is not None or original.key.namespace != child.key.namespace:
+        return None
+    has_foreign_options = bool(original.options) and parent.spec.provider != child.spec.provider
+    if has_foreign_options or (name, original.type) == (APEX, RecordType.CNAME):
+        return None
+    metadata = {
+        "namespace": child.key.namespace,
+        "name": record_set_object_name(child.key.name, name, original.type),
+        "labels": dict(original.meta.labels),
+        "annotations": {key: text for key, text in original.meta.annotations.items() if key in _KEPT_ANNOTATIONS},
+    }
+    spec = {key: value for key, value in original.manifest["spec"].items() if key != "adoption"}
+    spec |= {"zoneRef": {"name": child.key.name}, "provider": child.spec.provider.dump(), "name": name}
+    manifest = {"apiVersion": RECORD_SETS.api_version, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": spec}
+    return Record(manifest, child.domain)

@@ -1,0 +1,134 @@
+"""A new child zone takes no name of its parent offline."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+
+import dns.flags
+import pytest
+
+from controllers.api.group import HOSTED_ZONES, RECORD_SETS
+from tests.simulation import faults
+from tests.simulation.cluster import run_cluster
+from tests.simulation.paths import PATHS
+from tests.simulation.resolver import proves_zone_cut
+from tests.simulation.site import HOSTED, PLATFORM, SHOP, Change, Site, View, create_namespaces, only
+from tests.simulation.test_delegation import child_of, generated, run_site, wait_for_reason, wait_until_gone
+from zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION
+
+DB = Change(PLATFORM, "db.child", "192.0.2.5")
+APP = Change(SHOP, "app.child", "192.0.2.6")
+GRANTS = [{"namespaces": {"from": "All"}}]
+pytestmark = pytest.mark.slow
+
+
+@contextmanager
+def run_signed_parent(*providers: str) -> Iterator[Site]:
+    with run_cluster(replace(PATHS["ingress"].features, providers=providers)) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "example", signed=True)
+        site.create()
+        cluster.apply(site.public.zone(allowedRecordSets=GRANTS), site.public.record_set(DB))
+        site.public.wait_for(DB.label, DB.value)
+        yield site
+        assert cluster.world.logged_errors() == ""
+
+
+@contextmanager
+def always_resolving(parent: View, child: View, *changes: Change) -> Iterator[None]:
+    """Follow each name from the parent whenever a name server loads anything."""
+    cluster, problems = parent.cluster, []
+
+    def check(server: str, _domain: str) -> None:
+        if server not in cluster.ready_servers(parent.group):
+            return
+        has_cut = proves_zone_cut(cluster.query(server, child.domain, "DS"))
+        if cluster.query(server, child.domain, "SOA").answer and not has_cut:
+            problems.append(f"{server} answers from a child that its parent denies")
+        for each in changes:
+            name = f"{each.label}.{parent.domain}"
+            answers = {parent.answer_of(server, name, "A")}
+            if not cluster.query(server, name, "A").flags & dns.flags.AA:
+                answers = child.answers(each.label.removesuffix(".child"))
+            if answers != only(each.value):
+                problems.append(f"{name} is {answers} through {server}")
+
+    cluster.zone_listeners.append(check)
+    yield
+    cluster.world.sleep(10.0)
+    assert problems == []
+
+
+def names_in(view: View) -> set[str]:
+    specs = (each["spec"] for each in view.cluster.list(RECORD_SETS))
+    return {each["name"] for each in specs if each["zoneRef"]["name"] == view.name}
+
+
+@pytest.mark.parametrize("provider", [HOSTED, "route53"])
+def test_manifest_takes_over_once_it_has_every_name(provider: str) -> None:
+    with run_signed_parent(*{provider} - {HOSTED}) as site:
+        cluster, parent, child = site.cluster, site.public, child_of(site, PLATFORM, provider)
+        PATHS["ingress"].publish(site, APP)
+        parent.wait_for(APP.label, APP.value)
+        with always_resolving(parent, child, DB, APP):
+            cluster.apply(child.zone_class(), child.zone(delegation={}, allowedRecordSets=GRANTS))
+            cluster.world.sleep(60.0)
+            blocked = (cluster.get(child.zone()) or {})["status"]["blockedChange"]
+            assert "lacks db.child.example.test A." in blocked["message"]
+
+            cluster.apply(child.record_set(replace(DB, label="db")))
+            wait_for_reason(child, "Delegated")
+        assert APP.label not in names_in(parent)
+        assert AWAITS_CUT_ANNOTATION not in str(cluster.list(HOSTED_ZONES))
+
+
+@pytest.mark.parametrize("is_repeated", [False, True])
+def test_command_takes_the_records_along(is_repeated: bool) -> None:
+    with run_signed_parent() as site:
+        cluster, child = site.cluster, child_of(site, PLATFORM)
+        command = ["zone", "create", child.domain, "-n", PLATFORM, "--name", child.name, "--zone-class", child.name]
+        cluster.apply(child.zone_class())
+        with always_resolving(site.public, child, DB):
+            if is_repeated:
+                cluster.apply(child.zone(delegation={}))
+            cluster.world.sleep(5.0)
+            assert "Take these records along" in cluster.cli.run(*command, stdin="n\n").stderr
+            cluster.cli.ok(*command, "--yes")
+        assert names_in(child) == {"db"}
+        assert DB.label not in names_in(site.public)
+
+
+def test_child_without_a_cut_stays_out_after_a_restart_and_can_be_deleted() -> None:
+    with run_signed_parent() as site:
+        cluster, child = site.cluster, child_of(site, PLATFORM)
+        record_set = child.record_set(Change(PLATFORM, "db", "192.0.2.99"))
+        cluster.apply(child.zone_class(), child.zone(), record_set)
+        wait_for_reason(child, "NotDelegated")
+        cluster.world.sleep(5.0)
+        faults.kill_everything(cluster)
+        cluster.world.sleep(60.0)
+        assert site.public.answers(DB.label) == only(DB.value)
+        cluster.delete(record_set, child.zone())
+        wait_until_gone(child)
+
+
+def test_confirmation_gives_up_names_in_all_views_and_a_grandchild_stays_delegated() -> None:
+    with run_site(internal=True) as site:
+        cluster, parent, child = site.cluster, site.public, child_of(site, PLATFORM)
+        grandchild = replace(child, name="deep", domain=f"deep.{child.domain}")
+        cluster.apply(parent.record_set(DB), grandchild.zone_class(), grandchild.zone(delegation={}))
+        wait_for_reason(grandchild, "Delegated")
+        cluster.apply(child.zone_class(), child.zone(delegation={}))
+        cluster.world.sleep(20.0)
+        assert all(view.answers(DB.label) == only(DB.value) for view in site.views)
+        assert ("deep.child", "NS") in generated(cluster, parent)
+
+        assert "db.child.example.test A" in cluster.cli.ok("zone", "confirm", f"{PLATFORM}/child", "--yes")
+
+        wait_for_reason(child, "Delegated")
+        cluster.world.sleep(5.0)
+        assert all(view.answers(DB.label) == only() for view in site.views)
+        assert ("deep.child", "NS") not in generated(cluster, parent)
+        assert ("deep", "NS") in generated(cluster, child)
