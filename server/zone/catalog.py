@@ -79,11 +79,11 @@ class Catalog:
     @contextmanager
     def as_one_change(self) -> Iterator[None]:
         """Run the change handlers only after the block, which must not await."""
-        self._deferred = deferred = []
+        self._deferred = []
         try:
             yield
         finally:
-            self._deferred = None
+            deferred, self._deferred = self._deferred, None
             for change in deferred:
                 self._notify_handlers(*change)
 

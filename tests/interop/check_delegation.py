@@ -72,7 +72,7 @@ def start_unbound(stack: ExitStack, folder: Path) -> None:
     config = (
         f'server:\n interface: {RESOLVER.host}\n username: ""\n chroot: ""\n pidfile: ""\n use-syslog: no\n'
         f' trust-anchor: "{PRIVATE_ROOT}. IN DNSKEY {key}"\n do-not-query-localhost: no\n do-ip6: no\n'
-        f" val-bogus-ttl: 1\n log-servfail: yes\n val-log-level: 2\n"
+        f" directory: {folder}\n val-bogus-ttl: 1\n log-servfail: yes\n val-log-level: 2\n"
         f'stub-zone:\n name: "{PRIVATE_ROOT}."\n stub-addr: {TOP.host}\n'
     )
     start(stack, folder, config, "unbound", "-d")

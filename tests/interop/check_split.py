@@ -27,7 +27,12 @@ ENDPOINT = {
     "apiVersion": "endpoint.dns.appthrust.io/v1alpha1",
     "kind": "EndpointRecordSet",
     "metadata": {"name": "app"},
-    "spec": {"hostnames": [NAMES[0]], "targets": [{"type": "IPAddress", "value": "192.0.2.1"}], "options": {"ttl": 2}},
+    "spec": {
+        "hostnames": [NAMES[0]],
+        "overrides": [
+            {"hostname": NAMES[0], "targets": [{"type": "IPAddress", "value": "192.0.2.1"}], "options": {"ttl": 2}}
+        ],
+    },
 }
 
 

@@ -153,10 +153,10 @@ class Situation:
     class_spec: Manifest = field(default_factory=dict)
 
 
-def other_zone(domain: str, fields: Manifest, group: str = "") -> list[Manifest]:
+def other_zone(domain: str, fields: Manifest, group: str = "", meta: Manifest | None = None) -> list[Manifest]:
     state = SERVED | {"provider": {"data": {"serverGroup": group} if group else {}}}
     neighbor = zone("y", state=state, domainName=domain, zoneClassRef={"name": "y"})
-    return [neighbor, zone_class("y"), record_set("other", fields | {"zoneRef": {"name": "y"}})]
+    return [neighbor, zone_class("y"), record_set("other", fields | {"zoneRef": {"name": "y"}}, meta=meta or {})]
 
 
 WWW, MOVED = content("www"), content("www", "192.0.2.2")
@@ -176,7 +176,9 @@ SITUATIONS = [
     Situation("remove", checks.name_server_addresses, "its last address stays", content("ns1"), provider=RFC2136),
     Situation("add", checks.hidden_records, "hides www.lab.z.test A", new=CUT, others=[record_set("www.lab")]),
     Situation("add", checks.hidden_records, "is not served", new=content("www.lab"), others=[record_set("lab", CUT)]),
-    Situation("create", checks.names_of_parent, "hides db.z.test A", others=other_zone("test", content("db.z"))),
+    Situation(
+        "create", checks.names_of_parent, "hides db.z.test A", others=other_zone("test", content("db.z"), meta=GITOPS)
+    ),
     Situation("create", checks.wildcards_of_parent, "*.test A will no longer", others=other_zone("test", content("*"))),
     Situation(
         "add",

@@ -46,6 +46,8 @@ class Checker:
         self._caches: dict[Zone, ResolverCaches] = {}
         self._questions: dict[Zone, set[tuple[str, str]]] = {}
         self._replies: dict[tuple[str, str, str], dns.message.Message] = {}
+        self._outlasting: set[tuple[str, Zone]] = set()
+        """The servers and children of deletions. Such a child must outlast its cut, as `_check_referrals` demands."""
         self._referred_at: dict[Zone, dict[str, float | None]] = {}
         """When each server last referred clients to a child, or None if it still does."""
 
@@ -313,7 +315,12 @@ class Checker:
         parent_caches = self._caches.get(zone.parent)
         is_parent_secure = parent_caches is not None and parent_caches.is_secure
         subject = f"zone cut of {zone}"
-        if is_parent_secure and self._name_servers_of(server, zone) and not proves_zone_cut(reply):
+        is_denied = is_parent_secure and self._name_servers_of(server, zone) and not proves_zone_cut(reply)
+        if zone.exists.target is False:
+            self._outlasting.add((server, zone))
+        elif not zone.exists.is_changing or not self._name_servers_of(server, zone):
+            self._outlasting.discard((server, zone))
+        if is_denied and (server, zone) not in self._outlasting:
             message = f"{server} answers from the child, while the signed parent proves that there is none"
             self._report(Finding("signed_zone_validates", subject, message, (zone, zone.parent), "cut"))
 
