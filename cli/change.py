@@ -14,6 +14,7 @@ from kube.client import Client
 from operations.change.diff import format_rows
 from operations.change.plan import Plan, apply, review
 from operations.change.proposal import Proposal, WriteContext
+from operations.change.records import split_replacements
 from operations.change.waiting import with_progress
 from operations.output.errors import StalePlanError
 from operations.output.escaping import escape_line
@@ -85,7 +86,7 @@ def run_change(
 def _print_manifests(proposal: Proposal, flags: WriteFlags) -> None:
     flags.print_manifests(proposal.manifests)
     if flags.prints_manifests_only:
-        for each in proposal.changes:
+        for each in split_replacements(proposal.changes):
             if not each.new:
                 flags.report(f"remove the manifest of RecordSet {each.record.key}")
 

@@ -26,7 +26,7 @@ async def move(request: Request) -> Page | Redirect:
             verb, proposal = await _propose(request, zone)
             done = Redirect(f"{zone_path(zone)}/move", "Saved.")
             return await review_change(request, proposal, Dialog(done, zone, verb, verb, has_form=True))
-    report = await report_move(request.cluster, zone) if zone.spec.moves and is_moving(zone) else None
+    report = await report_move(request.cluster, zone) if is_moving(zone) else None
     state = {"report": report, "last_move": describe_move(zone), "can_cancel": pending_move(zone) is not None}
     return Page("move", 422 if errors else 200, zone=zone, errors=errors, **state)
 

@@ -20,6 +20,7 @@ from kube.objects import ObjectKey
 from operations.imports.exporter import ALIAS_WARNING, ExportOptions, ZoneExportError, export_zone
 from operations.imports.gather import gather, missing_settings
 from operations.read.manifests import Manifest, ManifestError, load_manifests
+from operations.read.objects import at_active_place
 from operations.read.store import get_zone
 
 
@@ -41,7 +42,7 @@ def read_zone_objects(query: ZoneQuery) -> list[Manifest]:
     async def read(client: Client) -> int:
         key = ObjectKey.parse((await get_zone(client, query.name, query.namespace or connection.namespace)).manifest)
         found.extend(await gather(client, key.name, key.namespace))
-        if found[0]["spec"]["provider"]["name"].partition(".")[0] != "hosted":
+        if at_active_place(found[0])["spec"]["provider"]["name"].partition(".")[0] != "hosted":
             typer.echo("warning: the SOA record is a placeholder, because the provider manages it", err=True)
         for line in missing_settings(found):
             typer.echo(f"warning: skipped {line}", err=True)

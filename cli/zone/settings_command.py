@@ -24,6 +24,7 @@ from operations.output.errors import CommandError
 from operations.output.table import TableWriter
 from operations.read.apex import read_apex_records
 from operations.read.conditions import pending_reasons
+from operations.read.moves import describe_move, is_moving
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, fetch_zone
 from operations.read.registrar import Delegation, build_delegation
@@ -87,6 +88,7 @@ def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
             "dnssec": dnssec_status(zone.manifest) or None,
             **({"reverseFrom": format_forward_zones(zone)} if zone.spec.reverse is not None else {}),
             **({"allowAllNamespaces": True} if allows_all_namespaces(zone) else {}),
+            **({"move": zone.status.move.dump()} if zone.status.move else {}),
             **_describe_source(zone),
         }
         if flags.output is OutputFormat.TABLE:
@@ -94,7 +96,7 @@ def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
                 "\n".join(
                     [
                         *_format_summary(summary, zone),
-                        *format_delegation(None if has_automatic_delegation(zone) else delegation),
+                        *format_delegation(None if has_automatic_delegation(zone) or is_moving(zone) else delegation),
                     ]
                 )
             )
@@ -149,6 +151,7 @@ def _format_summary(summary: dict[str, Any], zone: StoredZone) -> list[str]:
         ("Problem", guard_message(zone.manifest) or next(iter(pending_reasons(zone.manifest, plain=True)), "")),
         ("Provider", summary["provider"].partition(".")[0]),
         ("ZoneClass", class_name + shared),
+        ("Move", f"{describe_move(zone)} See `dns-api zone move {name}`." if is_moving(zone) else ""),
         ("Server group", server_group_of(zone)),
         ("Delegation", describe_delegation(zone)),
         ("Open to", describe_sharing(zone)),

@@ -22,6 +22,7 @@ from controllers.api.group import (
     ZONE_UNITS,
     ZONES,
 )
+from controllers.api.move import place_name, zone_name_of
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.providers.hosted.dnssec.secret import merge_keys
@@ -30,7 +31,8 @@ from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey, ResourceRef
 from operations.backup.archive import IDENTITIES, RESOURCES, SOURCES, Object, Objects, read_objects
-from operations.backup.restore_scope import Scope, format_preview, is_generated, select_zone
+from operations.backup.places import keep_places
+from operations.backup.restore_scope import Scope, format_preview, is_generated, select_zone, zone_of_unit
 from operations.output.errors import CommandError
 from operations.output.notices import inform, warn
 from operations.read.store import dnssec_status
@@ -112,8 +114,9 @@ async def check_restore(client: Client, request: RestoreRequest) -> Scope:
     scope = Scope(request.backup, await read_objects(client))
     if request.zone:
         scope = select_zone(scope.backup, scope.live, request.zone)
+    problems = list(_domain_conflicts(scope.backup, scope.live))
+    scope = keep_places(scope)
     backup, live = scope.backup, scope.live
-    problems = list(_domain_conflicts(backup, live))
     if not request.prune:
         problems += (
             f"RecordSet {key} is not in the backup; use --prune to delete it"
@@ -154,7 +157,7 @@ async def _check_existing(client: Client, ref: ResourceRef, current: Object, sav
 def _domain_conflicts(backup: Objects, live: Objects) -> Iterator[str]:
     """Report Zones that acquired a domain while its backed-up holder was absent. A ZoneUnit bypasses the authority rule."""
     saved, current = (
-        {_zone_of(unit): unit["spec"]["zone"]["domainName"] for unit in each[ZONE_UNITS].values()}
+        {zone_of_unit(unit): unit["spec"]["zone"]["domainName"] for unit in each[ZONE_UNITS].values()}
         for each in (backup, live)
     )
     missing = sorted(saved.items() - current.items())
@@ -185,10 +188,14 @@ def _without_live_ds(backup: Objects, live: Objects) -> Objects:
     They are restored only together with the zone that holds them and the snapshot that they refer to.
     """
     stale = set()
+    published = set(map(zone_of_unit, live[ZONE_UNITS].values()))
     for key, obj in backup[RECORD_SETS].items():
         if _is_dnssec(obj):
-            children = (ObjectKey(key.namespace, each["name"]) for each in obj["metadata"].get("ownerReferences", ()))
-            if not live[ZONE_UNITS].keys().isdisjoint([ObjectKey(**obj["spec"]["zoneRef"]), *children]):
+            children = (
+                ObjectKey(key.namespace, zone_name_of(each["name"]))
+                for each in obj["metadata"].get("ownerReferences", ())
+            )
+            if not published.isdisjoint([ObjectKey(**obj["spec"]["zoneRef"]), *children]):
                 stale.add(key)
     units = {}
     for key, unit in backup[ZONE_UNITS].items():
@@ -330,9 +337,9 @@ def _with_generation(value: Any, generation: int) -> Any:
 
 def _merge_units(backup: Objects, live: Objects, pruned: set[ObjectKey]) -> Iterator[tuple[ObjectKey, Object]]:
     """Yield the ZoneUnits of the restored zones, with the backed-up owners and the newest provider state."""
-    live_by_zone = _group_by_zone(live[ZONE_UNITS])
-    for zone, saved_parts in _group_by_zone(backup[ZONE_UNITS]).items():
-        live_parts = live_by_zone.get(zone, {})
+    live_by_place = _group_by_place(live[ZONE_UNITS])
+    for place, saved_parts in _group_by_place(backup[ZONE_UNITS]).items():
+        live_parts = live_by_place.get(place, {})
         saved_items = _SavedItems(saved_parts.values())
         states = _provider_states([*saved_parts.values(), *live_parts.values()])
         for key, unit in (live_parts | saved_parts).items():
@@ -345,10 +352,11 @@ def _merge_units(backup: Objects, live: Objects, pruned: set[ObjectKey]) -> Iter
             yield key, unit | {"spec": spec, "status": status}
 
 
-def _group_by_zone(units: dict[ObjectKey, Object]) -> dict[ObjectKey, dict[ObjectKey, Object]]:
+def _group_by_place(units: dict[ObjectKey, Object]) -> dict[ObjectKey, dict[ObjectKey, Object]]:
     groups: dict[ObjectKey, dict[ObjectKey, Object]] = {}
     for key, unit in units.items():
-        groups.setdefault(_zone_of(unit), {})[key] = unit
+        name = place_name(zone_of_unit(unit).name, unit["spec"]["zone"].get("place"))
+        groups.setdefault(key._replace(name=name), {})[key] = unit
     return groups
 
 
@@ -417,10 +425,6 @@ def _items_of(unit: Object) -> list[Object]:
 
 def _is_being_deleted(item: Object) -> bool:
     return bool(item.get("deletionRequested"))
-
-
-def _zone_of(unit: Object) -> ObjectKey:
-    return ObjectKey(**unit["spec"]["zone"]["ref"])
 
 
 def _owner_of(item: Object) -> ObjectKey:

@@ -8,6 +8,7 @@ from typing import Final
 
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.move import zone_name_of
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
@@ -15,7 +16,8 @@ from kube.objects import ObjectKey, ResourceRef
 from operations.backup.archive import IDENTITIES, RESOURCES, Object, Objects, referenced_secrets
 from operations.change.diff import compare_lines
 from operations.output.errors import CommandError
-from operations.read.manifests import class_key, zone_ref_key
+from operations.read.manifests import zone_ref_key
+from operations.read.moves import classes_in_use
 from operations.read.objects import StoredZone, parse_each
 from operations.read.store import Record, choose_zone, derivation_in, dnssec_status
 from zonemodel.name import Fqdn
@@ -54,17 +56,18 @@ def select_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Scope:
     Sources can publish in several zones. They are left as they are, and so are the records that they generate.
     """
     selected = _objects_of_zone(backup, zone)
-    settings, warnings = class_key(backup[ZONES][zone]), list[str]()
-    if saved_class := backup[ZONE_CLASSES].get(settings):
-        is_shared = any(class_key(each) == settings for key, each in live[ZONES].items() if key != zone)
+    others = parse_each(StoredZone.parse, (each for key, each in live[ZONES].items() if key != zone))
+    shared, warnings = set[ObjectKey]().union(*map(classes_in_use, others)), list[str]()
+    needed = classes_in_use(StoredZone.parse(backup[ZONES][zone]))
+    for settings, saved_class in _only(backup[ZONE_CLASSES], needed).items():
         live_class = live[ZONE_CLASSES].get(settings)
-        if live_class is None or not is_shared:
-            selected[ZONE_CLASSES] = {settings: saved_class}
+        if live_class is None or settings not in shared:
+            selected[ZONE_CLASSES][settings] = saved_class
         elif live_class["spec"] != saved_class["spec"]:
             warnings.append(f"ZoneClass {settings} keeps its current settings, because other zones use it")
         identity = ObjectKey(settings.namespace, saved_class["spec"].get("identityRef", {}).get("name", ""))
         for ref in IDENTITIES:  # Other classes may use an existing one.
-            selected[ref] = _only(backup[ref], {identity} - live[ref].keys())
+            selected[ref] |= _only(backup[ref], {identity} - live[ref].keys())
 
     signing_keys = ObjectKey(*dnssec_status(backup[ZONES][zone]).get("secret", "").rpartition("/")[::2])
     selected[SECRETS] = _only(backup[SECRETS], {*referenced_secrets(selected), signing_keys})
@@ -75,7 +78,7 @@ def select_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Scope:
     neighbors = backup[ZONES].keys() - {zone}
     narrowed = {
         ZONES: _only(live[ZONES], {zone}),
-        ZONE_UNITS: {key: each for key, each in live[ZONE_UNITS].items() if _zone_of_unit(each) not in neighbors},
+        ZONE_UNITS: {key: each for key, each in live[ZONE_UNITS].items() if zone_of_unit(each) not in neighbors},
         ENDPOINT_RECORD_SETS: {},
     }
     return Scope(selected, live | narrowed, tuple(warnings))
@@ -91,13 +94,13 @@ def _objects_of_zone(backup: Objects, zone: ObjectKey) -> Objects:
     for ref in (UPDATE_KEYS, RECORD_WITHDRAWALS):
         selected[ref] = where(ref, lambda each: zone_ref_key(each) == zone)
     selected[RECORD_SETS] = where(RECORD_SETS, lambda each: zone_ref_key(each) == zone and not is_generated(each))
-    selected[HOSTED_ZONES] = where(HOSTED_ZONES, lambda each: _zone_of_snapshot(each) == zone)
+    selected[HOSTED_ZONES] = where(HOSTED_ZONES, lambda each: zone_of_snapshot(each) == zone)
     claims = {each["metadata"]["uid"] for each in selected[RECORD_WITHDRAWALS].values()}
     selected[RECORD_WITHDRAWAL_WAIVERS] = where(
         RECORD_WITHDRAWAL_WAIVERS, lambda each: each["spec"]["claimRef"]["uid"] in claims
     )
     generated = where(RECORD_SETS, is_generated)
-    for key, unit in where(ZONE_UNITS, lambda each: _zone_of_unit(each) == zone).items():
+    for key, unit in where(ZONE_UNITS, lambda each: zone_of_unit(each) == zone).items():
         items = unit["spec"].get("recordSets", ())
         kept = [each for each in items if (each["recordSetNamespace"], each["recordSetName"]) not in generated]
         selected[ZONE_UNITS][key] = unit | {"spec": unit["spec"] | {"recordSets": kept}}
@@ -108,13 +111,13 @@ def _only(objects: dict[ObjectKey, Object], keys: Collection[ObjectKey]) -> dict
     return {key: each for key, each in objects.items() if key in keys}
 
 
-def _zone_of_unit(unit: Object) -> ObjectKey:
+def zone_of_unit(unit: Object) -> ObjectKey:
     return ObjectKey(**unit["spec"]["zone"]["ref"])
 
 
-def _zone_of_snapshot(hosted: Object) -> ObjectKey:
+def zone_of_snapshot(hosted: Object) -> ObjectKey:
     key = ObjectKey.parse(hosted)
-    return key._replace(name=hosted["spec"].get("page", {}).get("zone", key.name))
+    return key._replace(name=zone_name_of(hosted["spec"].get("page", {}).get("zone", key.name)))
 
 
 def format_preview(scope: Scope, replaced: Collection[ResourceRef], pruned: Collection[ObjectKey]) -> Iterator[str]:

@@ -19,7 +19,7 @@ from kube.text import format_list
 from operations.change.occlusion import ZoneAfterChanges, find_answered_below, find_wildcard_above
 from operations.change.prediction import Prediction
 from operations.change.proposal import Effect, Fate
-from operations.change.records import ADDRESSES, Change
+from operations.change.records import ADDRESSES, Change, split_replacements
 from operations.read.apex import is_hosted
 from operations.read.classless import is_private_reverse_zone
 from operations.read.glue import read_zone_class, retains_records
@@ -219,7 +219,7 @@ async def broken_records(evidence: Evidence) -> AsyncIterator[Concern]:
     """Report what the audit would find afterwards, such as a CNAME whose target is gone."""
     from operations.change.audit import find_change_warnings, find_deletion_warnings  # Slow to import.
 
-    changes = [change for each in evidence.having(Fate.KEPT) for change in each.changes]
+    changes = split_replacements([change for each in evidence.having(Fate.KEPT) for change in each.changes])
     warnings = await find_change_warnings(evidence.reader, changes, after_admission=True)
     if deleted := [each.zone.key for each in evidence.having(Fate.DELETED)]:
         warnings += await find_deletion_warnings(evidence.reader, zones=deleted)

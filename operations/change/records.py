@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -27,7 +27,7 @@ from operations.output.progress import ProgressCallback, counted, ignore_progres
 from operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
 from operations.read.glue import Glue
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.objects import StoredZone, parse_meta
+from operations.read.objects import StoredZone, at_active_place, parse_meta
 from operations.read.routing import NO_EDIT, RoutingEdit, edit_routing
 from operations.read.store import (
     DISABLED,
@@ -61,6 +61,7 @@ class Change:
     """The creation (no `old`), update or deletion (no `new`) of one RecordSet.
 
     `glue` is what the ZoneClass or an included Zone serves at this name and type while there is no RecordSet.
+    If `new` has another key than `old`, it replaces that RecordSet, because an immutable field differs.
     """
 
     old: Record | None
@@ -278,7 +279,7 @@ class ZoneEditor:
             settings = old.options["alias"]
         style = record_style(self._zone.spec.provider.name)
         try:
-            return style.build_alias(AliasRequest(kind, target, ttl, self._zone.manifest, settings))
+            return style.build_alias(AliasRequest(kind, target, ttl, at_active_place(self._zone.manifest), settings))
         except UnsupportedAliasError as error:
             raise InputError("values", str(error)) from error
 
@@ -396,12 +397,33 @@ class ZoneEditor:
     def _change(self, old: Record, new: Record | None) -> Change:
         if old.owner:
             old.owner.require_editable(str(old), self._force)
+        new = new and with_suitable_provider(self._zone, old, new, self._keys)
         return Change(old, new, self._glue.get((old.name, old.type)))
 
     def _parse(self, kind: RecordType, values: Sequence[str], old: Record | None) -> dict[bytes, bytes]:
         stored = dict(zip(old.values, old.rdatas, strict=True)) if old else {}  # Parsing would change their case.
         wires = [stored.get(each) or parse_value(kind, each, self._domain) for each in values]
         return {canonical_rdata(kind.code, wire): wire for wire in wires}
+
+
+def with_suitable_provider(zone: StoredZone, old: Record | None, new: Record, taken: Container[ObjectKey]) -> Record:
+    """Return `new` or, after a move, a successor if the provider that it names cannot express its content."""
+    if not zone.spec.moves and new.provider_name == zone.spec.provider.name:
+        return new
+    from operations.change.former_providers import fit_to_zone  # Slow to import, and few zones move.
+
+    return fit_to_zone(zone, old, new, taken)
+
+
+def split_replacements(changes: Sequence[Change]) -> list[Change]:
+    """Return changes that each write one object."""
+    writes = []
+    for each in changes:
+        if each.old and each.new and each.old.key != each.new.key:
+            writes += [Change(None, each.new), Change(each.old, None)]
+        else:
+            writes.append(each)
+    return writes
 
 
 def _are_interchangeable(one: RecordType, other: RecordType) -> bool:
@@ -429,7 +451,7 @@ def options_for_numeric_ttl(record: Record | None) -> dict[str, Any]:
         return options
     from operations.read.providers import record_style  # The registry is slow to import, and few records have options.
 
-    return record_style(record.manifest["spec"]["provider"]["name"]).without_automatic_ttl(options)
+    return record_style(record.provider_name).without_automatic_ttl(options)
 
 
 async def _write(client: Client, change: Change, manager: str | None = None, *, dry_run: bool = False) -> Change:
@@ -509,6 +531,7 @@ async def apply_changes(
 
     Deletions come last, so that providers swap a record and its replacement atomically.
     """
+    changes = split_replacements(changes)
     writes = [each for each in changes if each.new]
     write = counted(partial(_write, client, manager=manager), "record sets saved", len(writes), on_progress)
     written = await map_concurrently(write, writes, MAX_CONCURRENT_WRITES)
@@ -520,7 +543,7 @@ async def apply_changes(
 async def check_changes(client: Client, changes: Sequence[Change], manager: str | None = None) -> list[Change]:
     """Return changes as the API server would store them. Raises CommandError or KubeError if it would not."""
     check = partial(_write, client, manager=manager, dry_run=True)
-    return await map_concurrently(check, changes, MAX_CONCURRENT_WRITES)
+    return await map_concurrently(check, split_replacements(changes), MAX_CONCURRENT_WRITES)
 
 
 async def _delete_predecessors(

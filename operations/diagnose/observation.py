@@ -140,6 +140,15 @@ class ZoneObservation:
         return self.referral.names if self.referral else frozenset()
 
     @property
+    def is_delegated_to_standby(self) -> bool:
+        """Whether the parent names servers of a moving Zone's other place, which has the same records, and no strangers."""
+        move = self.zone.status.move if self.zone is not None else None
+        if move is None or move.standby is None or not move.uses_both_places:
+            return False
+        others = self.delegated_names.difference(self.own.hosts)
+        return bool(others) and others.issubset(move.standby.name_servers)
+
+    @property
     def is_misdirected(self) -> bool:
         """Whether the parent delegates the domain, but to none of the Zone's servers."""
         if self.zone is None or not self.delegated_names:

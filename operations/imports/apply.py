@@ -8,7 +8,6 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
-from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.probe.address import parse_server
 from controllers.providers.shared.source_zone import SkipReason, SourceZone
@@ -338,8 +337,8 @@ def _adopt(destination: _Destination, adoption: Manifest) -> _Destination:
 
 
 def import_target(zone: StoredZone) -> ImportTarget:
-    key, spec = zone.key, zone.manifest["spec"]
-    return ImportTarget(key.name, key.namespace, NamespacedRef(**spec["zoneClassRef"]), ProviderRef(**spec["provider"]))
+    key, spec = zone.key, zone.spec
+    return ImportTarget(key.name, key.namespace, spec.zone_class_ref, spec.provider)
 
 
 def _parse_new_class(manifest: Manifest) -> ZoneClass:
@@ -395,7 +394,7 @@ async def _is_source_ahead(client: Client, zone: StoredZone, source_serial: int 
     if source_serial is None:
         return False
     with suppress(Forbidden, NotFound):
-        published = await client.get(HOSTED_ZONES, **zone.key._asdict())
+        published = await client.get(HOSTED_ZONES, **zone.place_key._asdict())
         return bool(0 < (source_serial - published["spec"].get("serial", 0)) % _SERIAL_RANGE < _SERIAL_RANGE // 2)
     return True
 

@@ -9,9 +9,11 @@ from typing import Any, Final
 
 from controllers.api.derived import EXPORT_MARK, find_derivation
 from controllers.api.group import DESCRIPTION, GROUP, HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.move import place_name
 from controllers.providers.hosted.config import CONTROLLER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader
 from operations.change.builder import ApexError, head_from_parameters, head_from_server_names
+from operations.read.objects import at_active_place
 from operations.read.published import assemble_zone
 from zonemodel.field import Field, FieldError, require_integer, require_string
 from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec, Transfer
@@ -162,7 +164,7 @@ def _export_published(manifests: Sequence[Manifest], zone: Manifest, options: Ex
     """Export a secondary or catalog zone, whose records are only in its HostedZones."""
     if options.server_names or options.serial is not None:
         raise ZoneExportError(f"{_label(zone)} is exported as it is served; omit --name-server and --serial")
-    manifest = _find(manifests, HOSTED_ZONES.kind, _key(zone))
+    manifest = _find(manifests, HOSTED_ZONES.kind, _place_key(zone))
     if manifest is None:
         raise ZoneExportError(f"{_label(zone)} has no RecordSets of its own, and its HostedZone is not available")
     try:
@@ -210,7 +212,7 @@ def _find_header(manifests: Sequence[Manifest], zone: Manifest, domain: Fqdn, op
 
 
 def _find_hosted_zone(manifests: Sequence[Manifest], zone: Manifest) -> HostedZoneSpec | None:
-    found = _find(manifests, HOSTED_ZONES.kind, _key(zone))
+    found = _find(manifests, HOSTED_ZONES.kind, _place_key(zone))
     return None if found is None else HostedZoneSpec.model_validate(found["spec"])
 
 
@@ -300,7 +302,16 @@ def _is_kind(manifest: Manifest, kind: str) -> bool:
     return manifest.get("kind") == kind and (group == GROUP or group.endswith(f".{GROUP}"))
 
 
+def _place_key(zone: Manifest) -> tuple[str, str]:
+    namespace, name = _key(zone)
+    return namespace, place_name(name, Field("", zone).at("status.move.place").integer)
+
+
 def _class_key(zone: Manifest) -> tuple[str, str]:
+    try:
+        zone = at_active_place(zone)
+    except ValueError as error:
+        raise ZoneExportError(f"{_label(zone)} has spec.moves, but is malformed; use --name-server") from error
     namespace = _text(zone, "spec.zoneClassRef.namespace") or _text(zone, "metadata.namespace")
     return namespace, _text(zone, "spec.zoneClassRef.name")
 

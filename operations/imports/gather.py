@@ -10,22 +10,20 @@ from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
 from operations.read.manifests import Manifest
-from operations.read.objects import StoredZone
 from operations.read.published import is_generated, read_pages
-from operations.read.reader import Reader
+from operations.read.reader import Reader, fetch_zone
 
 
 async def gather(client: Client, name: str, namespace: str) -> list[Manifest]:
     """Fetch a Zone and its related objects. Raises NotFound if the Zone does not exist."""
-    zone = await client.get(ZONES, name=name, namespace=namespace)
-    reference = zone["spec"]["zoneClassRef"]
-    zone_class = await _get_optional(client, ZONE_CLASSES, reference["name"], reference.get("namespace", namespace))
-    hosted = await _get_optional(client, HOSTED_ZONES, name, namespace)
+    zone = await fetch_zone(client, ObjectKey(namespace, name))
+    zone_class = await _get_optional(client, ZONE_CLASSES, **zone.class_key._asdict())
+    hosted = await _get_optional(client, HOSTED_ZONES, **zone.place_key._asdict())
     members = await Reader(client, namespace).list_record_sets([ObjectKey(namespace, name)], complete=True)
-    found = [(ZONES, zone), (ZONE_CLASSES, zone_class), (HOSTED_ZONES, hosted)] + [
+    found = [(ZONES, zone.manifest), (ZONE_CLASSES, zone_class), (HOSTED_ZONES, hosted)] + [
         (RECORD_SETS, each) for each in members
     ]
-    if hosted is not None and is_generated(StoredZone.parse(zone)):
+    if hosted is not None and is_generated(zone):
         found += [(HOSTED_ZONES, page) for page in await read_pages(client, hosted)]
     return [{**manifest, **_type_meta(ref)} for ref, manifest in found if manifest is not None]
 

@@ -47,6 +47,7 @@ from operations.change.builder import (
     read_apex,
 )
 from operations.change.occlusion import OcclusionIndex
+from operations.read.objects import at_active_place
 from operations.read.providers import find_registration
 from operations.read.routing import routing_of
 from operations.read.store import Record
@@ -248,7 +249,7 @@ class _Importer:
         if alias.type not in ADDRESS_TYPES:
             return self._copy_target(alias)
         owner = self._source.relative(alias.owner)
-        zone = self._target.zone.manifest if self._target.zone else self._zone_manifests[-1]
+        zone = at_active_place(self._target.zone.manifest) if self._target.zone else self._zone_manifests[-1]
         if self._adopted_id:
             zone = {**zone, "spec": {**zone["spec"], **self._zone_manifests[-1]["spec"]}}
         try:

@@ -28,7 +28,7 @@ from operations.move.destination import (
     has_same_identity,
 )
 from operations.move.outside import MAX_LISTED, Outside, describe_stale, describe_unimported
-from operations.move.places import Side, read_active, read_standby
+from operations.move.places import Side, read_active, read_future, read_standby
 from operations.move.report import report_move, require_move
 from operations.move.steps import CreateClass, DeclareMove
 from operations.output.errors import CommandError
@@ -154,14 +154,17 @@ async def propose_finish(reader: Reader, zone: StoredZone, *, erase: bool, is_pr
         entry |= await _remember_zone(reader.client, active, erase=erase)
     elif standby is not None:
         proposal = Proposal(notes=[await _describe_fate(reader.client, standby, erase=erase)])
-    proposal = replace(proposal, warnings=[*report.warnings, *proposal.warnings], delay_s=removal_wait_s(zone))
+    warnings = [*report.warnings, *proposal.warnings]
+    if pending is not None:  # Either class can have changed since the start.
+        warnings += find_lost_settings(active, await read_future(reader.client, zone, pending, None))
+    proposal = replace(proposal, warnings=warnings, delay_s=removal_wait_s(zone))
     return await _declare(reader, zone, patch, proposal, is_preview=is_preview)
 
 
 async def propose_cancel(reader: Reader, zone: StoredZone, *, erase: bool, is_preview: bool = False) -> Proposal:
     """Propose to give up the destination. With `erase`, its records are deleted."""
     require_move(zone)
-    if pending_move(zone) is None:
+    if zone.spec.moves and pending_move(zone) is None:
         raise CommandError(f"the move of {zone.domain} has taken effect and cannot be cancelled", "move the zone back")
     patch = _end_last_move(zone, MoveStep.CANCEL, erase=erase)
     proposal = Proposal()
@@ -173,7 +176,9 @@ async def propose_cancel(reader: Reader, zone: StoredZone, *, erase: bool, is_pr
 
 def _end_last_move(zone: StoredZone, step: MoveStep, *, erase: bool) -> Manifest:
     """Return the patch for the Zone's spec. A move that has ended stays as it is."""
-    *earlier, last = zone.spec.moves or ()
+    if not zone.spec.moves:
+        raise CommandError(f"the move of {zone.domain} was cancelled in its manifest", "start it again")
+    *earlier, last = zone.spec.moves
     if is_moving(zone):
         last = last.model_copy(update={"step": step, "delete_records": erase or None})
     elif erase and not last.delete_records:

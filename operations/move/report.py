@@ -36,7 +36,7 @@ class MoveReport:
 
 
 def require_move(zone: StoredZone) -> None:
-    if not zone.spec.moves:
+    if not describe_move(zone):
         raise CommandError(
             f"zone {zone.domain} is not being moved", cli_fix="start with --provider, --zone-class or --server-group"
         )

@@ -57,7 +57,7 @@ async def read_snapshot(client: Client, zone: StoredZone) -> Manifest | None:
     """Return a Zone's HostedZone, or None if it has none or the user cannot read it."""
     if is_hosted(zone) and zone.is_readable:
         with suppress(Forbidden, NotFound):
-            return await client.get(HOSTED_ZONES, **zone.key._asdict())
+            return await client.get(HOSTED_ZONES, **zone.place_key._asdict())
     return None
 
 

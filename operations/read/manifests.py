@@ -11,7 +11,6 @@ import orjson
 import yaml
 
 from kube.documents import DocumentError, parse_sources
-from kube.objects import ObjectKey
 
 Manifest = dict[str, Any]
 
@@ -76,9 +75,3 @@ def zone_ref_key(record_set: Mapping[str, Any]) -> tuple[str, str]:
     """Return the (namespace, name) of the Zone that a RecordSet manifest references."""
     reference = record_set["spec"]["zoneRef"]
     return reference.get("namespace") or record_set["metadata"]["namespace"], reference["name"]
-
-
-def class_key(zone: Mapping[str, Any]) -> ObjectKey:
-    """Return the key of the ZoneClass that a Zone manifest references."""
-    reference = zone["spec"]["zoneClassRef"]
-    return ObjectKey(reference.get("namespace") or zone["metadata"]["namespace"], reference["name"])

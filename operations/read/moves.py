@@ -35,10 +35,11 @@ def classes_in_use(zone: StoredZone) -> set[ObjectKey]:
 
 def describe_move(zone: StoredZone) -> str:
     """Return the destination and phase of the latest move in a few sentences, or empty text if there is none."""
-    if not zone.spec.moves:
+    subject, status = f"The move of {zone.domain}", current_status(zone)
+    if zone.spec.moves:
+        subject += f" to ZoneClass {short_name(zone.spec.moves[-1].zone_class_ref.resolve_key(zone.meta.namespace))}"
+    elif not is_moving(zone):  # Removing an entry cancels its move, which takes a while.
         return ""
-    target = short_name(zone.spec.moves[-1].zone_class_ref.resolve_key(zone.meta.namespace))
-    subject, status = f"The move of {zone.domain} to ZoneClass {target}", current_status(zone)
     if status is None:
         return escape_line(f"{subject} is waiting for the manager.")
     sentences = [f"{subject} is {status.phase.lower()}."]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
@@ -10,7 +10,7 @@ from pydantic import ValidationError
 
 from controllers.api.condition import Condition, find_condition
 from controllers.api.meta import ApiObject, NamespacedRef
-from controllers.api.zone import ZoneSpec, ZoneStatus, active_spec
+from controllers.api.zone import ZoneSpec, ZoneStatus, active_spec, place_key_of
 from kube.objects import ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
@@ -28,7 +28,7 @@ def parse_meta(manifest: Mapping[str, Any]) -> ObjectMeta:
 
 @dataclass(frozen=True)
 class StoredZone(ApiObject[ZoneSpec, ZoneStatus]):
-    """A Zone and the manifest that it was parsed from."""
+    """A Zone and the manifest that it was parsed from. After a move, only `spec` has the active class and provider."""
 
     manifest: Manifest = field(repr=False)
 
@@ -54,6 +54,11 @@ class StoredZone(ApiObject[ZoneSpec, ZoneStatus]):
         return self.spec.zone_class_ref.resolve_key(self.meta.namespace)
 
     @property
+    def place_key(self) -> ObjectKey:
+        """The key of the first ZoneUnit, and of any HostedZone."""
+        return place_key_of(self)
+
+    @property
     def primaries(self) -> tuple[str, ...]:
         """The addresses that a secondary zone is transferred from. Other zones have none."""
         return self.spec.secondary.primaries if self.spec.secondary else ()
@@ -72,6 +77,24 @@ class StoredZone(ApiObject[ZoneSpec, ZoneStatus]):
 
     def condition(self, condition_type: str) -> Condition | None:
         return find_condition(self.status.conditions, condition_type)
+
+
+def at_active_place(zone: Mapping[str, Any]) -> Manifest:
+    """Return a Zone's manifest with the active class, provider and adoption, for reading only. Raises ValueError."""
+    if not zone["spec"].get("moves"):
+        return dict(zone)
+    return {**zone, "spec": StoredZone.parse(zone).spec.dump()}
+
+
+def select_active_units(units: Sequence[Manifest]) -> list[Manifest]:
+    """Leave out the ZoneUnits that are a moving zone's copy at its other place."""
+    if not any(each["spec"]["zone"].keys() & {"place", "standby"} for each in units):
+        return list(units)
+    from controllers.api.zone_unit import parse_zone_unit, select_active  # Slow to import, and few zones move.
+
+    heads = (each | {"spec": each["spec"] | {"recordSets": []}, "status": {}} for each in units)
+    active = {each.key for each in select_active(parse_each(parse_zone_unit, heads))}
+    return [each for each in units if ObjectKey.parse(each) in active]
 
 
 class SharedZone(StoredZone):

@@ -51,7 +51,7 @@ async def read_published_zone(client: Client, zone: StoredZone) -> ZoneData:
     """Return the published records of a Zone. Raises CommandError or KubeError."""
     domain = zone.domain
     try:
-        manifest = await client.get(HOSTED_ZONES, **zone.key._asdict())
+        manifest = await client.get(HOSTED_ZONES, **zone.place_key._asdict())
     except NotFound as error:
         raise CommandError(f"{domain} is not published yet; see `dns-api zone show {domain}`") from error
     try:

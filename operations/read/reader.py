@@ -17,7 +17,7 @@ from kube.errors import Forbidden, Invalid, KubeError, NotFound, ResourceNotServ
 from kube.objects import ObjectKey, ResourceRef
 from operations.output.notices import warn
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.objects import SharedZone, StoredZone, parse_each, parse_required
+from operations.read.objects import SharedZone, StoredZone, parse_each, parse_required, select_active_units
 
 
 def is_partial(obj: Mapping[str, Any]) -> bool:
@@ -159,7 +159,7 @@ class Reader:
             namespaces, published = {key.namespace for key in zones}, list[Manifest]()
             for namespace in sorted(namespaces):
                 with nullcontext() if complete else suppress(Forbidden):
-                    for unit in await self.list_objects(ZONE_UNITS, namespace):
+                    for unit in select_active_units(await self.list_objects(ZONE_UNITS, namespace)):
                         published += _partial_record_sets(unit)
             namespaces |= {each["metadata"]["namespace"] for each in published}
             lists = await self._list_each(RECORD_SETS, sorted(namespaces))

@@ -32,7 +32,7 @@ from operations.output.ordering import name_order
 from operations.read.classless import classless_name
 from operations.read.conditions import find_condition, is_current
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.objects import SharedZone, StoredZone, parse_meta
+from operations.read.objects import SharedZone, StoredZone, at_active_place, parse_meta, select_active_units
 from operations.read.reader import Reader, fetch_zones, is_partial
 from operations.read.routing import format_health, format_routing, weighted_values
 from operations.read.values import REVERSE_SUFFIXES, InputError, parse_domain, parse_name
@@ -192,6 +192,11 @@ class Record:
     @property
     def zone_key(self) -> ObjectKey:
         return ObjectKey(*zone_ref_key(self.manifest))
+
+    @property
+    def provider_name(self) -> str:
+        """The provider in whose terms the RecordSet is written. The zone may have moved to another."""
+        return str(self.manifest["spec"]["provider"]["name"])
 
     @property
     def options(self) -> Mapping[str, Any]:
@@ -483,13 +488,15 @@ def is_unpublished(obj: Mapping[str, Any]) -> bool:
 def dnssec_status(zone: Mapping[str, Any]) -> dict[str, Any]:
     """Return a Zone's DNSSEC status, which is empty unless it is a signed hosted zone."""
     data = zone.get("status", {}).get("provider", {}).get("data", {})
-    return dict(data.get("dnssec", {})) if zone["spec"]["provider"]["name"] == HOSTED_ZONES.group else {}
+    return (
+        dict(data.get("dnssec", {})) if at_active_place(zone)["spec"]["provider"]["name"] == HOSTED_ZONES.group else {}
+    )
 
 
 async def list_units(client: Client, zone: ObjectKey) -> list[Manifest]:
-    """Return the ZoneUnits of a Zone. Raises KubeError."""
+    """Return the ZoneUnits of a Zone's active place. Raises KubeError."""
     listed = await client.list(ZONE_UNITS, namespace=zone.namespace)
-    return [unit for unit in listed.items if unit["spec"]["zone"]["ref"] == zone._asdict()]
+    return select_active_units([unit for unit in listed.items if unit["spec"]["zone"]["ref"] == zone._asdict()])
 
 
 def describe_delegation(zone: StoredZone) -> str:

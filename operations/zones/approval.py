@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
-from controllers.api.group import CONFIRM_CHANGE, ZONE_UNITS, ZONES
+from controllers.api.group import CONFIRM_CHANGE, ZONES
 from kube.client import Client
 from kube.errors import Forbidden
 from operations.change.diff import Row, Section
@@ -18,7 +18,7 @@ from operations.read.conditions import WaitState, find_condition
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import is_partial
-from operations.read.store import Record
+from operations.read.store import Record, list_units
 from operations.read.waiting import wait_for
 from operations.zones.history import format_content
 
@@ -75,7 +75,7 @@ async def propose_approval(client: Client, zone: StoredZone, records: Sequence[R
         return Proposal(notes=[f"no change to {zone.domain} needs confirmation"])
     published = {}
     with suppress(Forbidden):
-        for unit in (await client.list(ZONE_UNITS, namespace=zone.meta.namespace)).items:
+        for unit in await list_units(client, zone.key):
             for item in unit["spec"].get("recordSets", ()):
                 published[item["recordSetNamespace"], item["recordSetName"]] = item
     blocked, writes = [], []

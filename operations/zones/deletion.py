@@ -201,6 +201,8 @@ def _find_dependents(zone: StoredZone, views: Sequence[StoredZone], keys: Sequen
     """Yield a warning for everything that relies on a zone and outlives it."""
     if owner := find_owner(zone.manifest):
         yield describe_override(f"zone {zone.domain}", owner)
+    if zone.status.move and (standby := zone.status.move.standby):
+        yield f"the zone is being moved, so this also applies to its copy at ZoneClass {standby.zone_class_ref.key}"
     if zone.spec.catalog:
         yield "the zones that this catalog lists lose its transfer rules, so secondaries may stop serving them"
     if dnssec_status(zone.manifest).get("ds"):

@@ -11,7 +11,7 @@ from functools import reduce
 from operator import xor
 from typing import Final
 
-from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
+from controllers.api.group import API_VERSION, RECORD_SETS, ZONES
 from controllers.api.zone_history import (
     CONTENT_FIELDS,
     ZONE_HISTORIES,
@@ -30,14 +30,14 @@ from kube.objects import ObjectKey, ObjectMeta
 from operations.change.diff import format_values
 from operations.change.prediction import predict_changes
 from operations.change.proposal import Effect, Proposal, Wait, WriteContext
-from operations.change.records import Change, check_changes
+from operations.change.records import Change, check_changes, with_suitable_provider
 from operations.change.steps import WriteRecords, split_phases
 from operations.output.errors import CommandError, StalePlanError
 from operations.read.glue import Glue, read_glue
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
-from operations.read.store import Record, find_owner, guard_message, is_overridable
+from operations.read.store import Record, find_owner, guard_message, is_overridable, list_units
 from zonemodel.name import APEX, Fqdn, owner_fqdn
 
 FIELD_MANAGER: Final = "dns-api-rollback"
@@ -124,8 +124,7 @@ def select_revisions(revisions: Sequence[Revision], name: str | None = None, *, 
 async def read_history(client: Client, zone: ObjectKey) -> History:
     """Read a Zone's history, waiting a few seconds for changes that are not recorded yet."""
     meta = ObjectMeta.parse(await client.get(ZONES, **zone._asdict()))
-    units = [each["spec"] for each in (await client.list(ZONE_UNITS, namespace=zone.namespace)).items]
-    parts = [ZoneUnitSpec.model_validate(each) for each in units if each["zone"]["ref"] == zone._asdict()]
+    parts = [ZoneUnitSpec.model_validate(each["spec"]) for each in await list_units(client, zone)]
     items = {item.key: item for part in parts for item in part.record_sets}
     checksum = reduce(xor, (record_checksum(key, content_of(item)) for key, item in items.items()), 0)
     spec, seen = ZoneHistorySpec(), set()
@@ -332,6 +331,7 @@ class _Planner:
         self._add(None, Record(manifest, zone.domain))
 
     def _add(self, old: Record | None, new: Record | None) -> None:
+        new = new and with_suitable_provider(self._zone, old, new, self._records)
         record = Change(old, new).record
         self._changes.append(Change(old, new, self._glue.get((record.name, record.type))))
 

@@ -148,8 +148,9 @@ def _find_named_zone(zones: Sequence[StoredZone], name: str, domain: str) -> Sto
 
 async def read_future_group(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> str:
     """Return the server group of a Zone that does not exist yet. Its class may be among `new_classes`."""
-    if new_classes:
-        return group_in(new_classes[0]["spec"].get("parameters"))
+    for each in new_classes:
+        if ObjectKey.parse(each) == zone.class_key:
+            return group_in(each["spec"].get("parameters"))
     return group_of_class(await read_zone_class(client, zone))
 
 

@@ -14,9 +14,9 @@ import gzip
 import hashlib
 import zlib
 from base64 import b64decode, b64encode
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from itertools import count
 from typing import Any, Final
@@ -38,7 +38,12 @@ from controllers.api.group import (
     ZONE_CLASSES,
     ZONES,
 )
+from controllers.api.managed_by import find_tool
+from controllers.api.move import MoveStep
+from controllers.api.record_set import RecordSetSpec
+from controllers.api.translation import translate_exactly
 from controllers.api.undeletion import FORMER_HOLDERS
+from controllers.api.zone import pending_move
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from controllers.core.providercontract.field import is_subdomain
 from kube.client import Client
@@ -178,17 +183,13 @@ async def save_zone(
     contents: dict[str, Manifest] = {}
     for namespace, own in _by_namespace(zone, records).items():
         if namespace not in unsaved:
-            contents[namespace] = {"recordSets": [_saved_record(each, adoption, keeps_records) for each in own]}
+            contents[namespace] = {"recordSets": [_saved_record(zone, each, adoption, keeps_records) for each in own]}
+    destination = _at_destination(zone)
     main = contents.pop(key.namespace) | {
         "zone": _saved_zone(zone, adoption),
         "holders": list_holders(records),
-        "zoneClass": await _read_generated(client, ZONE_CLASSES, zone.class_key),
-        "tsig": await _read_generated(client, SECRETS, _tsig_key(zone))
-        if zone.spec.secondary is not None or uses_own_server(zone)
-        else None,
-        "identity": await _read_generated(client, RFC2136_IDENTITIES, zone.class_key)
-        if uses_own_server(zone)
-        else None,
+        **await _read_dependencies(client, zone),
+        "destination": await _read_dependencies(client, destination) if destination else None,
         "histories": await read_histories(client, key),
         "digests": {namespace: _digest(orjson.dumps(content)) for namespace, content in contents.items()},
     }
@@ -203,6 +204,33 @@ async def save_zone(
     await _write(client, key.namespace, identifier, main, now | marks)
 
 
+def _at_destination(zone: StoredZone) -> StoredZone | None:
+    move = pending_move(zone)
+    return replace(zone, spec=zone.spec.at(move)) if move and move.step is not MoveStep.CANCEL else None
+
+
+async def _read_dependencies(client: Client, zone: StoredZone) -> Manifest:
+    """Return the generated objects that a Zone needs at one place."""
+    has_identity = uses_own_server(zone)
+    has_key = has_identity or zone.spec.secondary is not None
+    return {
+        "zoneClass": await _read_generated(client, ZONE_CLASSES, zone.class_key),
+        "tsig": await _read_generated(client, SECRETS, _tsig_key(zone)) if has_key else None,
+        "identity": await _read_generated(client, RFC2136_IDENTITIES, zone.class_key) if has_identity else None,
+    }
+
+
+def _load_dependencies(content: Manifest, zone: StoredZone) -> Iterator[tuple[ResourceRef, Manifest]]:
+    """Yield the result of `_read_dependencies` in the order of creation. Raises ValueError if it has other objects."""
+    for name, ref, key in (
+        ("tsig", SECRETS, _tsig_key(zone)),
+        ("identity", RFC2136_IDENTITIES, zone.class_key),
+        ("zoneClass", ZONE_CLASSES, zone.class_key),
+    ):
+        if content.get(name) and key.namespace == zone.key.namespace:
+            yield ref, _require_key(as_new(ref, content[name]), key)
+
+
 def _find_adoption(zone: StoredZone) -> Manifest | None:
     from operations.read.providers import find_registration  # The registry is slow to import.
 
@@ -212,19 +240,33 @@ def _find_adoption(zone: StoredZone) -> Manifest | None:
 
 def _saved_zone(zone: StoredZone, adoption: Manifest | None) -> Manifest:
     manifest = as_new(ZONES, zone.manifest)
+    if _at_destination(zone):  # With Finish, a new Zone would start at a destination that it has never reached.
+        *earlier, last = manifest["spec"]["moves"]
+        manifest["spec"] = manifest["spec"] | {"moves": [*earlier, last | {"step": MoveStep.PREPARE.value}]}
     if adoption:  # Generated RecordSets are not saved. Their successors will find the records at the provider.
         manifest["metadata"]["annotations"][ADOPTION_ANNOTATION] = "enabled"
     return manifest
 
 
-def _saved_record(record: Record, adoption: Manifest | None, keeps_records: bool) -> Manifest:
+def _saved_record(zone: StoredZone, record: Record, adoption: Manifest | None, keeps_records: bool) -> Manifest:
     manifest = as_new(RECORD_SETS, record.manifest)
     spec = dict(manifest["spec"])
     if not keeps_records:
         spec.pop("adoption", None)  # Nothing will be left to adopt.
     elif adoption and not record.disabled:
-        spec.setdefault("adoption", adoption)
+        spec = _with_adoption(zone, record, adoption)
     return manifest | {"spec": spec}
+
+
+def _with_adoption(zone: StoredZone, record: Record, adoption: Manifest) -> Manifest:
+    """Return a spec that adopts the kept records. Only a RecordSet that names the active provider can do that."""
+    spec: Manifest = record.manifest["spec"]
+    if record.provider_name == zone.spec.provider.name:
+        return {"adoption": adoption} | spec
+    translated = translate_exactly(RecordSetSpec.model_validate(spec), zone.spec.provider)
+    if translated is None or find_tool(record.manifest["metadata"]):  # The tool could not apply its manifest again.
+        return spec
+    return translated.dump() | {"adoption": adoption}
 
 
 async def _read_generated(client: Client, ref: ResourceRef, key: ObjectKey) -> Manifest | None:
@@ -318,14 +360,9 @@ async def load_zone(client: Client, saved: SavedZone) -> SavedObjects:
         zone = StoredZone.parse(_require_key(as_new(ZONES, main["zone"]), key))
         if zone.domain != saved.domain:
             raise ValueError("it has another domain")
-        dependencies = []
-        if main["zoneClass"] and zone.class_key.namespace == key.namespace:
-            dependencies.append((ZONE_CLASSES, _require_key(as_new(ZONE_CLASSES, main["zoneClass"]), zone.class_key)))
-        if main["tsig"] and _tsig_key(zone).namespace == key.namespace:
-            dependencies.insert(0, (SECRETS, _require_key(as_new(SECRETS, main["tsig"]), _tsig_key(zone))))
-        if main.get("identity") and zone.class_key.namespace == key.namespace:
-            identity = _require_key(as_new(RFC2136_IDENTITIES, main["identity"]), zone.class_key)
-            dependencies.insert(1, (RFC2136_IDENTITIES, identity))
+        dependencies = list(_load_dependencies(main, zone))
+        if destination := _at_destination(zone):
+            dependencies += _load_dependencies(main.get("destination") or {}, destination)
         archive = key._replace(name=archive_name(key.name))
         histories = [_require_key(as_new(ZONE_HISTORIES, each), key, archive) for each in main["histories"]]
         record_sets, tenants = _record_sets_of(main, key.namespace, key), dict(main["digests"].items())

@@ -23,10 +23,12 @@ from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContex
 from operations.change.records import Change, ZoneEditor, apply_changes, check_changes, is_served, wait_for_changes
 from operations.change.waiting import as_wait
 from operations.output.errors import CommandError, StalePlanError
+from operations.output.notices import warn
 from operations.read.apex import build_apex_records, published_by_key, read_snapshot
 from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.glue import build_glue
 from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.moves import is_moving
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
 from operations.read.reader import fetch_zones
@@ -200,6 +202,8 @@ async def edit_classes(
     by_class: dict[ObjectKey, dict[ObjectKey, StoredZone]] = {}
     for zone in zones:
         _require_supported(zone, edits)
+        if is_moving(zone):
+            warn(f"{zone.domain} is being moved, and this changes only ZoneClass {zone.class_key}")
         by_class.setdefault(zone.class_key, {})[zone.key] = zone
     return [await _edit_class(client, requested, edits, mode) for requested in by_class.values()]
 
@@ -231,7 +235,8 @@ async def _edit_class(
     step = EditClass(zone_class, edit_spec(zone_class["spec"], edits, mode))
     affected = dict(requested)
     try:
-        affected |= {each.key: each for each in await zones_of_class(client, zone_class)}
+        users = await zones_of_class(client, zone_class)
+        affected |= {each.key: each for each in users if each.class_key == first.class_key}
     except Forbidden:
         step = replace(step, may_hide_zones=True)
     effects = [HeaderChange(zone, key in requested) for key, zone in affected.items()]

@@ -11,7 +11,7 @@ from controllers.api.condition import Condition, ConditionStatus, ConditionType,
 from controllers.api.meta import ApiObject
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitZoneStatus, ZoneUnit, ZoneUnitStatus, part_name
+from controllers.api.zone_unit import UnitZoneStatus, ZoneUnit, ZoneUnitStatus, part_name, select_active
 from controllers.core.delegation.family import Lookups, read_family
 from controllers.core.delegation.plan import plan_delegations
 from controllers.core.zoneunit.dry_run import ClusterState, DryRunPlan
@@ -103,7 +103,7 @@ def _build_lookups(state: ClusterState, plan: DryRunPlan | None) -> Lookups:
 def _read_units(state: ClusterState, plan: DryRunPlan | None) -> dict[ObjectKey, list[ZoneUnit]]:
     """Return each Zone's ZoneUnits in order, with the specs that `plan` would write."""
     units_of: dict[ObjectKey, list[ZoneUnit]] = defaultdict(list)
-    for unit in sorted(state.zone_units.values(), key=lambda each: each.spec.part):
+    for unit in sorted(select_active(state.zone_units.values()), key=lambda each: each.spec.part):
         units_of[unit.spec.zone.ref.key].append(unit)
     for diff in plan.zones if plan is not None else ():
         if diff.parts is None or (zone := state.zones.get(diff.key)) is None:

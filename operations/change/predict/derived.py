@@ -11,8 +11,8 @@ from typing import Any, Final
 from controllers.api.derived import INCLUDED, REVERSE, WILDCARD, derivation_of
 from controllers.api.meta import ApiObject
 from controllers.api.record_set import RecordSet, RecordSetSpec, parse_record_set
-from controllers.api.zone import Zone
-from controllers.api.zone_unit import ZoneUnit, ZoneUnitStatus, part_name
+from controllers.api.zone import Zone, place_key_of
+from controllers.api.zone_unit import ZoneUnit, ZoneUnitStatus, part_name, select_active
 from controllers.apps.include.plan import Tenancy, ZoneState, find_include_problem, plan_include
 from controllers.apps.include.wildcard import with_stand_ins
 from controllers.apps.reverse.plan import Lookups, ReversePlanner
@@ -88,11 +88,11 @@ class _State:
             self._claims[zone_key_of(claim)].append(claim)
             if derivation_of(claim) is REVERSE:
                 self._pointers[zone_key_of(claim), claim.spec.name].append(claim)
-        for unit in state.zone_units.values():
+        for unit in select_active(state.zone_units.values()):
             self._units[unit.spec.zone.ref.key].append(unit)
         for diff in plan.zones if plan is not None else ():
             if diff.parts is not None and (zone := state.zones.get(diff.key)) is not None:
-                metas = {part: replace(zone.meta, name=part_name(diff.key.name, part)) for part in diff.parts}
+                metas = {part: replace(zone.meta, name=part_name(place_key_of(zone).name, part)) for part in diff.parts}
                 units = [ApiObject(metas[part], spec, ZoneUnitStatus()) for part, spec in diff.parts.items()]
                 self._units[diff.key] = units
 

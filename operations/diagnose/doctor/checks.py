@@ -21,7 +21,7 @@ from operations.diagnose.doctor.rbac import check_rbac
 from operations.diagnose.doctor.rebuild import check_rebuild
 from operations.diagnose.doctor.report import from_api_error, skipped
 from operations.diagnose.doctor.storage import check_storage
-from operations.diagnose.doctor.zones import check_dnssec, check_objects, check_servers
+from operations.diagnose.doctor.zones import check_dnssec, check_moves, check_objects, check_servers
 from operations.diagnose.finding import Finding
 from operations.read.identity import has_role
 from operations.read.reader import Reader
@@ -56,6 +56,7 @@ def _build_all_checks(reader: Reader, system: str) -> dict[str, Check]:
         "manager": lambda: _as_iterator(check_lease(client, system)),
         "features": lambda: check_features(reader, system),
         "objects": lambda: check_objects(reader),
+        "moves": lambda: check_moves(reader),
         "rebuild": lambda: check_rebuild(reader),
         "hostnames": lambda: check_hostnames(reader),
         "audit": lambda: check_records(reader),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Iterator
 
 from controllers.api.group import ZONE_CLASSES, ZONES
+from controllers.api.zone import count_switched
 from kube.objects import ObjectKey
 from operations.diagnose.doctor.report import ok, warning
 from operations.diagnose.finding import Finding
@@ -49,5 +50,7 @@ def _check_zone_id(subject: str, zone: StoredZone) -> Iterator[Finding]:
     if provider is None or provider.zone_adoption_key is None or zone.spec.adoption:
         return
     problem = f"the Zone does not name its zone at {provider.title}, so a rebuilt cluster would not find it"
-    remedy = f"set spec.adoption.{provider.zone_adoption_key} in its manifest to the ID in its status.provider.data"
+    switched = count_switched(zone.spec, zone.status)
+    place = f"spec.moves[{switched - 1}]" if switched else "spec"
+    remedy = f"set {place}.adoption.{provider.zone_adoption_key} in its manifest to the ID in its status.provider.data"
     yield warning("rebuild", subject, problem, remedy)

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from controllers.api.condition import AdvisoryType, Reason
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.move import MovePhase
 from controllers.providers.hosted.servers import live_endpoints, unready_servers
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
@@ -24,6 +25,7 @@ from operations.diagnose.zone_servers import SERVER_SERVICE, list_server_slices
 from operations.read.conditions import get_conditions, pending_reasons
 from operations.read.installation import installed_name
 from operations.read.manifests import zone_ref_key
+from operations.read.moves import current_status, describe_move, is_moving
 from operations.read.name_servers import NOT_CONNECTED, list_name_servers
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
@@ -142,6 +144,22 @@ async def _check_absent_servers(client: Client, namespace: str, unready: Sequenc
         if name not in reported:
             remedy = f"check in the logs of {namespace}/{name} that it reaches the API server"
             yield warning("servers", name, "not ready, so clients that still reach it may get old data", remedy)
+
+
+async def check_moves(reader: Reader) -> AsyncIterator[Finding]:
+    """Report each move that has not ended. One that is refused or stuck leaves the Zone's conditions as they are."""
+    async for zone in scan_zones(reader):
+        if not is_moving(zone):
+            continue
+        subject, command, status = str(zone.key), f"`dns-api zone move {zone.key}`", current_status(zone)
+        if status is not None and status.problems:
+            yield failed(
+                "moves", subject, f"{describe_move(zone)} {status.problems[0]}", f"see all problems with {command}"
+            )
+        elif status is not None and status.phase is MovePhase.READY:
+            yield ok("moves", subject, f"{describe_move(zone)} For the next step, run {command}.")
+        else:
+            yield warning("moves", subject, describe_move(zone), f"if this lasts, see {command}")
 
 
 async def check_dnssec(reader: Reader) -> AsyncIterator[Finding]:

@@ -58,7 +58,9 @@ def delegation_leads_to_zone(seen: ZoneObservation) -> Iterator[Finding]:
     if parent is None or not seen.delegated_names:
         return
     message = f"{parent} delegates {seen.domain} to {format_list(sorted(seen.delegated_names), MAX_LISTED)}"
-    if not seen.is_misdirected:
+    if seen.is_delegated_to_standby:
+        yield _report(seen, Status.NOTE, f"{message}, where the zone is published too while it moves")
+    elif not seen.is_misdirected:
         yield _report(seen, Status.OK, message)
     elif _is_separate_view(seen, parent):
         yield _report(seen, Status.NOTE, f"{message}, which is another view than {seen.owner}")
@@ -98,6 +100,8 @@ def delegated_servers_use_port_53(seen: ZoneObservation) -> Iterator[Finding]:
 def both_sides_name_the_same_servers(seen: ZoneObservation) -> Iterator[Finding]:
     parent = seen.parent
     if parent is None or seen.zone is None or not seen.delegated_names or seen.is_misdirected:
+        return
+    if seen.is_delegated_to_standby:
         return
     if differing := sorted(seen.delegated_names.symmetric_difference(seen.own.hosts)):
         message = f"the NS records of {seen.domain} differ between {parent} and the zone itself"
