@@ -30,6 +30,7 @@ from kube.untrusted import DocumentError, decode_form
 from operations.diagnose.doctor.storage import find_storage_problem
 from operations.output.errors import CommandError, format_api_error
 from operations.read.conditions import find_condition
+from operations.read.moves import is_moving
 from operations.read.published import is_generated
 from operations.read.reader import is_partial
 from operations.read.setting import SOA_SETTINGS
@@ -109,6 +110,7 @@ class Console:
         functions = (
             dnssec_status,
             is_generated,
+            is_moving,
             secondary_status,
             find_condition,
             is_partial,

@@ -31,6 +31,7 @@ from operations.output.notices import warn
 from operations.output.ordering import zone_order
 from operations.read.apex import is_hosted
 from operations.read.classless import is_classless_zone, reverse_zones
+from operations.read.moves import describe_move, is_moving
 from operations.read.objects import StoredZone, parse_each
 from operations.read.published import is_generated
 from operations.read.reader import CachingReader, Reader, fetch_zone
@@ -254,6 +255,8 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
             [each.manifest for each in zones], table, "no zones found; create one with `dns-api zone create DOMAIN`"
         )
         warn_about_faults(health, records)
+        for zone in filter(is_moving, zones):
+            typer.echo(f"{describe_move(zone)} See `dns-api zone move {zone.key}`.", err=True)
         for zone in (each for each in zones if each.status.blocked_change):
             command = f"dns-api zone confirm {zone.key}"
             typer.echo(f"a change to {zone.domain} needs confirmation; run `{command}`", err=True)

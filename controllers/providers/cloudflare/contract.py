@@ -158,17 +158,29 @@ def _id_list_schema(description: str) -> dict[str, Any]:
     }
 
 
+class AnyMatch(StrEnum):
+    """The only way to adopt records without their IDs."""
+
+    ANY = "Any"
+
+
 class RecordAdoption(Payload):
     """Existing records to adopt."""
 
     record_ids: Annotated[
-        tuple[str, ...],
+        tuple[str, ...] | None,
         Field(
             alias="recordIDs",
             description="IDs of all existing records with this name and type. The records must match the RecordSet.",
             json_schema_extra=_id_list_schema("Identifier of a record: 32 lowercase hexadecimal digits."),
         ),
-    ]
+    ] = None
+    match: Annotated[
+        AnyMatch | None,
+        Field(
+            description="Any, instead of recordIDs, replaces whatever has this name and type, and creates what is absent."
+        ),
+    ] = None
 
 
 class ZoneInfo(Model):
@@ -262,6 +274,8 @@ def parse_adopted_ids(source: UnitRecordSet) -> tuple[str, ...] | str:
     if isinstance(adoption, str):
         return adoption
     ids = adoption.record_ids
+    if adoption.match is not None and ids is None:
+        return ()
     if not ids or not all(map(is_valid_id, ids)) or len(set(ids)) != len(ids):
         return "adoption.recordIDs: must list one or more unique IDs of 32 lowercase hexadecimal digits"
     return ids
@@ -326,6 +340,10 @@ RECORD_SET_RULES: Final = (
     ),
     ValidationRule(
         rule=f"!{_IS_PROXIED} || {_HAS_AUTO_TTL}", message="spec.options.proxied: requires options.ttl: Auto"
+    ),
+    ValidationRule(
+        rule="!has(self.spec.adoption) || has(self.spec.adoption.recordIDs) != has(self.spec.adoption.match)",
+        message="spec.adoption.recordIDs: must be set, unless adoption.match is set instead",
     ),
     ValidationRule(
         rule=f"{_TAGS}.all(each, !each.lowerAscii().startsWith('cf-'))",

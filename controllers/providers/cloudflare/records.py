@@ -97,6 +97,8 @@ class CloudflareRecords(Codec):
             errors.append(adopted_ids)
         elif adopted_ids:
             adoption = Adoption(adopted_ids)
+        elif source.adoption is not None:  # It has `match: Any`.
+            adoption = Adoption(may_update=True, may_redirect=True)
         if name_error := validate_name_length(OwnerName(source.name), domain):
             errors.append(f"name: {name_error}")
         options = parse_payload(Options, source.options, "options")

@@ -72,6 +72,7 @@ def test_supported_record_set_is_admitted(contract: Contract, claim: Object) -> 
         (a("www", options={"colour": "red"}), "spec.options.colour"),
         (a("www", adoption={"recordIDs": ["Z" * 32]}), "spec.adoption.recordIDs[0]"),
         (a("www", adoption={"recordIDs": [*IDS, *IDS]}), "spec.adoption.recordIDs"),
+        (a("www", adoption={}), "spec.adoption.recordIDs"),
         (a("www", adoption={"recordIDs": []}), "spec.adoption.recordIDs"),
     ],
 )

@@ -1,0 +1,200 @@
+"""`zone move`, and the other commands on a zone that is moving or has moved."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from unittest.mock import patch
+
+import pytest
+import yaml
+
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from tests.cli.manifest import to_yaml
+from tests.simulation.cluster import Cluster, Features, Object, run_cluster
+from tests.simulation.site import HOSTED, PLATFORM, SHOP, Site, View, create_namespaces, only, provider_ref
+
+pytestmark = pytest.mark.slow
+
+
+@dataclass
+class Owner:
+    """The owner of the Zone `example`. `away` is the zone at the ZoneClass `next`."""
+
+    cluster: Cluster
+    site: Site
+    away: View
+
+    def run(self, line: str, code: int = 0, stdin: str | None = None) -> str:
+        scope = [] if line.startswith(("backup", "restore")) else ["-n", PLATFORM]
+        result = self.cluster.cli.run(*line.split(), *scope, stdin=stdin)
+        assert result.code == code, (line, result)
+        return result.stdout + result.stderr
+
+    def move(self, options: str, code: int = 0) -> str:
+        return self.run(f"zone move example {options} --yes --timeout 15m", code)
+
+    @property
+    def zone(self) -> Object:
+        return self.cluster.get(self.site.public_zone()) or {}
+
+    @property
+    def classes(self) -> dict[str, Object]:
+        return {each["metadata"]["name"]: each["spec"] for each in self.cluster.list(ZONE_CLASSES)}
+
+
+@contextmanager
+def run_owner(first: str, second: str, *, signed: bool = False) -> Iterator[Owner]:
+    with run_cluster(Features(providers=tuple(sorted({first, second} - {HOSTED})))) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "example", first, signed=signed)
+        site.create()
+        away = View(cluster, "next", site.public.domain, second)
+        if second != HOSTED:
+            cluster.backends[second].prepare_zone(away.domain)
+        cluster.apply(away.zone_class())
+        owner = Owner(cluster, site, away)
+        owner.run("record add www.example.test A 192.0.2.1")
+        yield owner
+        assert cluster.world.logged_errors() == ""
+
+
+@pytest.mark.parametrize("provider", ["route53", "cloudflare"])
+def test_commands_follow_a_zone_away_from_a_cloud_and_back_into_the_kept_zone(provider: str) -> None:
+    with run_owner(provider, HOSTED) as owner:
+        run, home, away = owner.run, owner.site.public, owner.away
+        cloud_zone = owner.zone["status"]["provider"]["data"]
+        assert "ns1.example.test." in owner.move("--zone-class next")
+        assert "to ZoneClass platform/next is ready" in run("zone show example")
+        assert "is ready" in run("zone list")
+        run("record add both.example.test A 192.0.2.2")
+        assert home.answers("both") == away.answers("both") == only("192.0.2.2")
+        owner.move("--finish")
+
+        run("record set www.example.test ALIAS both.example.test")
+        assert away.answers("www") == only("192.0.2.2")
+        run("record delete www.example.test ALIAS")
+        run("record add www.example.test A 192.0.2.9")
+        run("record delete both.example.test A")
+        run("zone rollback example --yes")
+        assert away.answers("both") == only("192.0.2.2")
+        run("zone set example --negative-ttl 77 --yes")
+        assert "SERIAL" not in run("zone show example")
+        exported = run("zone export example")
+        assert (" 77" in exported, "placeholder" in exported) == (True, False)
+        (path := owner.cluster.folder / "zone").write_text(
+            owner.cluster.cli.ok("zone", "export", "platform/example") + "new 300 IN A 192.0.2.3\n"
+        )
+        assert "1 to create, 0 to change" in run(f"zone import {path} --apply --yes")
+        run("verify example")
+        run("plan -f -", stdin=to_yaml(owner.site.public_zone()))
+
+        owner.move("--zone-class example")
+        owner.move("--cancel")
+        owner.move("--zone-class example")
+        owner.move("--finish")
+        assert (
+            owner.zone["status"]["provider"]["data"].items()
+            >= {name: value for name, value in cloud_zone.items() if name in ("zone", "hostedZoneID")}.items()
+        )
+        assert (home.answers("www"), home.answers("new")) == (only("192.0.2.9"), only("192.0.2.3"))
+
+
+def test_refusals_come_before_any_write_and_git_gets_its_lines() -> None:
+    with run_owner(HOSTED, "rfc2136") as owner:
+        cluster, manifest = owner.cluster, owner.site.public_zone()
+        owner.run("record add app.example.test ALIAS www.example.test")
+        assert "at app) cannot move" in owner.move("--zone-class next", 1)
+        assert "moves" not in owner.zone["spec"]
+        manifest["spec"]["moves"] = [{"zoneClassRef": {"name": "next"}, "provider": provider_ref("rfc2136")}]
+        assert "move refused" in owner.run("plan -f -", 1, to_yaml(manifest))
+        manifest["metadata"]["labels"] = {"kustomize.toolkit.fluxcd.io/name": "dns"}
+        cluster.apply(manifest)
+        cluster.world.poll_until(lambda: "move" in owner.zone["status"], lambda: "the refusal", 60)
+        assert "at app) cannot move" in owner.run("doctor", 1)
+        assert "cannot finish yet" in owner.move("--finish", 1)
+
+        owner.run("record delete app.example.test ALIAS")
+        owner.move("--zone-class next")
+        lines = owner.move("--finish", 1).partition("manifest:\n")[2].partition("warning:")[0]
+        manifest["spec"] |= yaml.safe_load(lines)["spec"]
+        cluster.apply(manifest)
+        assert "is finished" in owner.move("--finish")
+
+
+def test_generated_class_inherits_and_other_zones_keep_their_name_server() -> None:
+    with run_owner(HOSTED, HOSTED, signed=True) as owner:
+        settings = {"changeGuard": {"maxPercent": 40, "minRecords": 20}, "ttl": {"default": 120}}
+        owner.cluster.patch(owner.site.public.zone_class(), {"spec": settings})
+        owner.run("zone create other.test --zone-class example")
+        address = owner.site.public.answers("ns1")
+        owner.move("--name-server ns.example.net")
+
+        def finish_meanwhile(_question: str) -> None:
+            moves = [owner.zone["spec"]["moves"][0] | {"step": "Finish"}]
+            owner.cluster.patch(owner.zone, {"spec": {"moves": moves}})
+            owner.cluster.world.poll_until(lambda: owner.zone["status"]["move"]["switched"], lambda: "the switch", 60)
+
+        with patch("cli.change.require_confirmation", finish_meanwhile):
+            assert "cannot be cancelled" in owner.run("zone move example --cancel", 1)
+        owner.move("--finish")
+        generated = owner.classes["example.test-hosted"]
+        assert settings.items() <= generated.items()
+        assert generated["parameters"]["dnssec"] == owner.classes["example"]["parameters"]["dnssec"]
+        assert "Disabling" not in owner.run("dnssec status example")
+        assert owner.site.public.answers("ns1") == address
+
+
+def test_finish_waits_for_the_delegation_and_names_lost_settings() -> None:
+    with run_owner(HOSTED, "rfc2136") as owner:
+        owner.cluster.patch(owner.site.public.zone_class(), {"spec": {"changeGuard": {}}})
+        owner.run("zone create test --name-server ns.example.net")
+        owner.run("record add example NS ns1.example.test. --zone test")
+        assert "loses its change guard" in owner.move("--zone-class next")
+        assert "still delegated" in owner.move("--finish", 1)
+        servers = " ".join(f"{each}." for each in owner.zone["status"]["move"]["standby"]["nameServers"])
+        owner.run(f"record set example NS {servers} --zone test")
+        assert "while it moves" in owner.cluster.cli.run("trace", "www.example.test").stdout
+        assert "still delegated" in owner.move("--cancel", 1)
+        owner.move("--finish")
+
+
+def test_undelete_and_restore_during_and_after_a_move() -> None:
+    with run_owner("rfc2136", HOSTED) as owner:
+        run, cluster, home, away = owner.run, owner.cluster, owner.site.public, owner.away
+        cluster.apply(home.record_set(owner.site.change(SHOP, "shop")))
+        before, during = cluster.folder / "before", cluster.folder / "during"
+        run(f"backup {before}")
+        owner.move("--name-server ns.example.net")
+        run(f"backup {during}")
+
+        for way_back in ("zone undelete example", f"restore {during} --zone example"):
+            assert "its copy" in run("zone delete example --with-records")
+            assert (owner.classes.keys(), cluster.list(ZONES), cluster.list(ZONE_UNITS)) == (
+                {"example", "next"},
+                [],
+                [],
+            )
+            run(way_back)
+            home.wait_for("www", "192.0.2.1")
+            away.wait_for("www", "192.0.2.1")
+
+        run("record set www.example.test A 192.0.2.2")
+        run(f"restore {before}")
+        home.wait_for("www", "192.0.2.1")
+        away.wait_for("www", "192.0.2.1")
+        owner.move("--name-server ns.example.net")
+        owner.move("--finish")
+        run("record set www.example.test A 192.0.2.3")
+        assert "where it is now" in run(f"restore {during}")
+        away.wait_for("www", "192.0.2.1")
+        assert [each["spec"]["provider"] for each in cluster.list(ZONE_UNITS)] == [provider_ref(HOSTED)]
+
+        count = len(cluster.list(RECORD_SETS))
+        run("zone delete example --with-records")
+        run("zone undelete example")
+        assert (away.answers("www"), len(cluster.list(RECORD_SETS))) == (only("192.0.2.1"), count)
+        run("dnssec enable example")
+        assert json.loads(run("zone show example -o json"))["dnssec"]["keys"]
