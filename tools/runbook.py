@@ -40,6 +40,8 @@ kubectl -n dns-api-system get pods,lease
 kubectl -n dns-api-system logs -l app.kubernetes.io/component=manager --tail=100
 ```
 
+A [zone move](guides/move.md) that is refused or stuck lists the causes in the Zone's `status.move.problems`. Fix them, or cancel the move.
+
 dns-api does not delete published records while it cannot determine their state.
 """
 

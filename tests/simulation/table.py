@@ -164,7 +164,6 @@ WRITERS: Final = {
     "operations/change/records.py": "recordset",
     "operations/change/builder.py": "import",
     "operations/zones/history.py": "rollback",
-    "operations/move/steps.py": "included",
     "operations/zones/undelete.py": "recordset",
     "controllers/apps/endpoint/writer.py": "endpointrecordset",
     "controllers/apps/update/writer.py": "update",

@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from typing import Any, cast
 from unittest.mock import patch
 
 import pytest
@@ -14,7 +15,17 @@ import yaml
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from tests.cli.manifest import to_yaml
 from tests.simulation.cluster import Cluster, Features, Object, run_cluster
-from tests.simulation.site import HOSTED, PLATFORM, SHOP, Site, View, create_namespaces, only, provider_ref
+from tests.simulation.site import (
+    HOSTED,
+    NAME_SERVER_ADDRESS,
+    PLATFORM,
+    SHOP,
+    Site,
+    View,
+    create_namespaces,
+    only,
+    provider_ref,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -30,7 +41,7 @@ class Owner:
     def run(self, line: str, code: int = 0, stdin: str | None = None) -> str:
         scope = [] if line.startswith(("backup", "restore")) else ["-n", PLATFORM]
         result = self.cluster.cli.run(*line.split(), *scope, stdin=stdin)
-        assert result.code == code, (line, result)
+        assert result.code == code, f"{line}\n{result.stdout}{result.stderr}"
         return result.stdout + result.stderr
 
     def move(self, options: str, code: int = 0) -> str:
@@ -66,7 +77,7 @@ def test_commands_follow_a_zone_away_from_a_cloud_and_back_into_the_kept_zone(pr
     with run_owner(provider, HOSTED) as owner:
         run, home, away = owner.run, owner.site.public, owner.away
         cloud_zone = owner.zone["status"]["provider"]["data"]
-        assert "ns1.example.test." in owner.move("--zone-class next")
+        assert f"{away.name_server}.example.test." in owner.move("--zone-class next")
         assert "to ZoneClass platform/next is ready" in run("zone show example")
         assert "is ready" in run("zone list")
         run("record add both.example.test A 192.0.2.2")
@@ -113,7 +124,7 @@ def test_refusals_come_before_any_write_and_git_gets_its_lines() -> None:
         manifest["metadata"]["labels"] = {"kustomize.toolkit.fluxcd.io/name": "dns"}
         cluster.apply(manifest)
         cluster.world.poll_until(lambda: "move" in owner.zone["status"], lambda: "the refusal", 60)
-        assert "at app) cannot move" in owner.run("doctor", 1)
+        assert "at app) cannot move" in " ".join(owner.run("doctor", 1).split())
         assert "cannot finish yet" in owner.move("--finish", 1)
 
         owner.run("record delete app.example.test ALIAS")
@@ -129,7 +140,6 @@ def test_generated_class_inherits_and_other_zones_keep_their_name_server() -> No
         settings = {"changeGuard": {"maxPercent": 40, "minRecords": 20}, "ttl": {"default": 120}}
         owner.cluster.patch(owner.site.public.zone_class(), {"spec": settings})
         owner.run("zone create other.test --zone-class example")
-        address = owner.site.public.answers("ns1")
         owner.move("--name-server ns.example.net")
 
         def finish_meanwhile(_question: str) -> None:
@@ -144,14 +154,14 @@ def test_generated_class_inherits_and_other_zones_keep_their_name_server() -> No
         assert settings.items() <= generated.items()
         assert generated["parameters"]["dnssec"] == owner.classes["example"]["parameters"]["dnssec"]
         assert "Disabling" not in owner.run("dnssec status example")
-        assert owner.site.public.answers("ns1") == address
+        assert owner.site.public.answers(owner.site.public.name_server) == only(NAME_SERVER_ADDRESS)
 
 
 def test_finish_waits_for_the_delegation_and_names_lost_settings() -> None:
     with run_owner(HOSTED, "rfc2136") as owner:
         owner.cluster.patch(owner.site.public.zone_class(), {"spec": {"changeGuard": {}}})
         owner.run("zone create test --name-server ns.example.net")
-        owner.run("record add example NS ns1.example.test. --zone test")
+        owner.run(f"record add example NS {owner.site.public.name_server}.example.test. --zone test")
         assert "loses its change guard" in owner.move("--zone-class next")
         assert "still delegated" in owner.move("--finish", 1)
         servers = " ".join(f"{each}." for each in owner.zone["status"]["move"]["standby"]["nameServers"])
@@ -198,3 +208,13 @@ def test_undelete_and_restore_during_and_after_a_move() -> None:
         assert (away.answers("www"), len(cluster.list(RECORD_SETS))) == (only("192.0.2.1"), count)
         run("dnssec enable example")
         assert json.loads(run("zone show example -o json"))["dnssec"]["keys"]
+
+
+def test_unimported_records_stop_the_finish_but_a_confined_user_causes_no_transfer() -> None:
+    with run_owner("rfc2136", HOSTED) as owner:
+        primary = cast(Any, owner.cluster.backends["rfc2136"]).backend
+        primary.set_records("example.test", "manual.example.test", "A", 5, "192.0.2.5")
+        assert "manual.example.test A" in owner.move("--zone-class next", 1)
+        assert "manual.example.test A" in owner.move("--finish", 1)
+        with patch("operations.diagnose.observer.is_confined", return_value=True):
+            assert "manual.example.test" not in owner.move("")

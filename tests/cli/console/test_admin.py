@@ -139,7 +139,7 @@ async def test_move(url: str, up: Up, cli: Cli, served_zone: str) -> None:
         assert "Move this zone" in (await session.send(path))[1]
         for form, outcome in (
             ({"name-server": "ns.example.org"}, "same servers"),
-            ({"action": "finish"}, "Moved the zone"),
+            ({"action": "finish"}, "is finished"),
         ):
             token = form_value((await session.send(path, form))[1], "confirm")
             assert outcome in (await session.send(path, form | {"confirm": token}))[1]

@@ -288,9 +288,7 @@ async def test_token_that_the_api_server_ignores_signs_nobody_in(site: Site, mon
 
 
 @pytest.mark.slow
-async def test_confined_user_cannot_make_a_move_send_queries(site: Site, namespace: str) -> None:
+async def test_confined_user_can_use_the_move_page(site: Site, namespace: str) -> None:
     tenant = await site.with_token(TokenRequest("mover", Role.ADMIN, namespace))
-    _, owner = await site.browse("?token=t")
-    for session in (tenant, owner):
-        _, page = await session.send(f"/zones/{namespace}/zone/move", {"zone-class": "other"})
-        assert ("on your own machine" in page) == (session is tenant)
+    status, page = await tenant.send(f"/zones/{namespace}/zone/move", {"zone-class": "other"})
+    assert (status, "ZoneClass other does not exist" in page) == (422, True)
