@@ -60,6 +60,7 @@ async def report_move(reader: Reader, zone: StoredZone) -> MoveReport:
         report = replace(report, warnings=[describe_stale(new, stale)])
     # Records that were left behind by an earlier move, or copied by hand, do not go offline.
     if lost := [each for each in await outside.find_undeclared(old) or () if each not in (stale or ())]:
-        return replace(report, problems=[describe_unimported(old, lost)])
+        summary = f"{zone.domain} is published at {new.location}, but some records would stay behind."
+        return replace(report, summary=summary, problems=[describe_unimported(old, lost)])
     delegation = None if has_automatic_delegation(zone) else await outside.read_delegation(new)
     return replace(report, is_ready=True, delegation=delegation)

@@ -92,7 +92,7 @@ def select_active_units(units: Sequence[Manifest]) -> list[Manifest]:
         return list(units)
     from controllers.api.zone_unit import parse_zone_unit, select_active  # Slow to import, and few zones move.
 
-    heads = (each | {"spec": each["spec"] | {"recordSets": []}, "status": {}} for each in units)
+    heads: Iterable[Manifest] = (each | {"spec": each["spec"] | {"recordSets": []}, "status": {}} for each in units)
     active = {each.key for each in select_active(parse_each(parse_zone_unit, heads))}
     return [each for each in units if ObjectKey.parse(each) in active]
 

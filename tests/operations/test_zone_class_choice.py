@@ -10,7 +10,8 @@ import pytest
 from kube.errors import Forbidden
 from operations.change.builder import DEDICATED_ANNOTATION
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest, class_key
+from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone
 from operations.zones.lifecycle import ZoneRequest, build_zone, parse_provider
 from tests.cli.manifest import zone_class
 from zonemodel.name import Fqdn
@@ -61,7 +62,7 @@ UNUSABLE = [
 )
 async def test_existing_class_is_used(classes: Any, flags: dict[str, Any], expected: str) -> None:
     (zone,) = await build(classes, **flags)
-    assert str(class_key(zone)) == expected
+    assert str(StoredZone.parse(zone).class_key) == expected
 
 
 @pytest.mark.parametrize(
@@ -85,7 +86,7 @@ async def test_unclear_or_impossible_choice_is_refused(classes: Any, flags: dict
 
 async def test_name_servers_get_a_class_of_their_own() -> None:
     created, zone = await build([existing("own/a")], name_servers=SERVER)
-    assert str(class_key(zone)) == "own/z.test"
+    assert str(StoredZone.parse(zone).class_key) == "own/z.test"
     assert created["metadata"]["annotations"] == {DEDICATED_ANNOTATION: "z.test"}
     assert created["spec"]["parameters"] == {"nameServers": [{"name": SERVER[0]}]}
 

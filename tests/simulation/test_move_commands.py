@@ -72,11 +72,15 @@ def run_owner(first: str, second: str, *, signed: bool = False) -> Iterator[Owne
         assert cluster.world.logged_errors() == ""
 
 
+def identify(data: Object) -> str:
+    return str(data.get("hostedZoneID") or data["zone"]["id"])
+
+
 @pytest.mark.parametrize("provider", ["route53", "cloudflare"])
 def test_commands_follow_a_zone_away_from_a_cloud_and_back_into_the_kept_zone(provider: str) -> None:
     with run_owner(provider, HOSTED) as owner:
         run, home, away = owner.run, owner.site.public, owner.away
-        cloud_zone = owner.zone["status"]["provider"]["data"]
+        cloud_zone = identify(owner.zone["status"]["provider"]["data"])
         assert f"{away.name_server}.example.test." in owner.move("--zone-class next")
         assert "to ZoneClass platform/next is ready" in run("zone show example")
         assert "is ready" in run("zone list")
@@ -84,13 +88,16 @@ def test_commands_follow_a_zone_away_from_a_cloud_and_back_into_the_kept_zone(pr
         assert home.answers("both") == away.answers("both") == only("192.0.2.2")
         owner.move("--finish")
 
-        run("record set www.example.test ALIAS both.example.test")
-        assert away.answers("www") == only("192.0.2.2")
-        run("record delete www.example.test ALIAS")
-        run("record add www.example.test A 192.0.2.9")
         run("record delete both.example.test A")
         run("zone rollback example --yes")
-        assert away.answers("both") == only("192.0.2.2")
+        served: set[frozenset[str]] = set()
+        owner.cluster.listeners.append(lambda _: served.update(away.answers("www")))
+        run("record set www.example.test ALIAS both.example.test")
+        assert away.answers("www") == only("192.0.2.2")
+        assert served == only("192.0.2.1") | only("192.0.2.2")
+        owner.cluster.listeners.pop()
+        run("record delete www.example.test ALIAS")
+        run("record add www.example.test A 192.0.2.9")
         run("zone set example --negative-ttl 77 --yes")
         assert "SERIAL" not in run("zone show example")
         exported = run("zone export example")
@@ -98,7 +105,7 @@ def test_commands_follow_a_zone_away_from_a_cloud_and_back_into_the_kept_zone(pr
         (path := owner.cluster.folder / "zone").write_text(
             owner.cluster.cli.ok("zone", "export", "platform/example") + "new 300 IN A 192.0.2.3\n"
         )
-        assert "1 to create, 0 to change" in run(f"zone import {path} --apply --yes")
+        assert "1 to create, 0 to change" in run(f"zone import {path} --apply")
         run("verify example")
         run("plan -f -", stdin=to_yaml(owner.site.public_zone()))
 
@@ -106,10 +113,7 @@ def test_commands_follow_a_zone_away_from_a_cloud_and_back_into_the_kept_zone(pr
         owner.move("--cancel")
         owner.move("--zone-class example")
         owner.move("--finish")
-        assert (
-            owner.zone["status"]["provider"]["data"].items()
-            >= {name: value for name, value in cloud_zone.items() if name in ("zone", "hostedZoneID")}.items()
-        )
+        assert identify(owner.zone["status"]["provider"]["data"]) == cloud_zone
         assert (home.answers("www"), home.answers("new")) == (only("192.0.2.9"), only("192.0.2.3"))
 
 
@@ -166,7 +170,8 @@ def test_finish_waits_for_the_delegation_and_names_lost_settings() -> None:
         assert "still delegated" in owner.move("--finish", 1)
         servers = " ".join(f"{each}." for each in owner.zone["status"]["move"]["standby"]["nameServers"])
         owner.run(f"record set example NS {servers} --zone test")
-        assert "while it moves" in owner.cluster.cli.run("trace", "www.example.test").stdout
+        trace = " ".join(owner.run("trace www.example.test").split())
+        assert "while it moves" in trace, trace
         assert "still delegated" in owner.move("--cancel", 1)
         owner.move("--finish")
 
@@ -175,6 +180,7 @@ def test_undelete_and_restore_during_and_after_a_move() -> None:
     with run_owner("rfc2136", HOSTED) as owner:
         run, cluster, home, away = owner.run, owner.cluster, owner.site.public, owner.away
         cluster.apply(home.record_set(owner.site.change(SHOP, "shop")))
+        cast(Any, cluster.backends["rfc2136"]).backend.set_records(home.domain, "legacy.example.test", "A", 5)
         before, during = cluster.folder / "before", cluster.folder / "during"
         run(f"backup {before}")
         owner.move("--name-server ns.example.net")
@@ -182,7 +188,7 @@ def test_undelete_and_restore_during_and_after_a_move() -> None:
 
         for way_back in ("zone undelete example", f"restore {during} --zone example"):
             assert "its copy" in run("zone delete example --with-records")
-            assert (owner.classes.keys(), cluster.list(ZONES), cluster.list(ZONE_UNITS)) == (
+            assert (set(owner.classes), cluster.list(ZONES), cluster.list(ZONE_UNITS)) == (
                 {"example", "next"},
                 [],
                 [],
@@ -212,9 +218,7 @@ def test_undelete_and_restore_during_and_after_a_move() -> None:
 
 def test_unimported_records_stop_the_finish_but_a_confined_user_causes_no_transfer() -> None:
     with run_owner("rfc2136", HOSTED) as owner:
-        primary = cast(Any, owner.cluster.backends["rfc2136"]).backend
-        primary.set_records("example.test", "manual.example.test", "A", 5, "192.0.2.5")
-        assert "manual.example.test A" in owner.move("--zone-class next", 1)
-        assert "manual.example.test A" in owner.move("--finish", 1)
+        assert "legacy.example.test A" in owner.move("--zone-class next", 1)
+        assert "legacy.example.test A" in owner.move("--finish", 1)
         with patch("operations.diagnose.observer.is_confined", return_value=True):
-            assert "manual.example.test" not in owner.move("")
+            assert "legacy.example.test" not in owner.move("")
