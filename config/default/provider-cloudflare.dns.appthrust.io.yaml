@@ -121,6 +121,8 @@ spec:
       - rule: '!(has(self.spec.options) && has(self.spec.options.proxied) && self.spec.options.proxied) || (has(self.spec.options)
           && has(self.spec.options.ttl))'
         message: 'spec.options.proxied: requires options.ttl: Auto'
+      - rule: '!has(self.spec.adoption) || has(self.spec.adoption.recordIDs) != has(self.spec.adoption.match)'
+        message: 'spec.adoption.recordIDs: must be set, unless adoption.match is set instead'
       - rule: '!has(self.spec.options) || !has(self.spec.options.tags) || self.spec.options.tags.all(each, !each.lowerAscii().startsWith(''cf-''))'
         message: 'spec.options.tags: the prefix cf- is reserved by Cloudflare'
       - rule: '!has(self.spec.options) || !has(self.spec.options.tags) || self.spec.options.tags.all(one, self.spec.options.tags.filter(other,
@@ -274,8 +276,6 @@ spec:
           openAPIV3Schema:
             type: object
             description: Existing Cloudflare records to adopt.
-            required:
-            - recordIDs
             properties:
               recordIDs:
                 type: array
@@ -288,6 +288,11 @@ spec:
                   type: string
                   description: 'Identifier of a record: 32 lowercase hexadecimal digits.'
                   pattern: ^[0-9a-f]{32}$
+              match:
+                type: string
+                description: Any, instead of recordIDs, replaces whatever has this name and type, and creates what is absent.
+                enum:
+                - Any
         statusProviderData:
           openAPIV3Schema:
             type: object

@@ -163,10 +163,11 @@ class PatchZone(Step):
         return ()  # `result` comes from a dry run.
 
     async def write(self, context: WriteContext) -> Wait | None:
-        stored = await self._patch(context.client)
+        stored = await self.store(context.client)
         return as_wait(partial(self.until, context.client, stored)) if self.until else None
 
-    async def _patch(self, client: Client) -> StoredZone:
+    async def store(self, client: Client) -> StoredZone:
+        """Write the patch, as part of this or an enclosing step. Raises StalePlanError if the spec has changed."""
         # A patch replaces whole lists. Applied to a newer spec, it could restore a grant that was just revoked.
         key = self.zone.key
         for _ in range(_WRITE_ATTEMPTS):

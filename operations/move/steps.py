@@ -20,6 +20,7 @@ from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.manifests import Manifest
 from operations.read.moves import current_status, describe_move, is_moving
 from operations.read.objects import StoredZone
+from operations.read.store import find_owner
 from operations.read.waiting import wait_for
 from operations.zones.connection import ServerConnection, store_connection
 from operations.zones.lifecycle import delete_unused_classes
@@ -75,7 +76,7 @@ class DeclareMove(Step):
 
     async def write(self, context: WriteContext) -> Wait:
         if not self.patch.is_empty:
-            await self.patch.write(context)
+            await self.patch.store(context.client)
         return partial(self._wait, context.client)
 
     async def _wait(self, client: Client, timeout_s: float) -> None:
@@ -97,7 +98,8 @@ class DeclareMove(Step):
             raise NotInEffectError(
                 f"the request is saved; follow it with `dns-api zone move {zone.key}`\n  {problems[0]}"
             )
-        if self.goal is not MoveStep.PREPARE:
+        # A tool that manages the Zone has its classes too, and would create them again.
+        if self.goal is not MoveStep.PREPARE and find_owner(zone.manifest) is None:
             await delete_unused_classes(client, zone)
 
     def _evaluate(self, zone: StoredZone) -> WaitState:

@@ -222,3 +222,20 @@ def test_unimported_records_stop_the_finish_but_a_confined_user_causes_no_transf
         assert "legacy.example.test A" in owner.move("--finish", 1)
         with patch("operations.diagnose.observer.is_confined", return_value=True):
             assert "legacy.example.test" not in owner.move("")
+
+
+def test_pointers_outlive_the_generated_class_and_kept_records_are_adopted_again() -> None:
+    with run_owner(HOSTED, "rfc2136") as owner:
+        run, reverse = owner.run, View(owner.cluster, "reverse", "2.0.192.in-addr.arpa")
+        run("zone create 192.0.2.0/24 --name-server ns.example.org")
+        for destination in ("--name-server ns2.example.org", "--zone-class next"):
+            owner.move(destination)
+            owner.move("--finish")
+        assert "example.test-hosted" not in owner.classes
+        run("record add mail.example.test A 192.0.2.25")
+        reverse.wait_for("25", "mail.example.test.", rdtype="PTR")
+
+        run("zone delete example --keep-records --yes")
+        run("zone undelete example")
+        run("record set www.example.test A 192.0.2.7")
+        assert owner.away.answers("www") == only("192.0.2.7")
