@@ -73,7 +73,9 @@ def test_manifest_takes_over_once_it_has_every_name(provider: str) -> None:
         PATHS["ingress"].publish(site, APP)
         parent.wait_for(APP.label, APP.value)
         with always_resolving(parent, child, DB, APP):
-            cluster.apply(child.zone_class(), child.zone(delegation={}, allowedRecordSets=GRANTS))
+            cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS))
+            cluster.world.sleep(60.0)
+            cluster.patch(child.zone(), {"spec": {"delegation": {}}})
             cluster.world.sleep(60.0)
             blocked = (cluster.get(child.zone()) or {})["status"]["blockedChange"]
             assert "lacks db.child.example.test A." in blocked["message"]

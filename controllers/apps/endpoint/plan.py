@@ -15,7 +15,7 @@ from itertools import chain
 from typing import Any, Final
 
 from controllers.api.adoption import generated_adoption
-from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, find_condition
+from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, find_condition, is_condition_true
 from controllers.api.endpoint import (
     CONVERSION_KIND,
     EXPECTED_RECORDS_SIZE,
@@ -544,18 +544,19 @@ def _is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[Hostnam
     if zone is not None and find_zone_rejection(zone) is not None:
         # A rejected Zone keeps serving the records that it already has, and may be accepted again.
         return not inputs.context.is_published(existing)
-    return all(plan.programmed and not _awaits_delegation(plan.zone, zone) for plan in plans)
+    return all(plan.programmed and not _awaits_delegation(plan.zone, zone, inputs) for plan in plans)
 
 
-def _awaits_delegation(new: Zone | None, old: Zone | None) -> bool:
+def _awaits_delegation(new: Zone | None, old: Zone | None, inputs: EndpointInputs) -> bool:
     """Return whether `new` is a child zone whose names are still answered from its parent `old`."""
     if new is None or old is None or old.spec.domain_name not in ancestors(new.spec.domain_name):
         return False
-    delegated = find_condition(new.status.conditions, AdvisoryType.DELEGATED)
-    if delegated is not None and delegated.status is ConditionStatus.TRUE:
+    if is_condition_true(new.status.conditions, AdvisoryType.DELEGATED):
         return False
     if new.spec.delegation is not None:
         return True
-    # A name server that has both zones answers from the child without a delegation.
-    are_hosted = new.spec.provider.name == old.spec.provider.name == HOSTED
-    return delegated is not None and not are_hosted
+    if new.spec.provider.name == old.spec.provider.name == HOSTED:
+        return False  # A name server that has both zones answers from the child without a delegation.
+    # If the parent cannot have an NS RecordSet, its delegation would never be seen.
+    version = inputs.provider_version(old.spec.provider)
+    return version is None or version.record_set.supports(RecordType.NS)
