@@ -30,8 +30,8 @@ def main() -> int:
     parser.add_argument(
         "--reduce",
         default="first",
-        metavar="WHAT",
-        help="Reduce the `first` failing run (the default), `none`, or the first run with this known fault.",
+        choices=("first", "none"),
+        help="Reduce the `first` failing run (the default), or `none`.",
     )
     options = parser.parse_args()
     if not ENVIRONMENT.items() <= os.environ.items():

@@ -12,7 +12,7 @@ from unittest.mock import patch
 
 from aiohttp import web
 
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from controllers.providers.cloudflare.config import ApiEndpoint, CloudflareConfig
 from controllers.providers.cloudflare.registration import enable_cloudflare
 from controllers.providers.external.config import ExternalConfig
@@ -155,11 +155,20 @@ class ExternalBackend(ExistingZoneDriver):
             self._follow(each)
 
     def on_api_write(self, event: Event) -> None:
+        if event.record.key.plural == ZONE_UNITS.plural:
+            self._follow_copies(event.record.object())
         if event.record.key.plural != RECORD_SETS.plural:
             return
         record_set = event.record.object()
-        if record_set["spec"]["provider"]["name"].startswith(f"{self.name}."):
+        reporter = record_set.get("status", {}).get("provider", {}).get("name", record_set["spec"]["provider"]["name"])
+        if reporter.startswith(f"{self.name}."):
             self._follow(record_set)
+
+    def _follow_copies(self, unit: Object) -> None:
+        """During a move, the changes for the other place are listed in its ZoneUnits."""
+        if unit["spec"]["provider"]["name"].startswith(f"{self.name}.") and unit["spec"]["zone"].get("standby"):
+            for result in unit.get("status", {}).get("recordSets", ()):
+                self._follow({"status": result})
 
     def _follow(self, record_set: Object) -> None:
         if not self._available:

@@ -12,6 +12,7 @@ import socket
 from collections.abc import Callable, Coroutine, Mapping
 from functools import partial
 from ipaddress import ip_address
+from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from tests.simulation.network import WILDCARDS, VirtualSocket
@@ -67,7 +68,7 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
 
     # Members of asyncio's implementation.
     _ready: Any
-    _scheduled: list[asyncio.TimerHandle]
+    _scheduled: list[Any]
     _selector: _Selector
     _stopping: bool
     _run_once: Callable[[], None]
@@ -88,10 +89,14 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
         return self._process.monotonic()
 
     def has_work(self) -> bool:
-        return bool(self._ready) or self.next_timer() <= self.time() or bool(self._selector.select())
+        # This runs millions of times in a simulation, mostly for idle processes, so it avoids calls.
+        process, timers = self._process, self._scheduled
+        if self._ready or (timers and timers[0]._when <= process.world.now + process.skipped_s):
+            return True
+        return bool(self._selector.select()) if process.readable else False
 
     def next_timer(self) -> float:
-        return self._scheduled[0].when() if self._scheduled else float("inf")
+        return self._scheduled[0]._when if self._scheduled else inf
 
     def step(self) -> None:
         self._run_once()

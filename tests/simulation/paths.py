@@ -302,7 +302,7 @@ class UpdatePath(Path):
     API_PASSWORD: Final = "the-password-of-a-script"
 
     def objects(self, site: Site, change: Change) -> list[Object]:
-        name = site.key_name
+        name = site.public.name
         entries = {"secret": b64encode(self.SECRET), "password": self.PASSWORD.encode()}
         entries["api-password"] = self.API_PASSWORD.encode()
         data = {key: b64encode(value).decode() for key, value in entries.items()}
@@ -326,7 +326,7 @@ class UpdatePath(Path):
         servers = list(site.cluster.ready_servers(site.public.group))
         if not servers or not self._create_key(site, change):
             return False
-        key = dns.tsig.Key(f"{site.key_name}.{change.author}", self.SECRET)
+        key = dns.tsig.Key(f"{site.public.name}.{change.author}", self.SECRET)
         update = Updater(DNS_PORT, site.domain, key).build(*lines)
         try:
             return DnsClient(ADDRESSES[servers[0]], DNS_PORT).send(update, tcp=True).rcode().name == "NOERROR"
@@ -358,7 +358,7 @@ class DyndnsPath(UpdatePath):
     async def _request(self, site: Site, change: Change) -> bool:
         url = f"http://{ADDRESSES[GATEWAY]}:{DYNDNS_PORT}{DYNDNS_PATH}"
         query = {"hostname": f"{change.label}.{site.domain}", "myip": change.value}
-        credentials = b64encode(f"{site.key_name}.{change.author}:{self.PASSWORD}".encode()).decode()
+        credentials = b64encode(f"{site.public.name}.{change.author}:{self.PASSWORD}".encode()).decode()
         headers = {"Authorization": f"Basic {credentials}"}
         try:
             async with asyncio.timeout(60), aiohttp.request("GET", url, params=query, headers=headers) as response:
@@ -385,7 +385,7 @@ class PowerDnsPath(UpdatePath):
     async def request(cls, site: Site, author: str, gateway: str, method: str, body: Object | None) -> tuple[int, str]:
         """Return the status and body of a request for the zone, or the status 0 if there is no response."""
         url = f"http://{ADDRESSES[gateway]}:{DYNDNS_PORT}/api/v1/servers/localhost/zones/{site.domain}."
-        headers = {"X-API-Key": f"{site.key_name}.{author}:{cls.API_PASSWORD}"}
+        headers = {"X-API-Key": f"{site.public.name}.{author}:{cls.API_PASSWORD}"}
         try:
             async with asyncio.timeout(60), aiohttp.request(method, url, json=body, headers=headers) as response:
                 return response.status, await response.text()

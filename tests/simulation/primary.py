@@ -38,6 +38,7 @@ class FakePrimary:
         self.minimum_ttl_s = 0
         self.has_views = False
         self.zones: dict[dns.name.Name, dns.zone.Zone] = {}
+        self._texts: dict[int, tuple[object, str]] = {}
 
     # Direct access, as `Server` has it
 
@@ -49,7 +50,16 @@ class FakePrimary:
 
     def records(self, domain: str) -> set[Record]:
         zone = self.zones[dns.name.from_text(domain)]
-        return {(name.to_text(True), rdata.rdtype.name, ttl, str(rdata)) for name, ttl, rdata in zone.iterate_rdatas()}
+        return {
+            (self._text_of(name).removesuffix("."), rdata.rdtype.name, ttl, self._text_of(rdata))
+            for name, ttl, rdata in zone.iterate_rdatas()
+        }
+
+    def _text_of(self, value: object) -> str:
+        """Format a name or rdata only once, because checks read all records at every write. Hashing them is slow too."""
+        if id(value) not in self._texts:
+            self._texts[id(value)] = (value, str(value))  # The reference keeps the ID from being reused.
+        return self._texts[id(value)][1]
 
     def set_records(self, domain: str, name: str, rdtype: str, ttl: int, *texts: str) -> None:
         with self.zones[dns.name.from_text(domain)].writer() as transaction:

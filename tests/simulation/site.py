@@ -170,8 +170,6 @@ class Site:
         self.domain = f"{name}.test"
         self.public = View(cluster, name, self.domain, provider, is_signed=signed)
         self.internal = View(cluster, f"{name}-internal", self.domain, group=INTERNAL_GROUP) if internal else None
-        self.key_name = name
-        """The name of each author's update key."""
         self.granted = [SHOP, RIVAL]
         self.max_record_sets: int | None = None
         self.evictions: list[Object] = []

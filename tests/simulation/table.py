@@ -174,4 +174,4 @@ RecordSets with the permissions of their user.
 """
 
 EXPECTED_FAILURES: Final[dict[Cell, str]] = {}
-"""Known faults. Their tests must fail. Those that generated runs find are in `generated/known.py`."""
+"""Known faults. Their tests must fail."""

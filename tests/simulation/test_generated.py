@@ -11,14 +11,9 @@ from tests.effort import SEED, effort
 from tests.rules.source import ROOT
 from tests.simulation.generated import coverage
 from tests.simulation.generated.generator import reduce_steps
-from tests.simulation.generated.known import KNOWN_FAULTS, KnownFault
 from tests.simulation.generated.run import STEPS
 
 FIRST_SEED = SEED or 1
-
-
-class KnownFaultError(Exception):
-    """The only failure that the replay of a known fault may have."""
 
 
 def simulate(seed: int, *options: str) -> list[str]:
@@ -39,15 +34,6 @@ def test_runs_keep_all_promises_and_repeat_exactly() -> None:
     assert digests(simulate(FIRST_SEED + count - 1)) == digests(lines)[-1:]
     assert any(line.startswith("Changing commands that never succeeded") for line in lines)
     assert any(line.startswith("Pairs of features that never met") for line in lines)
-
-
-@pytest.mark.slow
-@pytest.mark.xfail(raises=KnownFaultError, strict=True, reason="If it is fixed, remove it from generated/known.py.")
-@pytest.mark.parametrize("fault", KNOWN_FAULTS, ids=lambda each: each.name)
-def test_known_fault_is_fixed(fault: KnownFault) -> None:
-    lines = simulate(fault.seed, f"--steps={','.join(map(str, fault.steps))}")
-    if any(line.startswith(f"known fault {fault.name}:") for line in lines):
-        raise KnownFaultError(fault.description)
 
 
 def test_every_command_that_changes_dns_has_a_step() -> None:

@@ -75,7 +75,7 @@ class Process:
         self.main: asyncio.Task[Any] | None = None
         self.children: list[Process] = []
         self._disk = disk
-        self._skipped_s = 0.0
+        self.skipped_s = 0.0
         self.loop = SimulatedLoop(self)
         self.loop.set_exception_handler(self._log_exception)
         world.processes.append(self)
@@ -88,7 +88,7 @@ class Process:
         return self.loop.is_closed()
 
     def monotonic(self) -> float:
-        return self.world.now + self._skipped_s
+        return self.world.now + self.skipped_s
 
     def source_address(self, destination: str) -> str:
         if ip_address(destination).version == 6:
@@ -180,10 +180,10 @@ class Process:
             if self.loop.has_work():
                 self.step()
             elif asyncio.all_tasks(self.loop):
-                self._skipped_s += min(self.loop.next_timer(), deadline) - self.monotonic()
+                self.skipped_s += min(self.loop.next_timer(), deadline) - self.monotonic()
             else:
                 return
-            self._skipped_s += STEP_S
+            self.skipped_s += STEP_S
 
     def remove(self) -> None:
         for sock in list(self.sockets.values()):

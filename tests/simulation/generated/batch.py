@@ -25,7 +25,7 @@ class Batch:
         self._reports: dict[int, Report] = {}
 
     def run(self, jobs: int, reduced: str) -> int:
-        """Return the exit code. `reduced` is `first`, `none` or the name of a known fault."""
+        """Return the exit code. `reduced` is `first` or `none`."""
         commands = coverage.changing_commands()
         _warm_up()
         with multiprocessing.get_context("fork").Pool(min(jobs, len(self._seeds)), maxtasksperchild=1) as pool:
@@ -33,8 +33,8 @@ class Batch:
             for seed, report in zip(self._seeds, results, strict=True):
                 self._reports[seed] = report
                 self._print_run(seed, report)
-            self._reduce(pool, reduced)
-        self._print_known_faults()
+            if reduced == "first":
+                self._reduce(pool)
         if len(self._seeds) > 1:
             self._print_gaps(commands)
         failed = sum(bool(each.findings) for each in self._reports.values())
@@ -48,24 +48,15 @@ class Batch:
         if report.findings:
             print(*report.findings, f"FAILED. To repeat it, run: {_replay(seed, report.steps)}", sep="\n", flush=True)
 
-    def _reduce(self, pool: Pool, reduced: str) -> None:
+    def _reduce(self, pool: Pool) -> None:
         for seed, report in self._reports.items():
-            if reduced == "first" and report.findings:
-                (outcome,) = report.outcomes - report.known
-            elif reduced in report.known:
-                outcome = reduced
-            else:
+            if (outcome := report.outcome) is None:
                 continue
             print(f"Reducing seed {seed} to the steps that lead to {outcome}.", flush=True)
             steps = reduce_steps(report.steps, partial(_has_outcome, pool, seed, outcome))
             print(*pool.apply(_run, (seed, steps)).transcript, sep="\n")
             print(f"Reduced to {len(steps)} of {len(report.steps)} steps: {_replay(seed, steps)}")
             return
-
-    def _print_known_faults(self) -> None:
-        for name in sorted({name for each in self._reports.values() for name in each.known}):
-            seeds = [seed for seed, each in self._reports.items() if name in each.known]
-            print(f"known fault {name}: found by {len(seeds)} runs, first by seed {seeds[0]}")
 
     def _print_gaps(self, commands: set[str]) -> None:
         pairs = coverage.valid_pairs()
@@ -88,7 +79,7 @@ def _warm_up() -> None:
 
 
 def _has_outcome(pool: Pool, seed: int, outcome: str, steps: list[int]) -> bool:
-    has_outcome = outcome in pool.apply(_run, (seed, steps)).outcomes
+    has_outcome = outcome == pool.apply(_run, (seed, steps)).outcome
     print(f"  {'found' if has_outcome else 'not found'} with --steps={','.join(map(str, steps))}", flush=True)
     return has_outcome
 
@@ -98,7 +89,7 @@ def _run(seed: int, steps: Sequence[int]) -> Report:
     try:
         return run_seed(seed, steps)
     except Exception:  # noqa: BLE001 - the other seeds must still run
-        return Report([f"crash: {traceback.format_exc()}"], set(), list(steps), set(), set(), [], "none", 0)
+        return Report([f"crash: {traceback.format_exc()}"], list(steps), set(), set(), [], "none", 0)
 
 
 def _replay(seed: int, steps: Sequence[int]) -> str:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from dataclasses import replace
 from typing import Final
 
 import dns.flags
@@ -48,6 +47,7 @@ class Checker:
         self._replies: dict[tuple[str, str, str], dns.message.Message] = {}
         self._outlasting: set[tuple[str, Zone]] = set()
         """The servers and children of deletions. Such a child must outlast its cut, as `_check_referrals` demands."""
+        self._current: dict[str, dict[tuple[str, str], dns.message.Message]] = {}
         self._referred_at: dict[Zone, dict[str, float | None]] = {}
         """When each server last referred clients to a child, or None if it still does."""
 
@@ -74,12 +74,22 @@ class Checker:
         self._replies.clear()
         self.check_everything()
 
+    def forget_place(self, zone: Zone, place: Place) -> None:
+        """Note that a move has ended. The referrals that it has put out of sight can no longer be followed."""
+        if place != zone.place:
+            self._caches.pop(zone, None)
+            self._replies.clear()
+            for child in (zone, *self._model.children_of(zone.included or zone)):
+                self._referred_at.pop(child, None)
+        self.check_everything()
+
     def divergences(self, probes: list[Probe] | None = None, *, is_settled: bool = True) -> Iterator[Finding]:
         """Yield a finding for each probe that does not have its final answer.
 
         Unless `is_settled`, this leaves out the name servers that controllers need not have waited for.
         """
         self._read_providers()
+        self._current.clear()
         for probe in self._model.probes() if probes is None else probes:
             servers = self._servers_of(probe.place)
             if not is_settled and probe.place.group is not None:
@@ -87,7 +97,7 @@ class Checker:
             answers = {self._ask(each, probe) for each in servers}
             if answers - probe.final() and str(probe) not in self.muted:
                 message = f"the answers are {_show(answers)}, and not {_show(probe.final())}"
-                yield _finding_of(probe, "everything_converges", message, is_missing=ABSENT in answers)
+                yield _finding_of(probe, "everything_converges", message)
         if probes is None:
             yield from self._wrong_delegations()
 
@@ -97,7 +107,7 @@ class Checker:
         found = set()
         for server in self._servers_of(probe.place):
             if server in NAME_SERVERS:
-                answer = self._cluster.query(server, probe.name, probe.type).answer
+                answer = self._query(server, probe.name, probe.type).answer
                 found |= {each.ttl for each in answer if each.rdtype.name == probe.type}
             else:
                 records = self._contents[server].get(probe.domain, ())
@@ -113,11 +123,13 @@ class Checker:
                 self._forget(server)
             elif self._checked.get(server) is not process:
                 self._checked[server] = process
+                self._current.pop(server, None)
                 self._check_name_server(server, None)
         self._check_providers()
         self._validate()
 
     def _on_zone_change(self, server: str, domain: str) -> None:
+        self._current.pop(server, None)
         is_reached = server in self._cluster.ready_servers(NAME_SERVERS[server])
         if is_reached and self._checked.get(server) is self._cluster.processes[server]:
             self._check_name_server(server, domain)
@@ -177,10 +189,16 @@ class Checker:
         elif str(probe) not in self.muted:
             promise = self._model.broken_promise(probe, answer)
             message = f"{server} answers {_show({answer})}, and not {_show(possible)}"
-            intruders = frozenset(
-                self._model.refused_values[each] for each in answer if each in self._model.refused_values
-            )
-            self._report(replace(_finding_of(probe, promise, message, is_missing=not answer), intruders=intruders))
+            self._report(_finding_of(probe, promise, message))
+
+    def _query(self, server: str, name: str, rdtype: str) -> dns.message.Message:
+        """Ask a name server again only after it has changed a zone or restarted, and once after every step."""
+        if self._checked.get(server) is not self._cluster.processes[server]:
+            return self._cluster.query(server, name, rdtype)
+        replies = self._current.setdefault(server, {})
+        if (name, rdtype) not in replies:
+            replies[name, rdtype] = self._cluster.query(server, name, rdtype)
+        return replies[name, rdtype]
 
     def _servers_of(self, place: Place) -> list[str]:
         return [place.provider] if place.group is None else list(self._cluster.ready_servers(place.group))
@@ -192,7 +210,7 @@ class Checker:
     def _lookup(self, server: str, domain: str, name: str, rdtype: str) -> Answer:
         """Return the values that a server has for a name. For type NS, those of a referral count."""
         if server in NAME_SERVERS:
-            reply = self._cluster.query(server, name, rdtype)
+            reply = self._query(server, name, rdtype)
             rrsets = [*reply.answer, *reply.authority] if rdtype == "NS" else reply.answer
             found = [each for each in rrsets if each.rdtype.name == rdtype and each.name == reply.question[0].name]
             return frozenset(str(rdata).strip('"') for each in found for rdata in each)
@@ -215,8 +233,6 @@ class Checker:
         """A delegation that outlives its zone, even in a cache, lets someone else take the name."""
         now = self._cluster.world.now
         for child, times in self._referred_at.items():
-            if "move" in child.features:  # The delegation may have gone out of sight, as the model describes.
-                continue
             is_cached = any(each is None or now < each + TTL for each in times.values())
             servers = self._servers_of(child.place)
             is_served = any(self._name_servers_of(each, child) for each in servers)
@@ -231,7 +247,7 @@ class Checker:
             if zone.domain not in self._contents[server]:
                 return ABSENT
             return self._lookup(server, zone.domain, zone.domain, "NS") or DELEGATED
-        is_authoritative = self._cluster.query(server, zone.domain, "NS").flags & dns.flags.AA
+        is_authoritative = self._query(server, zone.domain, "NS").flags & dns.flags.AA
         return self._lookup(server, zone.domain, zone.domain, "NS") if is_authoritative else ABSENT
 
     def _wrong_delegations(self) -> Iterator[Finding]:
@@ -239,8 +255,6 @@ class Checker:
             if probe.kind != "delegation" or probe.final() != {DELEGATED} or str(probe) in self.muted:
                 continue
             child = probe.zones[0]
-            if "moving" in child.events:  # A server that has the parent and the new Zone answers from the latter.
-                continue
             child_server = self._servers_of(child.place)[0]
             wanted = self._name_servers_of(child_server, child)
             for server in self._servers_of(probe.place):
@@ -256,7 +270,7 @@ class Checker:
     def _glue(self, server: str, domain: str, name: str) -> Answer:
         if server not in NAME_SERVERS:
             return frozenset(each[3] for each in self._contents[server][domain] if each[:2] == (name, "A"))
-        reply = self._cluster.query(server, name, "A")
+        reply = self._query(server, name, "A")
         rrsets = [each for each in (*reply.answer, *reply.additional) if each.name == reply.question[0].name]
         return frozenset(str(rdata) for each in rrsets if each.rdtype == RdataType.A for rdata in each)
 
@@ -272,7 +286,7 @@ class Checker:
         questions = self._questions.setdefault(zone, {(prefix + zone.domain, kind) for prefix, kind in _ALWAYS_ASKED})
         questions |= {(each.name, each.type) for each in probes if each.kind == "record"}
         for name, rdtype in sorted(questions):
-            reply = self._cluster.query(server, name, rdtype)
+            reply = self._query(server, name, rdtype)
             if self._replies.get((server, name, rdtype)) is reply:
                 continue
             self._replies[server, name, rdtype] = reply
@@ -308,7 +322,7 @@ class Checker:
             caches.see_ds(server, rdatas, records[0][2] if records else 0, now)
 
     def _see_hosted_parent(self, server: str, zone: Zone, caches: ResolverCaches) -> None:
-        reply = self._cluster.query(server, zone.domain, "DS")
+        reply = self._query(server, zone.domain, "DS")
         found = next((each for each in reply.answer if each.rdtype == RdataType.DS), None)
         caches.see_ds(server, frozenset(found or ()), found.ttl if found else 0, self._cluster.world.time())
         assert zone.parent is not None
@@ -328,8 +342,8 @@ class Checker:
         self._report(Finding("signed_zone_validates", f"signatures of {zone}", message, (zone,), "signature"))
 
 
-def _finding_of(probe: Probe, promise: str, message: str, *, is_missing: bool) -> Finding:
-    return Finding(promise, str(probe), message, probe.zones, probe.kind, probe.record, is_missing)
+def _finding_of(probe: Probe, promise: str, message: str) -> Finding:
+    return Finding(promise, str(probe), message, probe.zones, probe.kind, probe.record)
 
 
 def _is_denial_by(reply: dns.message.Message, zone: Zone) -> bool:

@@ -14,8 +14,6 @@ class Finding:
     Attributes:
         subject: What it is about. After a finding, a run no longer checks that.
         kind: The kind of the probe, or the command.
-        is_missing: Whether a server had no answer where it needed one.
-        intruders: The namespaces whose refused values were served.
     """
 
     promise: str
@@ -24,8 +22,6 @@ class Finding:
     zones: tuple[Zone, ...] = ()
     kind: str = ""
     record: Record | None = None
-    is_missing: bool = False
-    intruders: frozenset[str] = frozenset()
 
     def __str__(self) -> str:
         return f"{self.promise}: {self.subject}: {self.message}"

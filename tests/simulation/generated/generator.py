@@ -40,14 +40,12 @@ class Report:
     """The result of a run.
 
     Attributes:
-        findings: The broken promises that no known fault explains, in the order in which they were found.
-        known: The names of the known faults that were found.
+        findings: The broken promises, in the order in which they were found.
         steps: The numbers of the steps that were taken. A run ends with the step that has a finding.
         digest: It covers all writes to the API and to providers, with their times.
     """
 
     findings: list[str]
-    known: set[str]
     steps: list[int]
     commands: set[str]
     pairs: set[coverage.Pair]
@@ -56,9 +54,9 @@ class Report:
     writes: int
 
     @property
-    def outcomes(self) -> set[str]:
-        """The known faults, and the promise of the first finding."""
-        return self.known | {each.partition(":")[0] for each in self.findings[:1]}
+    def outcome(self) -> str | None:
+        """The promise of the first finding."""
+        return self.findings[0].partition(":")[0] if self.findings else None
 
 
 def run_seed(seed: int, numbers: Sequence[int] = STEP_NUMBERS) -> Report:
@@ -104,7 +102,7 @@ def _run_exact(seed: int, numbers: Sequence[int]) -> Report:
         transcript = _with_log(run.transcript, cluster)
         # A failure of the set-up is repeated with the first step.
         steps = taken or list(numbers[:1])
-        return Report(findings, set(), steps, set(), set(), transcript, _digest(writes), len(writes))
+        return Report(findings, steps, set(), set(), transcript, _digest(writes), len(writes))
 
 
 def _with_log(transcript: list[str], cluster: Cluster) -> list[str]:
@@ -139,7 +137,6 @@ def _run_overlapping(seed: int, numbers: Sequence[int]) -> Report:
         _collect_other_findings(run)
         return Report(
             findings=[str(each) for each in run.findings],
-            known=run.known,
             steps=taken,
             commands=run.commands,
             pairs=coverage.pairs_in(run.model),
@@ -243,7 +240,7 @@ def _finish(run: Run, dice: Dice) -> None:
 def _collect_other_findings(run: Run) -> None:
     """Report what the monitors of all simulations have seen, and the errors in the log."""
     for each in run.monitors.violations:
-        concerned = tuple(zone for zone in run.model.zones if each.zone in (zone.key, zone.name))
+        concerned = tuple(zone for zone in run.model.zones if each.zone == zone.name)
         if not any(zone.is_abandoned for zone in concerned):
             run.report(Finding(each.promise, f"{each.promise} on {each.zone or each.path}", each.message, concerned))
     if errors := run.world.logged_errors():

@@ -214,7 +214,7 @@ def can_have_pointers(model: Model, zone: Zone, *, is_named: bool) -> bool:
     """Return whether the reverse zone can select a zone, by its name or with `all`."""
     if zone.namespace != PLATFORM or zone is model.reverse or "secondary" in zone.features:
         return False
-    if zone.place == PUBLIC:
+    if zone.included is None and (zone.place == PUBLIC or "was hosted" in zone.events):
         return True
     return is_named and zone.place.group is None and len(model.views_of(zone)) == 1
 
@@ -233,6 +233,7 @@ class ZoneView(View):
             if self._is_declared_by(each, change):
                 record_set["metadata"]["name"] = each["metadata"]["name"]
                 record_set["spec"]["zoneRef"] = each["spec"]["zoneRef"]  # It is immutable, and has several forms.
+                record_set["spec"]["provider"] = each["spec"]["provider"]
         return record_set
 
     def _is_declared_by(self, record_set: Object, change: Change) -> bool:
@@ -244,7 +245,7 @@ class ZoneView(View):
 
 
 def view_of(cluster: Cluster, zone: Zone) -> ZoneView:
-    place = zone.leaving or zone.place
+    place = zone.place
     return ZoneView(cluster, zone.name, zone.domain, place.provider, place.group or "", namespace=zone.namespace)
 
 

@@ -95,7 +95,7 @@ class Record:
         writer: How it is written: by `manifest`, by `key`, by a source, or not by its author at all.
         is_pinned: It is never removed, so that others can try to take its name.
         is_frozen: Its author has lost the right to change it.
-        is_abandoned: A known fault has left it with another value, so it is neither edited nor checked.
+        is_abandoned: The model cannot follow it, so it is neither edited nor checked.
         is_admitted: Off while it is evicted.
         has_pointer: Off while its author wants no PTR record for it.
         follows: The record whose answers it has, as an alias or through a wildcard.
@@ -127,28 +127,35 @@ class Record:
 
 
 @dataclass(eq=False)
+class Move:
+    """A move that has not ended. `second` is the place that must answer besides that of the zone, if one must."""
+
+    origin: Place
+    destination: Place
+    class_name: str
+    second: Place | None = None
+
+
+@dataclass(eq=False)
 class Zone:
-    """A zone as its users think of it. It stays the same when it moves to a Zone object of another name.
+    """A zone as its users think of it.
 
     Attributes:
-        key: The name of its first Zone object.
-        name: The name of its current Zone object.
-        leaving: The place of that object while a move is being finished. Clients already query the new one.
+        name: The name of its Zone object.
         is_open: Whether users edit its records now.
         is_abandoned: Whether a fault has left it in a state that the model cannot describe.
         features: What it uses, for the report on coverage.
-        events: What has happened to it, by which known faults are recognized.
+        events: What has happened to it.
         refused: Labels and types that someone has asked for without the right to them.
         shows_hidden: Whether it serves the included AAAA records at the names of its own A records.
         has_pointers: Whether the reverse zone selects it.
     """
 
-    key: str
+    name: str
     domain: str
     namespace: str
     place: Place
-    name: str = ""
-    leaving: Place | None = None
+    move: Move | None = None
     is_open: bool = False
     is_abandoned: bool = False
     features: set[str] = field(default_factory=set)
@@ -163,11 +170,17 @@ class Zone:
     is_delegated: Switch = field(default_factory=lambda: Switch(False))
     has_pointers: Switch = field(default_factory=lambda: Switch(False))
 
-    def __post_init__(self) -> None:
-        self.name = self.name or self.key
-
     def __str__(self) -> str:
-        return self.key
+        return self.name
+
+    @property
+    def places(self) -> list[Place]:
+        """The places to which resolvers can be sent."""
+        second = self.move.second if self.move is not None else None
+        return [self.place] if second is None or second == self.place else [self.place, second]
+
+    def may_be_at(self, place: Place) -> bool:
+        return place == self.place or (self.move is not None and place in (self.move.origin, self.move.destination))
 
     def abandon(self) -> None:
         self.is_abandoned = True
@@ -367,9 +380,11 @@ class Model:
                 layers.append(_layer_of(copied, zone.exists, zone.is_including, *hiding))
                 zones.append(copied.zone)
             kind = "record" if len(zones) == 1 else "included"
-            yield Probe(kind, zone.place, zone.domain, name, rdtype, tuple(layers), tuple(zones), own or copied)
+            has_record_set = own is None or own.writer not in ("foreign", "class")
+            for place in zone.places if has_record_set else [zone.place]:
+                yield Probe(kind, place, zone.domain, name, rdtype, tuple(layers), tuple(zones), own or copied)
             if included and own and not copied:
-                for place in dict.fromkeys((self.public, included.place)):
+                for place in dict.fromkeys((self.public, *included.places)):
                     yield Probe("private", place, zone.domain, name, rdtype, (), (zone, included), own)
 
     def _of_pointers(self, zone: Zone) -> Iterator[Probe]:
@@ -384,20 +399,18 @@ class Model:
                 if record.type == "A" and address.startswith(REVERSE_PREFIX):
                     layer = Layer(record.history, switches, (address, record.name))
                     name = ip_address(address).reverse_pointer
-                    yield Probe(
-                        "pointer", reverse.place, reverse.domain, name, "PTR", (layer,), (zone, reverse), record
-                    )
+                    for place in reverse.places:
+                        yield Probe("pointer", place, reverse.domain, name, "PTR", (layer,), (zone, reverse), record)
 
     def _of_delegations(self, child: Zone) -> Iterator[Probe]:
         if child.parent is None:
             return
         for parent in self.views_of(child.parent):
-            # A name server that has both zones answers from the child, so its delegation cannot be seen.
-            may_have_child = parent.place == child.place or (parent.place == self.public and "moving" in child.events)
-            if may_have_child and parent.place.group is not None:
-                continue
             layer = Layer(_ALWAYS_DELEGATED, (parent.exists, child.exists, child.is_delegated))
-            yield Probe("delegation", parent.place, parent.domain, child.domain, "NS", (layer,), (child, parent))
+            for place in parent.places:
+                # A name server that has both zones answers from the child, so its delegation cannot be seen.
+                if place.group is None or not child.may_be_at(place):
+                    yield Probe("delegation", place, parent.domain, child.domain, "NS", (layer,), (child, parent))
 
 
 _ALWAYS_DELEGATED: Final = History([Version(DELEGATED, is_acknowledged=True)])

@@ -19,7 +19,6 @@ from tests.simulation.generated.checks import Checker
 from tests.simulation.generated.dice import Dice
 from tests.simulation.generated.findings import Finding
 from tests.simulation.generated.installation import Installation, ZoneView, view_of
-from tests.simulation.generated.known import recognize
 from tests.simulation.generated.model import REVERSE_PREFIX, Probe, Record, Zone
 from tests.simulation.monitors import Monitors
 from tests.simulation.world import Process
@@ -28,8 +27,6 @@ CALM_S: Final = 30.0
 """The time after a fault by which all components have noticed that it is over."""
 CONVERGENCE_S: Final = 1200.0
 """It exceeds the longest backoff and resync period."""
-KNOWN_FAULT_S: Final = 90.0
-"""How long a run waits for answers that a known fault would explain."""
 QUIET_S: Final = 6.0
 """How long the final answers must last. It exceeds the delay before the records of a source are deleted."""
 KILLED: Final = 137
@@ -51,8 +48,7 @@ class Run:
     """One cluster and its model. `repeat_edit` is what a user does after an edit has failed.
 
     Attributes:
-        findings: The broken promises that no known fault explains.
-        known: The names of the known faults that the run has met.
+        findings: The broken promises.
         commands: The commands that have succeeded.
         attacks: The objects that attackers have written, each with the zone that it aims at.
     """
@@ -67,24 +63,21 @@ class Run:
         self.monitors = Monitors(cluster)
         self.checker = Checker(cluster, self.model, self.report)
         self.findings: list[Finding] = []
-        self.known: set[str] = set()
         self.commands: set[str] = set()
         self.transcript: list[str] = []
         self._repeat_edit = repeat_edit
         self.web_servers: dict[str, Process] = {}
         self.attacks: list[tuple[Zone, Object]] = []
         self.registered_ds: dict[Zone, list[str]] = {}
-        self.moves: dict[Zone, Zone] = {}
-        """The successor of each zone that is moving."""
         self._faults: dict[ExitStack, str] = {}
         self._disturbed_at = -CALM_S
-        self._step = 0
+        self.step_number = 0
         self._values = 0
         self._on_command_write: Callable[[Process], None] | None = None
         faults.on_write(cluster, self._on_sent)
 
     def begin_step(self, number: int, name: str) -> None:
-        self._step = number
+        self.step_number = number
         self._values = 0
         self.note(f"step {number}: {name}")
 
@@ -95,17 +88,8 @@ class Run:
         if finding.subject in self.checker.muted:
             return
         self.checker.muted.add(finding.subject)
-        fault = recognize(finding)
-        if fault is None:
-            self.note(f"VIOLATION of {finding}")
-            self.findings.append(finding)
-        else:
-            self.note(f"KNOWN FAULT {fault.name}: {finding}")
-            self.known.add(fault.name)
-            if finding.record is not None and finding.kind in ("record", "edit"):
-                finding.record.is_abandoned = True
-            if finding.promise == "name_keeps_its_tenant":  # The model cannot follow a name to a new tenant.
-                finding.zones[0].abandon()
+        self.note(f"VIOLATION of {finding}")
+        self.findings.append(finding)
 
     def abandon(self, zone: Zone, promise: str, command: str, message: str) -> None:
         """Report a fault after which the state of a zone is unknown."""
@@ -116,7 +100,7 @@ class Run:
         """Return a value that no other change has. It contains the number of the step."""
         self._values += 1
         first = IPv6Address("2001:db8::") if rdtype == "AAAA" else IPv4Address(f"{REVERSE_PREFIX}0.0")
-        address = str(first + 256 * self._step + self._values)
+        address = str(first + 256 * self.step_number + self._values)
         return f"token-{address}" if rdtype == "TXT" else address
 
     # The objects of the model
@@ -130,6 +114,10 @@ class Run:
     @property
     def open_zones(self) -> list[Zone]:
         return [each for each in self.model.zones if each.is_open]
+
+    @property
+    def moves(self) -> list[Zone]:
+        return [each for each in self.model.zones if each.move is not None]
 
     @property
     def open_records(self) -> list[Record]:
@@ -290,16 +278,13 @@ class Run:
             is_converged = not divergences
             if is_converged and was_converged:
                 break
-            is_explained = divergences and all(recognize(each) for each in divergences)
-            if self.world.now - started_at > (KNOWN_FAULT_S if is_explained else CONVERGENCE_S):
+            if self.world.now - started_at > CONVERGENCE_S:
                 self._report_unsettled(divergences)
                 break
             was_converged = is_converged
             self.world.sleep(QUIET_S if is_converged else interval_s)
             interval_s = min(2 * interval_s, 30.0)
         self.model.settle()
-        # The known gap in a parent's proofs must have closed by now.
-        self.checker.muted -= {f"zone cut of {each}" for each in self.model.zones}
         self.note("  settled")
 
     def _unacknowledged_edits(self) -> Iterator[Finding]:
@@ -338,7 +323,7 @@ class Run:
         return bool(programmed and "confirm-change" in programmed["message"])
 
     def confirm_blocked_changes(self) -> None:
-        for zone in (*self.model.zones, *self.moves.values()):
+        for zone in self.model.zones:
             if self.is_blocked(zone) and not zone.is_abandoned:
                 with suppress(KubeError):
                     self.zone_command(zone, "zone confirm", "--yes", "--timeout", "20s")

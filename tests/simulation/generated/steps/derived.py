@@ -17,14 +17,14 @@ def _is_plain(run: Run, zone: Zone) -> bool:
     """Return whether the owner can add any record to a zone now."""
     is_frozen = any(each.is_frozen and each.author == zone.namespace for each in zone.records.values())
     is_writable = zone.place.provider != "external" and "secondary" not in zone.features
-    return is_writable and not is_frozen and zone is not run.model.reverse and "move" not in zone.features
+    return is_writable and not is_frozen and zone is not run.model.reverse
 
 
 @step(1.5)
 def renumber_name_server(run: Run, dice: Dice) -> None:
     """A RecordSet replaces the addresses of a child's name server, and the glue in the parent follows."""
     servers = [each for each in run.open_records if each.writer == "class" and each.zone.parent is not None]
-    record = dice.pick("server", (each for each in servers if _is_plain(run, each.zone)))
+    record = dice.pick("server", (each for each in servers if _is_plain(run, each.zone) and each.zone.move is None))
     address = dice.pick("address", (each for each in addresses_of(PUBLIC) if {each} != record.history.latest))
     record.history.declare(frozenset({address}))
     record.zone.events.add("renumbered")

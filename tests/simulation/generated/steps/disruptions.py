@@ -16,12 +16,16 @@ from tests.simulation.site import Change, Site
 
 @step(5)
 def kill_at_write(run: Run, dice: Dice) -> None:
+    kill_component(run, dice, max_writes=12)
+    edits.edit(run, dice, edits.editable(run))
+
+
+def kill_component(run: Run, dice: Dice, *, max_writes: int) -> None:
     component = dice.pick("component", (API, GATEWAY, "leader", *MANAGERS, *NAME_SERVERS))
     if component == "leader":
         component = run.cluster.leader if run.cluster.leader in MANAGERS else API
-    writes = dice.pick("writes", range(1, 13))
+    writes = dice.pick("writes", range(1, max_writes + 1))
     run.start_fault(f"kill {component} at write {writes}", faults.kill_at_write(run.cluster, component, writes), 10.0)
-    edits.edit(run, dice, edits.editable(run))
 
 
 @step(3)
@@ -49,7 +53,7 @@ def pause_leader(run: Run, dice: Dice) -> None:
 def _update_must_succeed(run: Run, dice: Dice, reason: str) -> None:
     """Send a dynamic update for a hosted zone, in which nothing else can hold it up."""
     hosted = [each for each in edits.editable(run) if each.writer == "key" and each.zone.place.group is not None]
-    plain = [each for each in hosted if not each.zone.features & {"guard", "move"} and each.history.is_certain]
+    plain = [each for each in hosted if "guard" not in each.zone.features and each.history.is_certain]
     record = dice.pick("record", plain)
     version = record.history.propose(edits.new_answer(run, record))
     change = Change(record.author, record.label, min(version.answer), record.type)
@@ -100,7 +104,7 @@ def break_provider(run: Run, dice: Dice) -> None:
 @step(1)
 def edit_at_provider(run: Run, dice: Dice) -> None:
     """Someone changes or deletes a managed record at the provider, and dns-api restores it."""
-    records = [each for each in _at_providers(run) if each.type == "A" and each.zone not in run.moves]
+    records = [each for each in _at_providers(run) if each.type == "A"]
     record = dice.pick("record", records)
     run.settle()
     declared = record.history.latest

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import replace
 from typing import Final
 
 import yaml
@@ -17,7 +16,7 @@ from tests.simulation.generated.installation import BULK_RECORDS
 from tests.simulation.generated.model import ABSENT, Answer, Record, Zone
 from tests.simulation.generated.run import Interruption, Run, step
 from tests.simulation.paths import INTERNAL_INGRESS, PATHS, RECORD_SET, SOURCES, Path
-from tests.simulation.site import PLATFORM, TTL, Change, Site
+from tests.simulation.site import PLATFORM, TTL, Change, Site, active_class_name
 from tests.simulation.web_servers import BACKUP, BLUE, CHECK, GREEN, start_web_server
 
 SOURCE_WRITERS: Final = {each.name: each for each in SOURCES} | {"internal-ingress": INTERNAL_INGRESS}
@@ -45,8 +44,6 @@ def write(run: Run, dice: Dice, record: Record, answer: Answer) -> bool:
     """Ask for one value, or for ABSENT, without a command. Return whether the request was acknowledged."""
     version = record.history.propose(answer)
     version.is_acknowledged = send(run, dice, record, answer)
-    if record.zone.leaving is not None:
-        record.zone.events.add(f"{record} edited while finishing")
     return version.is_acknowledged
 
 
@@ -58,14 +55,10 @@ def send(run: Run, dice: Dice, record: Record, answer: Answer) -> bool:
         return True
     path = _path_of(record, dice)
     view = run.view(zone)
-    if record.writer in SOURCE_WRITERS:
-        view = replace(view, name=zone.key)  # A source keeps its name when the zone moves.
     change = Change(record.author, record.label, min(answer, default="192.0.2.0"), record.type)
     had_zone = run.stored(zone) is not None
     request = path.publish if answer else path.remove
-    site = Site.of(view)
-    site.key_name = zone.key  # Records belong to the name of their key, also after a move.
-    is_acknowledged = request(site, change)
+    is_acknowledged = request(Site.of(view), change)
     outcome = "" if is_acknowledged else " (not acknowledged)"
     run.note(f"  {record.author} sets {record} to {min(answer, default='nothing')} by {path.name}{outcome}")
     # A RecordSet for a Zone that is gone says so in its status, which counts as a refusal.
@@ -187,7 +180,7 @@ def edit_with_command(run: Run, dice: Dice) -> None:
 @step(2, "record set")
 def change_ttl(run: Run, dice: Dice) -> None:
     """Only the TTL changes. Copies and PTR records follow it, and key rollovers must allow for it."""
-    record = dice.pick("record", (each for each in _in_writable_zones(run) if "move" not in each.zone.features))
+    record = dice.pick("record", _in_writable_zones(run))
     run.settle()
     ttl_s = dice.pick("TTL", (120, 240))
     if not record.history.latest or run.command("record", "set", *target_of(record), "--ttl", str(ttl_s)).code != 0:
@@ -205,8 +198,7 @@ def change_ttl(run: Run, dice: Dice) -> None:
 @step(1.5, "record replace")
 def replace_address(run: Run, dice: Dice) -> None:
     published = [each for each in _in_writable_zones(run) if each.history.is_certain and each.history.latest]
-    # During a move, the address is also in the copy that its tenant has made.
-    record = dice.pick("record", (each for each in published if each.type != "TXT" and each.zone not in run.moves))
+    record = dice.pick("record", (each for each in published if each.type != "TXT"))
     old = min(record.history.latest)
     (new,) = new_answer(run, record)
     answer = record.history.latest - {old} | {new}
@@ -234,11 +226,10 @@ def import_record(run: Run, dice: Dice) -> None:
     own = [
         each for each in by_manifest(run) if each.author == each.zone.namespace and each.zone.place.group is not None
     ]
-    record = dice.pick("record", (each for each in own if each.zone not in run.moves))
+    record = dice.pick("record", own)
     zone = record.zone
     stored = run.stored(zone)
     assert stored is not None
-    class_ref = stored["spec"]["zoneClassRef"]
     answer = new_answer(run, record)
     file = run.cluster.folder / "import.zone"
     file.write_text(
@@ -249,7 +240,7 @@ def import_record(run: Run, dice: Dice) -> None:
         "--name",
         zone.name,
         "--zone-class",
-        f"{PLATFORM}/{class_ref['name']}",
+        f"{PLATFORM}/{active_class_name(stored)}",
         "-n",
         zone.namespace,
     ]
@@ -259,7 +250,7 @@ def import_record(run: Run, dice: Dice) -> None:
 @step(3, "zone confirm")
 def change_many_records(run: Run, dice: Dice) -> None:
     """The change guard must hold back all of the edits or deletions until they are confirmed."""
-    zone = dice.pick("zone", (each for each in run.open_zones if "guard" in each.features and each not in run.moves))
+    zone = dice.pick("zone", (each for each in run.open_zones if "guard" in each.features))
     run.settle()
     records = [zone.records[f"bulk-{number}", "A"] for number in range(BULK_RECORDS)]
     is_deletion = dice.chance("deletion", 0.4)

@@ -1,180 +1,190 @@
-"""Moving a zone, as its guide describes. Other steps happen between the start and the end of a move."""
+"""Moving a zone, by command or by manifest. Other steps happen while both places answer."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from controllers.api.group import RECORD_SETS, ZONES
-from controllers.api.update_key import UPDATE_KEYS
+from tests.simulation.cluster import Object
 from tests.simulation.generated.dice import Dice
-from tests.simulation.generated.installation import PUBLIC, can_have_pointers, zone_class
-from tests.simulation.generated.model import Place, Zone
-from tests.simulation.generated.run import Run, step
-from tests.simulation.generated.steps import edits, zones
-from tests.simulation.generated.steps.tenants import attack_zone
-from tests.simulation.site import FOREIGN, PLATFORM, Site, manifest, provider_ref
+from tests.simulation.generated.installation import INTERNAL, PUBLIC, addresses_of, zone_class
+from tests.simulation.generated.model import Move, Place, Record, Zone
+from tests.simulation.generated.run import CONVERGENCE_S, Run, step
+from tests.simulation.generated.steps import disruptions, edits, tenants, zones
+from tests.simulation.site import PLATFORM, TTL, provider_ref
 
-_DURING_A_MOVE: Final = frozenset({"moving", "moving in place", "move finishing"})
+_CREATE_ZONES: Final = ("route53", "cloudflare")
+"""The other providers adopt an existing zone, which only the namespace of their class may do."""
+_PHASES: Final = {"Prepare": "Ready", "Finish": "Finished", "Cancel": "Cancelled"}
 
 
-def _destinations(run: Run, zone: Zone) -> list[Place]:
-    places = [zone.place] if zone.place.group is not None else [PUBLIC]
+def _destinations(run: Run, zone: Zone) -> Iterator[Place]:
+    yield zone.place
     # Other providers have neither our keys nor aliases. A signed child's class names its parent's servers.
-    family = (zone, *run.model.children_of(zone))
-    needs_its_place = any("signed" in each.features for each in family) or "alias" in zone.features
-    if needs_its_place:
-        return [each for each in places if each == zone.place]
-    if zone.place == PUBLIC and "rfc2136" in run.cluster.backends:
-        places.append(Place("rfc2136"))
-    return places
-
-
-def _can_move(run: Run, zone: Zone) -> bool:
-    is_plain = (
-        zone.included is None and zone is not run.model.reverse and not zone.features & {"secondary", "converted"}
-    )
-    is_ours = zone.namespace == PLATFORM and zone.place.provider != "external"
-    return is_plain and is_ours and "move" not in zone.features and bool(_destinations(run, zone))
-
-
-@step(3.5, "zone move")
-def start_move(run: Run, dice: Dice) -> None:
-    zone = dice.pick("zone", (each for each in run.open_zones if _can_move(run, each)))
-    place = dice.pick("place", _destinations(run, zone))
-    cluster, class_name = run.cluster, f"next-{zone}"
-    if backend := cluster.backends.get(place.provider):
-        backend.prepare_zone(zone.domain)
-    run.retry(partial(cluster.apply, zone_class(cluster, zone, run.installation.dice, class_name, place)))
-    zones.set_foreign_record(run, zone)  # The command rightly refuses to leave it behind.
-    zone.features.add("move")
-    zone.events.add("moving")
-    if place == zone.place:
-        zone.events.add("moving in place")
-    if place == PUBLIC and zone.place != PUBLIC and not zone.has_pointers.target:
-        zone.has_pointers.turn(None)  # With `all`, the reverse zone selects the new Zone.
-    before = {each["metadata"]["name"] for each in cluster.list(ZONES)}
-    interruption = edits.draw_interruption(run, dice, edits.editable(run, [zone]), 2)
-    options = ("--zone-class", f"{PLATFORM}/{class_name}", "--yes")
-
-    def successors() -> list[str]:
-        return sorted({each["metadata"]["name"] for each in cluster.list(ZONES)} - before)
-
-    if not run.insist(zone, "zone move", *options, interruption=interruption, is_done=lambda: bool(successors())):
+    is_signed = any("signed" in each.features for each in (zone, *run.model.children_of(zone)))
+    if is_signed or zone.features & {"alias", "wildcard"} or _shares_primary(run, zone, zone.place):
         return
-    (name,) = successors()
-    run.moves[zone] = Zone(name, zone.domain, zone.namespace, place)
-    if "tenants" in zone.features and dice.chance("attack", 0.3):
-        attack_zone(run, dice, zone)
-    _copy_tenants_records(run, zone)
+    hosted = PUBLIC if zone.included is None else INTERNAL
+    for place in (hosted, *map(Place, run.cluster.backends)):
+        if place != zone.place and (place == hosted or _can_use_provider(run, zone, place)):
+            yield place
 
 
-def _copy_tenants_records(run: Run, zone: Zone) -> None:
-    """Tenants add a copy of each RecordSet that they wrote, with the new `zoneRef` and `provider`."""
-    successor = run.moves[zone]
-    wanted = {(each.author, each.label, each.type) for each in zone.records.values() if each.writer == "manifest"}
-    for each in run.cluster.list(RECORD_SETS):
-        metadata, spec = each["metadata"], each["spec"]
-        is_wanted = (
-            metadata["namespace"],
-            spec["name"],
-            spec["type"],
-        ) in wanted and "deletionTimestamp" not in metadata
-        if is_wanted and spec["zoneRef"]["name"] == zone.name and metadata["namespace"] != zone.namespace:
-            zone_ref = {"namespace": successor.namespace, "name": successor.name}
-            copy = spec | {"zoneRef": zone_ref, "provider": provider_ref(successor.place.provider)}
-            name = f"{metadata['name']}-copy"
-            run.retry(partial(run.cluster.apply, manifest("RecordSet", metadata["namespace"], name, copy)))
+def _can_use_provider(run: Run, zone: Zone, place: Place) -> bool:
+    provider = place.provider
+    # Each backend has one zone for a domain.
+    is_taken = any(provider in each.features for each in run.model.views_of(zone) if each is not zone)
+    if is_taken or f"records kept at {place}" in zone.events or _shares_primary(run, zone, place):
+        return False
+    if provider == "external":  # Its operator enters only simple records.
+        return provider in zone.features
+    if zone is run.model.reverse:
+        return provider == "rfc2136"
+    return zone.namespace == PLATFORM or provider in _CREATE_ZONES
 
 
-@step(9, "zone move")
+def _shares_primary(run: Run, zone: Zone, place: Place) -> bool:
+    """Return whether a server would answer from a child that has left it, until its operator removes the zone."""
+    parents = run.model.views_of(zone.parent) if zone.parent is not None else []
+    relatives = (*parents, *run.model.children_of(zone.included or zone))
+    return place.provider == "rfc2136" and any("rfc2136" in each.features for each in relatives)
+
+
+def _can_move(zone: Zone) -> bool:
+    is_frozen = zone.namespace != PLATFORM and zone.parent is not None and "revoked" in zone.parent.events
+    return zone.move is None and not is_frozen and not zone.features & {"secondary", "converted"}
+
+
+@step(7, "zone move")
+def start_move(run: Run, dice: Dice) -> None:
+    # Many zones can only change their class, which has few steps.
+    movable = {each: len(list(_destinations(run, each))) ** 2 for each in run.open_zones if _can_move(each)}
+    zone = dice.pick_weighted("zone", movable)
+    place = dice.pick_weighted("place", {each: 1 if each == zone.place else 4 for each in _destinations(run, zone)})
+    run.note(f"  move {zone} from {zone.place} to {place}")
+    finished = [each for each in _entries(run, zone) if each.get("step") == "Finish"]
+    move = Move(zone.place, place, f"{zone}-{run.step_number}")
+    _prepare_destination(run, zone, move)
+    zone.move = move
+    zone.features.add("move")
+    entry = {"zoneClassRef": {"namespace": PLATFORM, "name": move.class_name}, "provider": provider_ref(place.provider)}
+    if _request(run, dice, zone, [*finished, entry | {"step": "Prepare"}]):
+        move.second = place
+        zone.features.add(place.provider)
+        run.checker.check_everything()
+
+
+def _prepare_destination(run: Run, zone: Zone, move: Move) -> None:
+    cluster, place = run.cluster, move.destination
+    manifest = zone_class(cluster, replace(zone, place=place), run.installation.dice, move.class_name, place)
+    if place != zone.place:
+        zones.set_foreign_record(run, zone)  # It would rightly keep the provider from deleting the zone.
+        edits.allow_unchecked_addresses(zone)
+        if place.group is None:
+            cluster.backends[place.provider].prepare_zone(zone.domain)
+    elif "signed" in zone.features:  # Earlier steps may have changed the policy.
+        manifest["spec"]["parameters"]["dnssec"] = zones.stored_class(run, zone)["spec"]["parameters"]["dnssec"]
+    run.retry(partial(cluster.apply, manifest))
+
+
+@step(12, "zone move")
 def end_move(run: Run, dice: Dice) -> None:
     end(run, dice, dice.pick("zone", (each for each in run.moves if each.is_open)))
 
 
 def end(run: Run, dice: Dice, zone: Zone) -> None:
-    """Finish a move, or cancel it. The command may refuse to finish, but then it must be able to cancel."""
-    run.settle()
-    if dice.chance("finish", 0.85) and _finish(run, dice, zone):
+    """Finish a move, or cancel it."""
+    move = zone.move
+    assert move is not None
+    finishes = dice.chance("finish", 0.8)
+    given_up = move.origin if finishes else move.destination
+    *earlier, entry = _entries(run, zone)
+    entry["step"] = "Finish" if finishes else "Cancel"
+    if move.origin != move.destination and given_up.provider != "external":
+        # These fakes have the same NS records, so the product rightly suspects that they are one server.
+        look_alike = {move.origin.provider, move.destination.provider} <= {"rfc2136", "webhook", "external"}
+        if dice.chance("delete records", 0.8) and not look_alike:
+            entry["deleteRecords"] = True
+        else:
+            zone.events.add(f"records kept at {given_up}")
+    move.second = None
+    if finishes:
+        _expect_switch(run, zone, move)
+    if not _request(run, dice, zone, [*earlier, entry]):
         return
-    successor = run.moves[zone]
-    interruption = edits.draw_interruption(run, dice.about("cancel"), edits.editable(run, [zone]), 6)
-    options = ["--cancel", "--force", "--yes"]
-    if successor.place != zone.place:
-        options.append("--delete-records")
-    if run.insist(zone, "zone move", *options, interruption=interruption, is_done=lambda: not run.stored(successor)):
-        del run.moves[zone]
-        if zone.has_pointers.target is None:
-            zone.has_pointers.turn(False)
-        run.settle()
-        zone.events -= _DURING_A_MOVE
-
-
-def _finish(run: Run, dice: Dice, zone: Zone) -> bool:
-    """Return False if the command has refused before it changed anything."""
-    successor, old = run.moves[zone], replace(zone)
-    options = ["--finish", "--yes", "--timeout", "5m"]
-    if run.zone_command(old, "zone move", *options, "--dry-run").code != 0:
-        # With other tenants' records, `--force` is documented to take them over.
-        has_guests = any(each.author != zone.namespace for each in zone.records.values())
-        options.append("--force")
-        if has_guests:
-            return False
-    _expect_new_place(run, zone, successor.place)
-    interruption = edits.draw_interruption(run, dice, edits.editable(run, [zone]), 20)
-    result = run.zone_command(old, "zone move", *options, interruption=interruption)
-    if result.code != 0:
-        run.calm_down()
-        run.confirm_blocked_changes()
-        result = run.zone_command(old if run.stored(old) else successor, "zone move", *options)
-    del run.moves[zone]
-    zone.name = successor.name
-    zone.leaving = None
-    zone.events.add("moved")
-    if result.code != 0 and "is not being moved" not in result.stderr:
-        run.abandon(zone, "command_can_be_repeated", "zone move", " ".join(result.stderr.split())[-700:])
-        return True
-    run.monitors.watch(Site.of(run.view(zone)))
-    _clean_up(run, dice, zone, old)
+    if finishes and zone.place == PUBLIC:
+        server = zone.add(Record(zone, f"ns-{move.class_name}", zone.namespace, "class"))
+        server.history.declare(frozenset(addresses_of(PUBLIC)))
     run.settle()
-    zone.events -= _DURING_A_MOVE
-    return True
+    zone.move = None
+    run.checker.forget_place(zone, given_up)
 
 
-def _expect_new_place(run: Run, zone: Zone, place: Place) -> None:
-    """The registrar now has the new name servers, so clients get their answers."""
-    zone.events.add("move finishing")
+def _expect_switch(run: Run, zone: Zone, move: Move) -> None:
+    """The registrar has the new name servers. An automatic delegation to the old ones stays in caches for its TTL."""
     for key, record in list(zone.records.items()):
-        if record.writer in ("class", "foreign"):  # They have no RecordSet, and stay behind.
+        is_left_behind = record.writer == "foreign" and move.origin != move.destination
+        if record.writer == "class" or is_left_behind:
             del zone.records[key]
             zone.refused.discard(key)
-    edits.allow_unchecked_addresses(zone)
-    if place != zone.place:
-        zone.has_pointers.turn(None)
-        zone.features.add(place.provider)
-    zone.leaving = zone.place
-    zone.place = place
+    if zone.is_delegated.target and not zone.is_delegated.is_changing:
+        move.second = move.origin
+        run.cluster.user.loop.call_later(TTL, setattr, move, "second", None)
+    zone.place = move.destination
+    if PUBLIC in (move.origin, move.destination):
+        zone.events.add("was hosted")
+    if zone.place == PUBLIC and not zone.has_pointers.target:
+        zones.expect_pointers(run, zone)
 
 
-def _clean_up(run: Run, dice: Dice, zone: Zone, old: Zone) -> None:
-    """Tenants remove their old manifests, keys make room for new ones, and the forward zone is selected again."""
-    for each in run.cluster.list(UPDATE_KEYS):
-        if each["spec"]["zoneRef"]["name"] == old.name:
-            run.retry(partial(run.cluster.delete, each))
-    for each in run.cluster.list(RECORD_SETS):
-        spec = each["spec"]
-        is_attack = (spec["name"], spec["type"]) in zone.refused or spec["name"] == FOREIGN
-        if spec["zoneRef"]["name"] == old.name and each["metadata"]["namespace"] != zone.namespace and not is_attack:
-            run.retry(partial(run.cluster.delete, each))
-    reverse = run.model.reverse
-    if reverse is None or not reverse.is_open:
-        return
-    is_named = "named" in reverse.features
-    candidates = [each for each in run.model.zones if can_have_pointers(run.model, each, is_named=is_named)]
-    selected = candidates
-    if is_named:
-        # A zone that is still moving has two Zones, and so cannot be named.
-        resting = [each for each in candidates if each.is_open and each not in run.moves]
-        selected = [each for each in resting if each.has_pointers.target is not False]
-    zones.apply_reverse_selection(run, dice.about("reverse"), selected)
+def _entries(run: Run, zone: Zone) -> list[Object]:
+    return list((run.stored(zone) or {})["spec"].get("moves", ()))
+
+
+def _request(run: Run, dice: Dice, zone: Zone, entries: list[Object]) -> bool:
+    """Ask for the last of the `entries` amid faults, edits and attacks. Return whether it has been carried out."""
+    if dice.chance("kill", 0.4):
+        disruptions.kill_component(run, dice, max_writes=40)
+    records = edits.editable(run, run.model.views_of(zone))
+    if dice.chance("command", 0.5):
+        interruption = edits.draw_interruption(run, dice, records, 2)
+        if not run.insist(zone, "zone move", *_options(entries[-1]), interruption=interruption):
+            return False
+    else:
+        run.note(f"  set the last move of {zone} to {entries[-1]}")
+        run.retry(partial(run.cluster.patch, run.view(zone).zone(), {"spec": {"moves": entries}}))
+    for number in range(2 if records else 0):
+        run.world.sleep(dice.about(number).pick("pause", (0.0, 0.02, 0.1, 1.0)))
+        edits.edit(run, dice.about(number), records)
+    if "tenants" in zone.features and dice.chance("attack", 0.5):
+        tenants.attack_zone(run, dice, zone)
+    return _wait_for_phase(run, zone, _PHASES[entries[-1]["step"]])
+
+
+def _options(entry: Object) -> list[str]:
+    options = ["--yes", "--timeout", "15m"]
+    if entry["step"] == "Prepare":
+        return [*options, "--zone-class", f"{PLATFORM}/{entry['zoneClassRef']['name']}"]
+    if entry.get("deleteRecords"):
+        options.append("--delete-records")
+    return [*options, f"--{entry['step'].lower()}"]
+
+
+def _wait_for_phase(run: Run, zone: Zone, phase: str) -> bool:
+    def status() -> Object:
+        stored = run.stored(zone) or {}
+        is_current = stored["status"].get("observedGeneration") == stored["metadata"]["generation"]
+        return dict(stored["status"].get("move", {})) if is_current else {}
+
+    run.world.sleep(2.0)
+    run.calm_down()
+    deadline = run.world.now + CONVERGENCE_S
+    while status().get("phase") != phase:
+        if run.world.now > deadline:
+            run.abandon(zone, "everything_converges", "move", f"the phase is not {phase}: {status()}")
+            return False
+        run.confirm_blocked_changes()
+        run.world.sleep(2.0)
+    return True

@@ -20,7 +20,7 @@ HISTORY_DELAY_S: Final = 6.0
 
 def _own_record(run: Run, dice: Dice) -> Record:
     records = [each for each in edits.by_manifest(run) if each.author == each.zone.namespace]
-    resting = [each for each in records if each.zone not in run.moves and "revoked" not in each.zone.events]
+    resting = [each for each in records if "revoked" not in each.zone.events]
     return dice.pick("record", (each for each in resting if each.zone.place.provider != "external"))
 
 
@@ -46,7 +46,6 @@ def roll_back(run: Run, dice: Dice) -> None:
     run.world.sleep(2.0)
     record.history.declare(_make_a_mistake(run, dice, record))
     interruption = edits.draw_interruption(run, dice, _elsewhere(run, record), 2)
-    record.zone.events.add(f"{record} rolled back")
     if run.insist(record.zone, "zone rollback", "--to", checkpoint, "--yes", interruption=interruption):
         run.expect_done("zone rollback", [each for each in run.probes_of(record.zone, record) if each.kind == "record"])
 

@@ -108,12 +108,14 @@ def _unsigned_zones(run: Run) -> list[Zone]:
     unsigned = [each for each in run.open_zones if can_be_signed(each) and "signed" not in each.features]
     # A signed parent denies a child that it does not delegate.
     delegating = [each for each in unsigned if _has_all_delegations(run, each)]
-    return [each for each in delegating if _is_at_rest(run, each) and "move" not in each.features]
+    # The class names the servers that the parent had at first.
+    with_known_parent = [each for each in delegating if each.parent is None or "move" not in each.parent.features]
+    return [each for each in with_known_parent if _is_at_rest(run, each)]
 
 
 def _has_all_delegations(run: Run, zone: Zone) -> bool:
     children = [each for each in (zone, *run.model.children_of(zone)) if each.parent is not None and each.exists.target]
-    return all(each.is_delegated.target and "move" not in (each.parent or each).features for each in children)
+    return all(each.is_delegated.target for each in children)
 
 
 @step(2.5, "dnssec enable", "dnssec generate")

@@ -46,8 +46,8 @@ def _refused_value(run: Run, author: str, rdtype: str) -> str:
 
 
 def _foreign_records(run: Run, zone: Zone) -> list[Record]:
-    # Only the provider refuses a RecordSet for such a name, so a view or a new Zone rightly gets a copy of it.
-    if "view" in zone.features or zone in run.moves:
+    # Only the provider refuses a RecordSet for such a name, so a view rightly gets a copy of it.
+    if "view" in zone.features:
         return []
     return [each for each in zone.records.values() if each.writer == "foreign" and each.history.latest]
 
@@ -64,8 +64,7 @@ def attack_zone(run: Run, dice: Dice, zone: Zone) -> None:
     author, label, rdtype = dice.pick("attack", attacks)
     change = Change(author, label, _refused_value(run, author, rdtype), rdtype)
     zone.refused.add((label, rdtype))
-    zone.events.add("attacked")
-    view = run.view(run.moves[zone] if zone in run.moves and dice.chance("successor", 0.7) else zone)
+    view = run.view(zone)
     path = dice.pick_weighted("path", {"recordset": 4, "ingress": 1, "update": 1})
     run.note(f"  attack {view.name} with {change} by {path}")
     if path != "recordset" and rdtype in ("A", "AAAA") and "." not in label and zone.included is None:
@@ -148,7 +147,7 @@ def attack_with_zone(run: Run, dice: Dice) -> None:
 @step(2)
 def use_revoked_key(run: Run, dice: Dice) -> None:
     """A key stops working as soon as its secret is replaced or its scope no longer has the name."""
-    dynamic = [each for each in edits.editable(run) if each.writer == "key" and "move" not in each.zone.features]
+    dynamic = [each for each in edits.editable(run) if each.writer == "key"]
     record = dice.pick("record", dynamic)
     run.calm_down()
     edits.write(run, dice, record, edits.new_answer(run, record))
@@ -168,9 +167,9 @@ def use_revoked_key(run: Run, dice: Dice) -> None:
 @step(1)
 def attack_foreign_zone(run: Run, dice: Dice) -> None:
     """Try to adopt a zone that exists at the provider, with a class that allows adoption only to its own namespace."""
-    is_first = all(each.key != "taken" for each in run.model.zones)
+    is_first = all(each.name != "taken" for each in run.model.zones)
     remote = [each for each in run.open_zones if each.place.group is None and each.place.provider != "external"]
-    zone = dice.pick("class", (each for each in remote if is_first and each.name == each.key))
+    zone = dice.pick("class", (each for each in remote if is_first and "move" not in each.features))
     run.calm_down()
     taken = Zone("taken", "taken.test", OUTSIDER, Place(zone.place.provider))
     taken.add(Record(taken, FOREIGN, OUTSIDER, "foreign")).history.declare(frozenset({FOREIGN_ADDRESS}))
@@ -183,7 +182,7 @@ def attack_foreign_zone(run: Run, dice: Dice) -> None:
 def evict(run: Run, dice: Dice) -> None:
     """Evict a record, let its tenant try again, and sometimes lift the eviction."""
     records = [each for each in edits.editable(run) if each.author != each.zone.namespace and not each.is_pinned]
-    record = dice.pick("record", (each for each in records if each.zone not in run.moves))
+    record = dice.pick("record", records)
     zone = record.zone
     options = (record.author, "--name", record.label, "--yes")
     record.is_admitted.turn(False)
@@ -202,7 +201,8 @@ def evict(run: Run, dice: Dice) -> None:
 def revoke_grant(run: Run, dice: Dice) -> None:
     """The shop's records and its child zone stay as they are."""
     shared = [each for each in run.open_zones if "tenants" in each.features and "revoked" not in each.events]
-    zone = dice.pick("zone", (each for each in shared if each not in run.moves))
+    # A child that loses its consent rightly cannot finish its move.
+    zone = dice.pick("zone", (each for each in shared if not any(child.move for child in run.model.children_of(each))))
     run.settle()
     changes = {"spec": {"allowedRecordSets": grants(RIVAL, CAPPED)}}
     run.retry(partial(run.cluster.patch, run.view(zone).zone(), changes))

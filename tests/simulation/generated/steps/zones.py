@@ -10,13 +10,20 @@ from controllers.api.undeletion import FORMER_HOLDERS
 from tests.simulation.cluster import Object
 from tests.simulation.generated.checks import REGISTRY
 from tests.simulation.generated.dice import Dice
-from tests.simulation.generated.installation import PUBLIC, addresses_of, can_have_pointers, zone_class, zone_manifest
+from tests.simulation.generated.installation import (
+    INTERNAL,
+    PUBLIC,
+    addresses_of,
+    can_have_pointers,
+    zone_class,
+    zone_manifest,
+)
 from tests.simulation.generated.model import ABSENT, Record, Zone
 from tests.simulation.generated.run import Run, step
 from tests.simulation.generated.steps import edits
 from tests.simulation.generated.steps.tenants import attack_zone, withdraw_attacks
 from tests.simulation.paths import SecondaryPath
-from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, PLATFORM, TTL, Site
+from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, PLATFORM, TTL, Site, active_class_name
 
 # Creation
 
@@ -37,10 +44,10 @@ def prepare(run: Run, zone: Zone) -> None:
     zone.exists.turn(True)
     zone.is_delegated.turn(zone.parent is not None)
     zone.is_including.turn(zone.included is not None)
-    _expect_pointers(run, zone)
+    expect_pointers(run, zone)
 
 
-def _expect_pointers(run: Run, zone: Zone) -> None:
+def expect_pointers(run: Run, zone: Zone) -> None:
     """A reverse zone that selects all forward zones also takes new ones."""
     reverse = run.model.reverse
     if reverse is not None and "named" not in reverse.features and reverse.exists.target:
@@ -212,7 +219,7 @@ def _has_tenants_child(run: Run, zone: Zone) -> bool:
 def switch_address_filter(run: Run, dice: Dice) -> None:
     """Keep the address of one source out of a zone, or let it in again."""
     records = [each for each in edits.editable(run) if each.writer in edits.SOURCE_WRITERS]
-    record = dice.pick("record", (each for each in records if each.zone not in run.moves))
+    record = dice.pick("record", records)
     run.settle()
     for address in record.history.latest:
         record.is_admitted.turn(False)
@@ -237,7 +244,7 @@ def switch_delegation(run: Run, dice: Dice) -> None:
 
 @step(1.5, "zone set")
 def select_forward_zones(run: Run, dice: Dice) -> None:
-    reverse = dice.pick("zone", (each for each in run.open_zones if each is run.model.reverse and not run.moves))
+    reverse = dice.pick("zone", (each for each in run.open_zones if each is run.model.reverse))
     reverse.features.discard("named")
     if dice.chance("named", 0.6):
         reverse.features.add("named")
@@ -271,7 +278,7 @@ def apply_reverse_selection(run: Run, dice: Dice, selected: list[Zone]) -> None:
 def stored_class(run: Run, zone: Zone) -> Object:
     stored = run.stored(zone)
     assert stored is not None
-    found = run.cluster.find(ZONE_CLASSES, namespace=PLATFORM, name=stored["spec"]["zoneClassRef"]["name"])
+    found = run.cluster.find(ZONE_CLASSES, namespace=PLATFORM, name=active_class_name(stored))
     assert found is not None
     return found | {"metadata": {"namespace": PLATFORM, "name": found["metadata"]["name"]}}
 
@@ -279,7 +286,7 @@ def stored_class(run: Run, zone: Zone) -> Object:
 @step(1)
 def create_class_again_in_public(run: Run, dice: Dice) -> None:
     """An internal view must stay where it is when its class loses its server group."""
-    view = dice.pick("view", (each for each in run.open_zones if each.included is not None and each not in run.moves))
+    view = dice.pick("view", (each for each in run.open_zones if each.place == INTERNAL and each.move is None))
     run.calm_down()
     original = stored_class(run, view)
     original.pop("status", None)
@@ -321,7 +328,7 @@ def convert_secondary(run: Run, dice: Dice) -> None:
     zone.is_open = False
     zone.features.discard("secondary")
     zone.features.add("converted")
-    _expect_pointers(run, zone)
+    expect_pointers(run, zone)
 
     def is_primary() -> bool:
         return "secondary" not in (run.stored(zone) or {})["spec"]
