@@ -13,6 +13,9 @@ import dns.rcode
 import dns.rdata
 from dns.rdatatype import RdataType
 
+from controllers.api.group import ZONES
+from kube.leader_election import LEASES
+from standalone.store.record import Event
 from tests.conformance.drivers import Record as ProviderRecord
 from tests.simulation import faults
 from tests.simulation.cluster import NAME_SERVERS, Cluster
@@ -116,7 +119,8 @@ class Checker:
 
     # When to check
 
-    def _on_write(self, _event: object) -> None:
+    def _on_write(self, event: Event | None) -> None:
+        checked_before = dict(self._checked)
         for server, group in NAME_SERVERS.items():
             process = self._cluster.processes[server]
             if server not in self._cluster.ready_servers(group):
@@ -126,7 +130,10 @@ class Checker:
                 self._current.pop(server, None)
                 self._check_name_server(server, None)
         self._check_providers()
-        self._validate()
+        # Other writes change no answer by themselves. The registrar follows Zones, and Leases show that time passes.
+        is_relevant = event is None or event.record.key.plural in (ZONES.plural, LEASES.plural)
+        if is_relevant or self._checked != checked_before:
+            self._validate()
 
     def _on_zone_change(self, server: str, domain: str) -> None:
         self._current.pop(server, None)
@@ -165,6 +172,7 @@ class Checker:
                 self._check(provider, provider, probe)
         if changed:
             self._check_referrals()
+            self._validate()
 
     def _read_providers(self) -> list[str]:
         """Read the zones of the providers that may have changed, and return their names."""

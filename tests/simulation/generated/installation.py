@@ -91,7 +91,9 @@ class _Drawing:
         if dice.chance("reverse", 0.6):
             self._add_reverse()
         sources = frozenset({"service", "ingress", *self._sources}) - {"endpointrecordset"}
-        features = Features(sorted(self._providers), sources, gateway=True, second_gateway=True)
+        # A gateway on standby polls its Lease often, and only the records of keys can show that it takes over.
+        has_keys = any("keys" in each.features for each in self._model.zones)
+        features = Features(sorted(self._providers), sources, gateway=True, second_gateway=has_keys)
         return Installation(features, self._model, tuple(self._later), dice)
 
     def _writable_places(self) -> list[Place]:

@@ -5,7 +5,9 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from controllers.api.group import SECRETS
+from controllers.api.group import SECRETS, ZONES
+from kube.leader_election import LEASES
+from standalone.store.record import Event
 from tests.simulation.cluster import Object
 from tests.simulation.generated.checks import REGISTRY
 from tests.simulation.generated.dice import Dice
@@ -25,8 +27,10 @@ def status_of(run: Run, zone: Zone) -> Object:
     return dict(stored.get("status", {}).get("provider", {}).get("data", {}).get("dnssec", {}))
 
 
-def follow_ds_records(run: Run, _event: object) -> None:
+def follow_ds_records(run: Run, event: Event) -> None:
     """Act as the registrar, which enters the DS records that the status of a top-level Zone asks for."""
+    if event.record.key.plural not in (ZONES.plural, LEASES.plural):  # The renewals of a Lease serve as its clock.
+        return
     for zone in run.model.zones:
         if zone.parent is not None or not can_be_signed(zone):
             continue
