@@ -2,18 +2,37 @@
 
 from __future__ import annotations
 
+from contextlib import ExitStack
 from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
 import pytest
 
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.zone_history import ZONE_HISTORIES
+from kube.client import Client
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from server.credential import digest_entry
+from standalone.tokens import SHARED_ZONES_EXTRA, Binding, Role, Token
+from standalone.up.prune import Pruner
 from tests.product.harness import condition, is_programmed
-from tests.simulation.cluster import INTERNAL_GROUP
+from tests.simulation import faults
+from tests.simulation.cluster import INTERNAL_GROUP, Features, run_cluster
 from tests.simulation.paths import PATHS
-from tests.simulation.site import ANCHOR, HOSTED, PLATFORM, SHOP, Site, View, manifest, only, wait_until_programmed
+from tests.simulation.site import (
+    ANCHOR,
+    HOSTED,
+    PLATFORM,
+    SHOP,
+    Site,
+    View,
+    create_namespaces,
+    manifest,
+    only,
+    wait_until_programmed,
+)
 from tests.simulation.test_moves import MovingZone, publish, run_site
 
 BALANCER: Final = "my-lb-123.eu-central-1.elb.amazonaws.com"
@@ -21,7 +40,7 @@ pytestmark = pytest.mark.slow
 
 
 def add_endpoint(site: Site, labels: str, **options: object) -> None:
-    hostnames = [f"{each}.{site.domain}" for each in labels]
+    hostnames = [f"{each}.{site.domain}".removeprefix("@.") for each in labels]
     overrides = [{"hostname": each, "options": options} for each in hostnames]
     spec = {"hostnames": hostnames, "targets": [{"type": "Hostname", "value": BALANCER}], "overrides": overrides}
     site.cluster.apply(manifest("EndpointRecordSet", PLATFORM, "web", spec, "endpoint.dns.appthrust.io/v1alpha1"))
@@ -144,3 +163,70 @@ def test_a_move_adds_no_revision_and_suspends_the_verification_of_withdrawals() 
         zone.start(site.public)
         cluster.world.sleep(5.0)
         assert not is_verified()
+
+
+def test_a_token_finds_its_zone_and_class_after_a_move() -> None:
+    with run_site("rfc2136") as (site, zone):
+        cluster = site.cluster
+        zone.start(zone.destination(HOSTED), step="Finish")
+        zone.wait_for("Finished")
+
+        def client_of(namespace: str) -> Client:
+            text, binding = f"dns-api.{namespace}.secret", Binding(Role.EDIT, namespace, ObjectKey.parse(zone.manifest))
+            cluster.apply(Token(namespace, binding, digest_entry(text)).to_secret())
+            return cluster.client.for_user(token=text)
+
+        async def read(owner: Client, tenant: Client) -> None:
+            async with owner, tenant:
+                await owner.get(ZONE_CLASSES, namespace=PLATFORM, name="next")
+                await owner.get(HOSTED_ZONES, namespace=PLATFORM, name="example.place-1")
+                ref = ResourceRef(
+                    "authentication.k8s.io", "v1", "selfsubjectreviews", "SelfSubjectReview", namespaced=False
+                )
+                review = await tenant.create(ref, {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": {}})
+                (shared,) = review["status"]["userInfo"]["extra"][SHARED_ZONES_EXTRA]
+                assert HOSTED in shared
+
+        cluster.user.run(read(client_of(PLATFORM), client_of(SHOP)))
+
+
+def test_only_the_classes_that_a_zone_has_left_are_pruned(tmp_path: Path) -> None:
+    with run_site(HOSTED, "rfc2136") as (site, zone):
+        cluster = site.cluster
+        zone.start(zone.destination("rfc2136"))
+        pruner = Pruner(cluster.client, tmp_path / "inventory", enabled=True)
+        for each in cluster.list(ZONE_CLASSES):
+            pruner.record(ZONE_CLASSES, ObjectMeta.parse(each), tmp_path / "gone.yaml")
+
+        for step, phase, kept in [("Prepare", "Ready", {"example", "next"}), ("Finish", "Finished", {"next"})]:
+            zone.edit(step=step)
+            zone.wait_for(phase)
+            cluster.user.run(pruner.prune([tmp_path], (), ""))
+            assert {each["metadata"]["name"] for each in cluster.list(ZONE_CLASSES)} == kept
+
+
+def test_an_update_is_not_acknowledged_while_only_one_place_serves_it() -> None:
+    with run_cluster(Features(["rfc2136"], gateway=True)) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "example", "rfc2136")
+        site.create()
+        zone, path = MovingZone(site.public, site.public_zone()), PATHS["update"]
+        away = zone.destination(HOSTED)
+        zone.start(away)
+        zone.wait_for("Ready")
+        change = site.change(SHOP, "www")
+        for request, expected in [(path.publish, only(change.value)), (path.remove, only())]:
+            with ExitStack() as delay:
+                delay.enter_context(faults.delayed_watch(cluster, "ns-0", "hostedzones"))
+                cluster.user.loop.call_later(2.0, delay.close)
+                assert request(site, change)
+                assert away.answers("www") == expected
+
+
+def test_an_alias_at_the_apex_moves_to_route53_in_its_terms() -> None:
+    with run_site(HOSTED, "route53") as (site, zone):
+        add_endpoint(site, "@")
+        site.cluster.world.sleep(5.0)
+        zone.start(zone.destination("route53"), step="Finish")
+        zone.wait_for("Finished")
+        assert generated_forms(site) == {("A", None), ("AAAA", None)}

@@ -41,7 +41,7 @@ def _can_use_provider(run: Run, zone: Zone, place: Place) -> bool:
     if provider == "external":  # Its operator enters only simple records.
         return provider in zone.features
     if zone is run.model.reverse:
-        return provider == "rfc2136"
+        return provider in ("rfc2136", "route53")
     return zone.namespace == PLATFORM or provider in _CREATE_ZONES
 
 
@@ -57,7 +57,7 @@ def _can_move(zone: Zone) -> bool:
     return zone.move is None and not is_frozen and not zone.features & {"secondary", "converted"}
 
 
-@step(7, "zone move")
+@step(9, "zone move")
 def start_move(run: Run, dice: Dice) -> None:
     # Many zones can only change their class, which has few steps.
     movable = {each: len(list(_destinations(run, each))) ** 2 for each in run.open_zones if _can_move(each)}
