@@ -149,11 +149,10 @@ def test_a_move_adds_no_revision_and_suspends_the_verification_of_withdrawals() 
             cluster.world.sleep(10.0)
             return int(cluster.list(ZONE_HISTORIES)[0]["spec"]["revision"])
 
-        before = revision()
-        zone.start(zone.destination(HOSTED), step="Finish")
+        before, away = revision(), zone.destination(HOSTED)
+        cluster.patch(away.zone_class(), {"spec": {"parameters": {"unknownTTL": 10}}})
+        zone.start(away, step="Finish")
         zone.wait_for("Finished")
-        cluster.world.sleep(10.0)
-        cluster.world.suspend(3600.0)  # The new place assumes this TTL for an address that it never had.
         cluster.world.poll_until(is_verified, lambda: str(cluster.list(RECORD_WITHDRAWALS)))
         assert revision() == before
         publish(site, SHOP, "shop")
@@ -230,3 +229,14 @@ def test_an_alias_at_the_apex_moves_to_route53_in_its_terms() -> None:
         zone.start(zone.destination("route53"), step="Finish")
         zone.wait_for("Finished")
         assert generated_forms(site) == {("A", None), ("AAAA", None)}
+
+
+def test_a_child_does_not_move_to_the_webhook_of_its_parent() -> None:
+    with run_site("webhook") as (site, _):
+        view = View(site.cluster, "lab", f"lab.{site.domain}")
+        child = MovingZone(view, view.zone(delegation={}))
+        site.cluster.apply(view.zone_class(), child.manifest)
+        wait_until_programmed(site.cluster, child.manifest)
+        child.start(child.destination("webhook"))
+        child.wait_for("Refused")
+        assert "cannot tell a delegation" in child.status["problems"][0]

@@ -7,9 +7,11 @@ from dataclasses import replace
 from typing import Final
 
 from controllers.api.condition import ConditionResult
+from controllers.api.group import GROUP
 from controllers.api.move import Move
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone, ZoneStatus
+from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit, find_missing_part
 from controllers.core.declaration.name_servers import name_server_names
 from controllers.core.delegation.family import Lookups
@@ -24,7 +26,7 @@ from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts
 from controllers.core.zoneunit.parts import MergedZoneUnit
 from zonemodel.field import Field
 from zonemodel.hosted_zone import GROUP as HOSTED
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn
+from zonemodel.name import Fqdn, OwnerName, ancestors, owner_fqdn
 
 _LONGEST_SUFFIX: Final = ".place-100.part-9999"
 
@@ -99,6 +101,7 @@ def find_content_obstacles(
         yield from find_occupants(destination, lookups.units_at(current.units[0].spec.zone.domain_name))
         yield from find_view_changes(current, destination, lookups, zones)
         yield from find_missing_cuts(current, destination, lookups, zones)
+        yield from find_relatives_at_webhook(destination, lookups, zones)
         yield from find_conflicts(active)
 
 
@@ -141,6 +144,34 @@ def find_occupants(destination: ZoneInputs, same_domain: Iterable[ZoneUnit]) -> 
         is_same_group = unit.spec.provider.name == HOSTED and other.group == group_of_class(zone_class)
         if unit.spec.part == 0 and is_same_group and other.ref.key != destination.key:
             yield f"Zone {other.ref.key} already serves the domain in that server group. Choose another group."
+
+
+def find_relatives_at_webhook(destination: ZoneInputs, lookups: Lookups, zones: Iterable[Zone]) -> Iterator[str]:
+    """Yield the parents and children that the destination's webhook also has.
+
+    The protocol has no zones, so the delegation to a child's other place would be taken for the child's own NS records.
+    """
+    zone, endpoint = destination.zone, _webhook_of(destination.zone_class)
+    if zone is None or endpoint is None:
+        return
+    domain = zone.spec.domain_name
+    for other in zones:
+        is_related = other.spec.domain_name in ancestors(domain) or domain in ancestors(other.spec.domain_name)
+        if (
+            is_related
+            and lookups.units_of(other.key)
+            and _webhook_of(lookups.zone_class(class_key_of(other))) == endpoint
+        ):
+            yield (
+                f"Webhook endpoint {endpoint} also has {other.spec.domain_name}, and cannot tell a delegation from the "
+                "child's own NS records. Use an endpoint that has only one of the zones."
+            )
+
+
+def _webhook_of(zone_class: ZoneClass | None) -> object:
+    if zone_class is None or zone_class.spec.provider.name != f"webhook.{GROUP}":
+        return None
+    return (zone_class.spec.parameters or {}).get("endpoint")
 
 
 def find_lost_name_servers(

@@ -24,7 +24,7 @@ def _destinations(run: Run, zone: Zone) -> Iterator[Place]:
     yield zone.place
     # Other providers have neither our keys nor aliases. A signed child's class names its parent's servers.
     is_signed = any("signed" in each.features for each in (zone, *run.model.children_of(zone)))
-    if is_signed or zone.features & {"alias", "wildcard"} or _shares_primary(run, zone, zone.place):
+    if is_signed or zone.features & {"alias", "wildcard"} or _meets_relative(run, zone, zone.place):
         return
     hosted = PUBLIC if zone.included is None else INTERNAL
     for place in (hosted, *map(Place, run.cluster.backends)):
@@ -36,7 +36,7 @@ def _can_use_provider(run: Run, zone: Zone, place: Place) -> bool:
     provider = place.provider
     # Each backend has one zone for a domain.
     is_taken = any(provider in each.features for each in run.model.views_of(zone) if each is not zone)
-    if is_taken or f"records kept at {place}" in zone.events or _shares_primary(run, zone, place):
+    if is_taken or f"records kept at {place}" in zone.events or _meets_relative(run, zone, place):
         return False
     if provider == "external":  # Its operator enters only simple records.
         return provider in zone.features
@@ -45,11 +45,11 @@ def _can_use_provider(run: Run, zone: Zone, place: Place) -> bool:
     return zone.namespace == PLATFORM or provider in _CREATE_ZONES
 
 
-def _shares_primary(run: Run, zone: Zone, place: Place) -> bool:
-    """Return whether a server would answer from a child that has left it, until its operator removes the zone."""
+def _meets_relative(run: Run, zone: Zone, place: Place) -> bool:
+    """Return whether a parent and its child meet at a provider that does not keep them apart during a move."""
     parents = run.model.views_of(zone.parent) if zone.parent is not None else []
     relatives = (*parents, *run.model.children_of(zone.included or zone))
-    return place.provider == "rfc2136" and any("rfc2136" in each.features for each in relatives)
+    return place.provider in ("rfc2136", "webhook") and any(place.provider in each.features for each in relatives)
 
 
 def _can_move(zone: Zone) -> bool:
@@ -148,7 +148,9 @@ def _request(run: Run, dice: Dice, zone: Zone, entries: list[Object]) -> bool:
     if dice.chance("kill", 0.4):
         disruptions.kill_component(run, dice, max_writes=40)
     records = edits.editable(run, run.model.views_of(zone))
-    if dice.chance("command", 0.5):
+    # The command rightly refuses to finish until the operator's latest change has been seen.
+    waits_for_operator = zone.move is not None and zone.move.destination.provider == "external"
+    if dice.chance("command", 0.5) and not waits_for_operator:
         interruption = edits.draw_interruption(run, dice, records, 2)
         if not run.insist(zone, "zone move", *_options(entries[-1]), interruption=interruption):
             return False
