@@ -238,5 +238,6 @@ def test_a_child_does_not_move_to_the_webhook_of_its_parent() -> None:
         site.cluster.apply(view.zone_class(), child.manifest)
         wait_until_programmed(site.cluster, child.manifest)
         child.start(child.destination("webhook"))
+        site.cluster.world.sleep(5.0)  # Until then, the class is not accepted.
         child.wait_for("Refused")
         assert "cannot tell a delegation" in child.status["problems"][0]
