@@ -113,7 +113,7 @@ def _inherit(spec: Manifest, old: Side, *, is_remote: bool) -> None:
         # The SOA record's first field names one of the old servers.
         if soa := {name: value for name, value in old.parameters.get("soa", {}).items() if name != "mname"}:
             spec["parameters"]["soa"] = soa
-    elif old.zone.status.provider is not None and read_dnskeys(old.zone.status.provider.data):
+    elif read_dnskeys(old.zone.provider_data):
         spec["parameters"]["dnssec"] = {"enabled": True}
 
 

@@ -84,6 +84,11 @@ class Outside:
         addresses = set[str]().union(*referral.glue.values(), *path[-1].delegated.hosts.values())
         return bool(addresses & (await self._find_addresses(side) - await self._find_addresses(other)))
 
+    async def is_validated(self) -> bool:
+        """Return whether the parent is seen to have DS records for the zone."""
+        path = [each async for each in self.observer.observe_path(self.zone.domain, self.zone)]
+        return bool(path) and bool(path[-1].dnssec.ds)
+
     async def _find_addresses(self, side: Side) -> set[str]:
         servers = await self.observer.finder.find(side.zone)
         return set[str]().union(*servers.hosts.values())

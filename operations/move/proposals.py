@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from controllers.api.delegation import read_dnskeys
 from controllers.api.move import Move, MovePhase, MoveStep
 from controllers.api.switches import provider_switch
 from controllers.api.zone import count_switched, pending_move
@@ -61,6 +62,7 @@ async def propose_start(
     if problem := (await read_switches(client)).explain(provider_switch(new.zone.spec.provider.name)):
         raise CommandError(problem)
     _require_own_name_servers(new, outside.records)
+    await _require_valid_signatures(outside, old, new)
     move = _choose_entry(zone, destination).model_copy(update={"delete_records": erase or None})
 
     steps: list[Step] = [CreateClass(new.zone, destination.new_class, request.connection)]
@@ -105,6 +107,20 @@ def _require_own_name_servers(new: Side, records: Sequence[Record]) -> None:
     for key, glue in glue_of(new.zone_class, new.zone.domain).items():
         if key in published and set(published[key].rdatas) != set(glue.rdatas):
             raise CommandError(f"{published[key]} has other addresses than the new name server", "choose another name")
+
+
+async def _require_valid_signatures(outside: Outside, old: Side, new: Side) -> None:
+    """Refuse a signed zone whose provider does not report its keys. The controller checks all others."""
+    reports_keys = is_hosted(old.zone) or read_dnskeys(old.zone.provider_data) is not None
+    # A hosted class that signs compares its keys with the parent's DS records itself.
+    checks_parent = is_hosted(new.zone) and new.parameters.get("dnssec", {}).get("enabled")
+    if reports_keys or checks_parent or has_same_identity(old, new):
+        return
+    if await outside.is_validated():
+        raise CommandError(
+            f"the parent has DS records for {old.zone.domain}, so the move would break DNSSEC",
+            "remove them and wait for their TTL, or import the keys and choose a hosted class that signs",
+        )
 
 
 def _keep_name_servers(old: Side, new: Side, records: Sequence[Record], zones: Sequence[StoredZone]) -> list[Change]:

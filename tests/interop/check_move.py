@@ -77,7 +77,7 @@ def update_root(update: dns.update.UpdateMessage) -> None:
 
 def delegate(instructions: str) -> None:
     """Act as the registrar: replace the NS records and their glue with those that the command has printed."""
-    rows = [line.split() for line in instructions.splitlines() if line.startswith("  ") and len(line.split()) == 3]
+    rows = re.findall(r"^  (\S+) +(NS|A) +(\S+)$", instructions, re.MULTILINE)
     assert any(kind == "NS" for _, kind, _ in rows), instructions
     update = dns.update.UpdateMessage(".")
     update.delete(f"{DOMAIN}.", "NS")
@@ -97,6 +97,7 @@ def start_root_and_resolver(stack: ExitStack, folder: Path) -> None:
         f'server:\n interface: {RESOLVER.host}\n username: ""\n chroot: ""\n pidfile: ""\n use-syslog: no\n'
         f" root-hints: {folder}/hints\n trust-anchor-file: {folder}/anchor\n do-not-query-localhost: no\n do-ip6: no\n"
         f' local-zone: "test." nodefault\n cache-max-ttl: {TTL_S}\n log-servfail: yes\n val-log-level: 2\n'
+        f" directory: {folder}\n"
     )
     start(stack, folder, config, "unbound", "-d")
 
@@ -136,7 +137,7 @@ class Expected:
         return "" if re.fullmatch(self.pattern, found) else f"{self.name} at {self.server.host}: {found}"
 
     def wait(self) -> None:
-        poll_until(lambda: not self.find_error(), str(self), 60)
+        poll_until(lambda: not self.find_error(), str(self), 40)
 
 
 @contextmanager
@@ -350,3 +351,17 @@ class TestInNamespace:
             move(cli, "--zone-class", "bind")
         assert ask(BIND, f"www.{DOMAIN}") == "192.0.2.9"
         assert ask(OURS, DOMAIN, "SOA") == "REFUSED"
+
+    def test_signing_at_a_provider_that_reports_no_keys_is_noticed(
+        self, stack: ExitStack, cli: Cli, tmp_path: Path
+    ) -> None:
+        start_bind(stack, tmp_path / "bind", BIND, DOMAIN, ZONE_TEXT.format(address=BIND.host))
+        register("ns1", BIND, tmp_path / "bind")
+        Expected(RESOLVER, f"www.{DOMAIN}", "192.0.2.1").wait()
+        external = provider_ref("external")
+        zone_class = {"provider": external, "controllerName": f"{external['name']}/controller"}
+        zone = {"domainName": DOMAIN, "provider": external, "zoneClassRef": {"name": DOMAIN}}
+        manifests = manifest("ZoneClass", "default", DOMAIN, zone_class), manifest("Zone", "default", DOMAIN, zone)
+        cli.ok("apply", "-f", "-", stdin=to_yaml(*manifests))
+        cli.ok("wait", "zones", "--for=condition=Accepted")
+        assert "DS records" in cli.fails("zone", "move", ZONE, "--provider", "hosted", "--yes")
