@@ -22,7 +22,7 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
-from tests.simulation.test_moves import MovingZone, run_site
+from tests.simulation.test_moves import MovingZone, publish, run_site
 from tests.simulation.test_signed_moves import wait_for_problem
 from tests.simulation.web_servers import BACKUP, BLUE, CHECK, NOTICED_S, start_web_server
 
@@ -77,6 +77,24 @@ def test_zones_on_the_same_servers_part_only_after_a_delegation(is_parent_moving
         zone.start(zone.view, step="Finish")
         zone.wait_for("Finished")
         assert child.answers(ANCHOR) == site.public.answers(ANCHOR) == only(ANCHOR_ADDRESS)
+
+
+def test_a_new_child_hides_no_name_at_the_standby_of_its_parent() -> None:
+    with run_site("rfc2136") as (site, zone):
+        cluster, child = site.cluster, View(site.cluster, "child", f"child.{site.domain}")
+        address = publish(site, PLATFORM, "db.child")
+        zone.start(away := zone.destination(HOSTED))
+        zone.wait_for("Ready")
+        seen: set[frozenset[str]] = set()
+        cluster.zone_listeners.append(lambda *_: seen.update(away.answers("db.child")))
+        cluster.apply(child.zone_class(), child.zone(delegation={"ttl": 5}))
+        cluster.world.sleep(10.0)
+
+        cluster.apply(child.record_set(Change(PLATFORM, "db", address)))
+        wait_until_programmed(cluster, child.zone())
+        zone.edit(step="Finish")
+        zone.wait_for("Finished")
+        assert seen == only(address)
 
 
 def test_a_catalog_drops_a_zone_that_moves_to_a_class_of_another_namespace() -> None:

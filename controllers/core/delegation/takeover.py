@@ -13,8 +13,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.condition import AdvisoryType, ConditionType, Reason, is_condition_true
+from controllers.api.delegation import read_dnskeys
 from controllers.api.derived import CHILD_DS, DELEGATION, WILDCARD, derivation_of
 from controllers.api.group import CONFIRM_CHANGE
+from controllers.api.server_group import group_of_class
 from controllers.api.zone import BlockCause, BlockedChange, Zone
 from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, items_of
 from controllers.core.declaration.name_servers import name_server_names
@@ -80,8 +82,11 @@ def _is_served(unit: ZoneUnit) -> bool:
 
 
 def _has_provider_data(unit: ZoneUnit, field: str) -> bool:
-    provider = unit.status.zone.provider if unit.status.zone is not None else None
-    return provider is not None and field in (provider.data or {})
+    return field in unit.status.zone_data
+
+
+def _is_signed(unit: ZoneUnit) -> bool:
+    return _has_provider_data(unit, "dnssec") or bool(read_dnskeys(unit.status.zone_data))
 
 
 def _share_servers(first: ZoneUnit, second: ZoneUnit) -> bool:
@@ -109,7 +114,7 @@ class Handover:
         neighbors = [each for each in self._parents if self._is_neighbor(each) and self._answers(each)]
         if any(map(self._would_lose_names, neighbors)):
             return Awaited.NAMES
-        signed = [each for each in neighbors if _has_provider_data(each.unit, "dnssec")]
+        signed = [each for each in neighbors if _is_signed(each.unit)]
         if any(self._child.zone.spec.delegation is not None or self._find_covered(each) for each in signed):
             return Awaited.DELEGATION
         # The parent's ZoneUnit has the NS records before its name servers do.
@@ -154,7 +159,17 @@ class Handover:
         return self._is_neighbor(parent) or (is_target and child.zone.spec.delegation is not None)
 
     def _is_neighbor(self, parent: Parent) -> bool:
-        return _share_servers(parent.unit, self._child.units[0])
+        """Return whether the child's name servers have the parent, at either of its places if it is moving."""
+        main = self._child.units[0]
+        if _share_servers(parent.unit, main):
+            return True
+        move = parent.zone.status.move if parent.zone is not None else None
+        if move is None or move.standby is None:
+            return False
+        other = self._lookups.zone_class(move.standby.zone_class_ref.key)
+        if other is None or not other.spec.provider.name == main.spec.provider.name == HOSTED:
+            return False
+        return group_of_class(other) == main.spec.zone.group
 
     def _answers(self, parent: Parent) -> bool:
         """Return whether queries for the child's names are still answered from a parent."""
