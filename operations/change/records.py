@@ -408,7 +408,9 @@ class ZoneEditor:
 
 def with_suitable_provider(zone: StoredZone, old: Record | None, new: Record, taken: Container[ObjectKey]) -> Record:
     """Return `new` or, after a move, a successor if the provider that it names cannot express its content."""
-    if not zone.spec.moves and new.provider_name == zone.spec.provider.name:
+    # A tenant cannot read the moves, and knows only the active provider.
+    has_moved = bool(zone.spec.moves) if zone.is_readable else new.provider_name != zone.spec.provider.name
+    if not has_moved:
         return new
     from operations.change.former_providers import fit_to_zone  # Slow to import, and few zones move.
 

@@ -6,17 +6,15 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-from controllers.api.derived import REVERSE
 from controllers.api.group import ZONE_UNITS
 from controllers.api.zone_unit import parse_zone_unit, select_active
 from controllers.generated.forward_zones import Origins, select_forward_zones
 from kube.client import Client
 from kube.errors import Forbidden
-from kube.objects import ObjectKey
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_each
-from operations.read.reader import Reader, fetch_zones
-from operations.read.store import derivation_in, require_writable, source_in
+from operations.read.reader import fetch_zones
+from operations.read.store import require_writable
 from operations.read.values import InputError
 from operations.read.views import ALL, NONE
 from zonemodel.reverse import is_reverse_domain
@@ -76,12 +74,3 @@ def _find_name(zones: Sequence[StoredZone], text: str, namespace: str) -> str:
     if len(names) > 1:
         raise InputError(FIELD, f"several Zones have the domain {text}; choose one of {', '.join(names)}")
     return names[0]
-
-
-async def find_reverse_zones(client: Client, forward: ObjectKey) -> list[ObjectKey]:
-    """Return the Zones that have automatic PTR records for the addresses in a forward Zone."""
-    zones = await fetch_zones(client, forward.namespace)
-    keys = [each.key for each in zones if each.spec.reverse is not None]
-    members = await Reader(client, forward.namespace).list_record_sets(keys) if keys else []
-    pointers = (each for each in members if derivation_in(each) is REVERSE and source_in(each) == forward)
-    return sorted({ObjectKey(*zone_ref_key(each)) for each in pointers})
