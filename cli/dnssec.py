@@ -207,25 +207,32 @@ def import_command(
         try:
             await client.create(SECRETS, manifest)
         except AlreadyExists:
-            live = await client.get(SECRETS, namespace=secret.namespace, name=secret.name)
-            data = merge_keys(live.get("data", {}), manifest["data"])
-            is_standby = STANDBY_ENTRY in data
-            if await _has_moving_zone_with(client, zone_namespace, ring):
-                # The Secret may have the keys of an earlier stay. The manager replaces them when the zone arrives.
-                data[STANDBY_ENTRY] = manifest["data"][STATE_ENTRY]
-                is_standby = False
-            elif not is_standby and data[STATE_ENTRY] != manifest["data"][STATE_ENTRY]:
-                raise CommandError(
-                    f"{domains[0]} already has keys in Secret {secret}; if no DS record refers to them, "
-                    "delete the Zone and the Secret, and import again"
-                ) from None
-            await client.update(SECRETS, live | {"data": data})
-            if is_standby:
-                typer.echo("warning: the zone keeps its current keys unless the parent refers only to these", err=True)
+            is_for_move = await _has_moving_zone_with(client, zone_namespace, ring)
+            await _add_to_secret(client, secret, domains[0], manifest["data"], is_for_move=is_for_move)
         typer.echo(f"imported {', '.join(key.id for key in ring.keys)} for {domains[0]} in namespace {zone_namespace}")
         return 0
 
     run_with_client(connection, store)
+
+
+async def _add_to_secret(
+    client: Client, secret: ObjectKey, domain: str, imported: Mapping[str, str], *, is_for_move: bool
+) -> None:
+    live = await client.get(SECRETS, namespace=secret.namespace, name=secret.name)
+    data = merge_keys(live.get("data", {}), imported)
+    is_standby = STANDBY_ENTRY in data
+    if is_for_move:
+        # The Secret may have the keys of an earlier stay. The manager replaces them when the zone arrives.
+        data[STANDBY_ENTRY] = imported[STATE_ENTRY]
+        is_standby = False
+    elif not is_standby and data[STATE_ENTRY] != imported[STATE_ENTRY]:
+        raise CommandError(
+            f"{domain} already has keys in Secret {secret}; if no DS record refers to them, "
+            "delete the Zone and the Secret, and import again"
+        ) from None
+    await client.update(SECRETS, live | {"data": data})
+    if is_standby:
+        typer.echo("warning: the zone keeps its current keys unless the parent refers only to these", err=True)
 
 
 async def _has_moving_zone_with(client: Client, namespace: str, ring: KeyRing) -> bool:

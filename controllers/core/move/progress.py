@@ -111,7 +111,17 @@ class Backlog:
             self._items = {item.key: item for item in live_items(active)}
         if is_condition_true(zone_conditions_at(standby, zone), ConditionType.PROGRAMMED):
             self._lacks_zone = False
+        for item in list(self._items.values()):
+            self._items |= _find_successors(item, active)
         self._items = {key: item for key, item in self._items.items() if _is_awaited(item, active, standby)}
+
+
+def _find_successors(item: UnitRecordSet, active: MergedZoneUnit) -> dict[ObjectKey, UnitRecordSet]:
+    """Return the items at the name of a deleted one. If a CNAME replaces an alias, the destination still lacks the name."""
+    current = active.items.get(item.key)
+    if current is not None and not current.deletion_requested:
+        return {}
+    return {key: active.items[key] for key in active.keys_at.get(item.name, ())}
 
 
 def _is_awaited(item: UnitRecordSet, active: MergedZoneUnit, standby: MergedZoneUnit) -> bool:

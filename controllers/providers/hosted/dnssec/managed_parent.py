@@ -32,8 +32,7 @@ def find_managed_parent(units: Informer[ZoneUnit], child: ZoneUnit) -> ManagedPa
     """Return the closest Zone that encloses `child`. Of several with the same domain, prefer one that delegates."""
     domain, group = child.spec.zone.domain_name, child.spec.zone.group
     # If the child has a Zone in a parent's server group, that parent's delegation and DS records are for that Zone.
-    views = [each.spec.zone for each in select_active(units.by_index(DOMAIN_INDEX, domain))]
-    other_groups = {each.group for each in views if each.ref != child.spec.zone.ref} - {group}
+    other_groups = _groups_of_other_views(units, child)
     enclosing = _closest_enclosing_units(units, domain)
     same_group = [each for each in enclosing if each.spec.zone.group == group]
     candidates = []
@@ -50,6 +49,13 @@ def find_managed_parent(units: Informer[ZoneUnit], child: ZoneUnit) -> ManagedPa
         by_type = {item.type: item for item in items if item.name == name}
         candidates.append(ManagedParent(unit, by_type.get(RecordType.NS), by_type.get(RecordType.DS)))
     return max(candidates, key=_preference, default=None)
+
+
+def _groups_of_other_views(units: Informer[ZoneUnit], child: ZoneUnit) -> set[str]:
+    """The other place of a Zone that is moving is no view."""
+    own = child.spec.zone
+    zones = [each.spec.zone for each in select_active(units.by_index(DOMAIN_INDEX, own.domain_name))]
+    return {each.group for each in zones if each.ref != own.ref} - {own.group}
 
 
 def _closest_enclosing_units(units: Informer[ZoneUnit], domain: str) -> Collection[ZoneUnit]:
