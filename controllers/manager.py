@@ -15,6 +15,7 @@ from typing import Any, Final, TypeVar
 import structlog
 
 from controllers.api.condition import ConditionStatus
+from controllers.api.endpoint import EndpointConversion
 from controllers.api.group import (
     NAMESPACES,
     PROVIDERS,
@@ -98,6 +99,31 @@ _log = structlog.get_logger(__name__)
 LEASE_NAME: Final = "dns-api-manager"
 UPDATE_LEASE_NAME: Final = "dns-api-update-gateway"
 READ_ERROR_POLL_S: Final = 2.0
+
+
+def build_app_context(
+    client: Client, core: CoreInformers, recorder: EventRecorder, local_conversions: Sequence[EndpointConversion]
+) -> AppContext:
+    """Connect the apps to the core caches and rules."""
+    withdrawals = core.withdrawals
+    assert withdrawals is not None, "the manager always watches RecordWithdrawals"
+    return AppContext(
+        client=client,
+        providers=core.providers,
+        zone_classes=core.zone_classes,
+        zones=core.zones,
+        record_sets=core.record_sets,
+        namespaces=core.namespaces,
+        withdrawals=withdrawals.claims,
+        count_withdrawals=lambda zone: len(withdrawals.for_zone(zone)),
+        evaluate_grant=evaluate_grants,
+        is_denied=core.directory.is_denied,
+        record_sets_of=partial(core.record_sets.by_index, ZONE_INDEX),
+        zone_units=core.zone_units,
+        units_of=partial(core.zone_units.by_index, ZONE_INDEX),
+        recorder=recorder,
+        local_conversions=local_conversions,
+    )
 
 
 def build_update_gateway(
@@ -187,25 +213,8 @@ class Manager:
         return build_update_gateway(self._client, self._core, self._config.namespace, preview)
 
     def _attach_apps(self, config: AppsConfig) -> list[AttachedApp]:
-        core, withdrawals = self._core, self._core.withdrawals
-        assert withdrawals is not None, "the manager always watches RecordWithdrawals"
-        context = AppContext(
-            client=self._client,
-            providers=core.providers,
-            zone_classes=core.zone_classes,
-            zones=core.zones,
-            record_sets=core.record_sets,
-            namespaces=core.namespaces,
-            withdrawals=withdrawals.claims,
-            count_withdrawals=lambda zone: len(withdrawals.for_zone(zone)),
-            evaluate_grant=evaluate_grants,
-            is_denied=core.directory.is_denied,
-            record_sets_of=partial(core.record_sets.by_index, ZONE_INDEX),
-            zone_units=core.zone_units,
-            units_of=partial(core.zone_units.by_index, ZONE_INDEX),
-            recorder=self._recorder,
-            local_conversions=[each.local_endpoint for each in self._config.providers if each.local_endpoint],
-        )
+        conversions = [each.local_endpoint for each in self._config.providers if each.local_endpoint]
+        context = build_app_context(self._client, self._core, self._recorder, conversions)
         return list(attach_apps(config, context))
 
     async def run(self) -> None:

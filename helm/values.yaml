@@ -214,6 +214,15 @@ endpoint:
   tlsRouteSource:
     # Publish TLSRoute hostnames. Requires the Gateway API CRDs.
     enabled: false
+  traefikSource:
+    # Publish the hostnames of IngressRoutes. Requires Traefik's CRDs.
+    enabled: false
+  istioGatewaySource:
+    # Publish the hosts of Istio Gateways. Requires Istio's CRDs.
+    enabled: false
+  istioVirtualServiceSource:
+    # Publish the hosts of VirtualServices. Requires Istio's CRDs.
+    enabled: false
   gatewaySource:
     # Publish HTTPRoute hostnames. Requires the Gateway API CRDs.
     enabled: false

@@ -321,6 +321,31 @@ class Informer(ObjectCache[T]):
         if self._waiting and self._interrupt is not None and not self._interrupt.expired():
             self._interrupt.reschedule(0)
 
+    async def list_once(self) -> None:
+        """Fill the cache of an informer that does not run. A kind that is not served sets `persistent_error`.
+
+        Raises KubeError for any other failure.
+        """
+        tried = set()
+        while self._ref.version not in tried:
+            tried.add(self._ref.version)
+            try:
+                return await self._relist()
+            except ResourceNotServed as error:
+                self._persistent_error = error
+                self._ref = replace(self._ref, version=next(self._next_versions))
+        return None
+
+    def assume(self, values: Mapping[ObjectKey, T]) -> None:
+        """Store decoded objects in an informer that does not run, to preview what its readers would do with them."""
+        for key, value in values.items():
+            self._notify_handlers(self._store.put(key, self._store.build_entry(value, ObjectVersion("", ""))))
+
+    def assume_manifest(self, obj: Mapping[str, Any]) -> None:
+        """Like `assume`, for a manifest. One of another kind is left out. Raises whatever `decode` does."""
+        if (obj["apiVersion"].rpartition("/")[0], obj["kind"]) == (self._ref.group, self._ref.kind):
+            self.assume({ObjectKey.parse(obj): self._decode(obj)})
+
     async def run(self) -> None:
         """List and watch until cancelled, retrying API errors with backoff."""
         while True:

@@ -20,6 +20,7 @@ from zonemodel.name import Fqdn
 
 _HERITAGE: Final = "heritage=dnsweaver"
 _VERSION: Final = "2"
+_UNVERSIONED: Final = "record-version is missing"
 _BASE64URL: Final = re.compile(r"[A-Za-z0-9_-]*\Z")
 _UINT16: Final = re.compile(r"[0-9]{1,5}\Z")
 _STANDARD_TYPES: Final = frozenset({"A", "AAAA", "CNAME", "TXT", "SRV", "HTTPS"})
@@ -59,6 +60,11 @@ class AmbiguousMarker:
     owner: OwnerID
     reason: str
 
+    @property
+    def claims_name(self) -> bool:
+        """Whether this is a well-formed marker from before version 2, which claims a whole name."""
+        return self.reason == _UNVERSIONED
+
 
 def parse_marker(value: str) -> Marker | AmbiguousMarker | None:
     """Parse a TXT value as a marker. Return None if it does not have the dnsweaver heritage."""
@@ -80,7 +86,7 @@ def parse_marker(value: str) -> Marker | AmbiguousMarker | None:
     if problem is not None:
         return AmbiguousMarker(owner, problem)
     if "record-version" not in fields:
-        return AmbiguousMarker(owner, "record-version is missing")
+        return AmbiguousMarker(owner, _UNVERSIONED)
     try:
         member = _parse_member(fields)
     except ValueError as error:
@@ -232,6 +238,11 @@ def build_entry(owner: OwnerID, fqdn: Fqdn, member: Member, metadata: Mapping[st
     """Build the entry that assigns a record to `owner`. Raises FormatError if it cannot be represented."""
     marker = Marker(owner, member, tuple(sorted((metadata or {}).items())))
     return parse_entry(marker_name(fqdn), encode_marker(marker))
+
+
+def build_name_entry(owner: OwnerID, name: str) -> Entry:
+    """Build the unversioned entry that claims everything at a marker's name. Raises FormatError."""
+    return parse_entry(name, f"{_HERITAGE},instance={parse_owner_id(owner)}")
 
 
 def sorted_entries(entries: Iterable[Entry]) -> tuple[Entry, ...]:

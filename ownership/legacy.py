@@ -36,6 +36,10 @@ class LegacyMarker:
     def owner(self) -> OwnerID:
         return self.entry.owner
 
+    @property
+    def claims_name(self) -> bool:
+        return isinstance(self.entry, AmbiguousMarker) and self.entry.claims_name
+
 
 @dataclass(frozen=True, slots=True)
 class MigrationPlan:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from ownership.backends.protocol import Backend
-from ownership.entry import AmbiguousMarker, Entry, build_entry, sorted_entries
+from ownership.entry import AmbiguousMarker, Entry, build_entry, build_name_entry, sorted_entries
 from ownership.errors import AmbiguousError, FormatError, UnknownOwnerError
 from ownership.legacy import LegacyMarker, ProgressCallback, delete_markers, name_markers, no_progress, plan_migration
 from ownership.member import Member
@@ -49,6 +49,11 @@ class ReleasePlan:
     """The selected names and types for which the owner has no entry."""
 
     @property
+    def whole_names(self) -> set[str]:
+        """The names of the unversioned markers, which may be TXT records or part of the snapshot."""
+        return {each.record.name for each in self.markers if each.claims_name}
+
+    @property
     def all_entries(self) -> tuple[Entry, ...]:
         """The sorted entries from both the snapshot and the legacy markers."""
         marked = (marker.entry for marker in self.markers if isinstance(marker.entry, Entry))
@@ -76,8 +81,12 @@ def plan_release(
         raise UnknownOwnerError(f"zone {state.zone} has no owner {quote(owner)}; known owners: {others or 'none'}")
     marked = plan_migration((each for each in found if selection.matches(each.record.name, each.entry)), owner)
     entries = tuple(each for each in state.get_entries(owner) if each.is_exact and selection.matches(each.name, each))
-    plan = ReleasePlan(entries, marked.moved, marked.ambiguous)
+    # An unversioned marker covers all types at its name, so a release of some types must leave it.
+    whole_names = dict.fromkeys(each for each in marked.ambiguous if each.claims_name and not selection.types)
+    ambiguous = tuple(each for each in marked.ambiguous if each not in whole_names)
+    plan = ReleasePlan(entries, (*marked.moved, *whole_names), ambiguous)
     matched = {text for each in plan.all_entries for text in (each.fqdn, _record_type(each))}
+    matched.update(each.record.name.removeprefix(f"{MARKER_LABEL}.") for each in whole_names)
     return replace(plan, unmatched=tuple(sorted((selection.names | selection.types) - matched)))
 
 
@@ -117,7 +126,8 @@ async def release(
                 plan,
                 incomplete_reason=f"entries transferred from {quote(owner)} were concurrently removed from {quote(to)}",
             )
-    commit = await Publisher(backend, owner).remove(plan.entries)
+    name_entries = [each for each in state.get_entries(owner) if not each.is_exact and each.name in plan.whole_names]
+    commit = await Publisher(backend, owner).remove((*plan.entries, *name_entries))
     if commit.cleanup.incomplete_reason:
         return ReleaseResult(plan, incomplete_reason=commit.cleanup.incomplete_reason)
     state = await read_state(backend, owners)
@@ -137,7 +147,8 @@ def _owners(owner: OwnerID, to: OwnerID | None) -> tuple[OwnerID, ...]:
 def _entries_to_transfer(plan: ReleasePlan, state: ZoneState, to: OwnerID) -> list[Entry]:
     """Build entries for the released records that `to` does not own yet."""
     known = {_identity(entry) for entry in state.get_entries(to) if entry.is_exact}
-    return [
+    names = {build_name_entry(to, name) for name in plan.whole_names}.difference(state.get_entries(to))
+    return sorted(names) + [
         build_entry(to, entry.fqdn, entry.marker.member, dict(entry.marker.metadata))
         for entry in plan.all_entries
         if _identity(entry) not in known

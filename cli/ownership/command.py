@@ -316,8 +316,8 @@ def release_command(
 ) -> None:
     """Release some or all of an owner's records, or transfer them to another owner.
 
-    The DNS records and any ambiguous markers are kept. A controller that still uses this owner ID reclaims its
-    records on the next reconcile.
+    The DNS records and any malformed markers are kept. Unversioned markers claim a whole name, and are included
+    unless you set --type. A controller that still uses this owner ID reclaims its records on the next reconcile.
 
     Exit codes: 0 success; 1 ambiguous, failed or incomplete; 2 usage error.
     """

@@ -227,6 +227,7 @@ def print_migration(
         )
         print_lines([f"incomplete: {incomplete_reason}"] if incomplete_reason else [])
     print_lines(map(format_ambiguity, errors), err=True)
+    print_lines(_advise(migration.ambiguous), err=True)
     if incomplete_reason or errors or migration.ambiguous:
         raise typer.Exit(EXIT_AMBIGUOUS)
 
@@ -265,8 +266,19 @@ def print_release(result: ReleaseResult, to: OwnerID | None, output: OutputForma
             else [_format_release(plan, to, dry_run=dry_run)]
         )
     print_lines((f"error: no claim of this owner matches {each}" for each in plan.unmatched), err=True)
+    print_lines(_advise(plan.ambiguous), err=True)
+    if to is not None and plan.whole_names:
+        note = "note: dns-api cannot change records under an unversioned marker until it is released without --to"
+        print_lines([note], err=True)
     if result.incomplete_reason or plan.ambiguous or plan.unmatched:
         raise typer.Exit(EXIT_AMBIGUOUS)
+
+
+def _advise(skipped: Sequence[LegacyMarker]) -> Iterator[str]:
+    if any(each.claims_name for each in skipped):
+        yield "note: to remove or transfer an unversioned marker, run `dns-api ownership release --name NAME` without --type"
+    if not all(each.claims_name for each in skipped):
+        yield "note: correct or delete malformed markers at the DNS service"
 
 
 def _format_release(plan: ReleasePlan, to: OwnerID | None, *, dry_run: bool) -> str:

@@ -42,6 +42,8 @@ def plan_command(
 ) -> None:
     """Preview what `dns-api apply` would create, change, delete or reject in each zone.
 
+    This includes the records that Services, Ingresses and other sources would then publish.
+
     The command only reads from the API server. It does not contact providers, name servers or conversion
     webhooks, so objects that need conversion are shown as pending. For each RecordWithdrawal, it lists the
     RecordSets that still publish the address.
@@ -70,7 +72,7 @@ async def _plan(
             raise CommandError(f"{message}; cannot compute a plan without this ZoneUnit")
         typer.echo(f"warning: {message}; the controllers also ignore this object", err=True)
     unserved = [each async for each in find_unserved(client, documents)]
-    report = await build_report(dry_run, documents, load_errors, unserved, settings.namespace)
+    report = await build_report(client, dry_run, documents, load_errors, unserved, settings.namespace)
     if output in (PlanFormat.JSON, PlanFormat.YAML):
         print_data(report.to_json(), output)
     else:

@@ -92,9 +92,12 @@ spec:
         - --grpcroute-source-enabled=false
         - --headless-source-enabled=false
         - --ingress-source-enabled=false
+        - --istiogateway-source-enabled=false
+        - --istiovirtualservice-source-enabled=false
         - --nodeport-source-enabled=false
         - --service-source-enabled=true
         - --tlsroute-source-enabled=false
+        - --traefik-source-enabled=false
         env:
         - name: POD_NAME
           valueFrom:

@@ -22,6 +22,8 @@ _CHART_SOURCE_NAMES: Final = {
     "dnsendpoint": "dnsEndpoint",
     "grpcroute": "grpcRoute",
     "tlsroute": "tlsRoute",
+    "istiogateway": "istioGateway",
+    "istiovirtualservice": "istioVirtualService",
 }
 
 

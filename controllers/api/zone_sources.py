@@ -39,6 +39,11 @@ class SourceKind(StrEnum):
     GRPC_ROUTE = "GRPCRoute"
     TLS_ROUTE = "TLSRoute"
     DNS_ENDPOINT = "DNSEndpoint"
+    INGRESS_ROUTE = "IngressRoute"
+    INGRESS_ROUTE_TCP = "IngressRouteTCP"
+    INGRESS_ROUTE_UDP = "IngressRouteUDP"
+    ISTIO_GATEWAY = "IstioGateway"
+    VIRTUAL_SERVICE = "VirtualService"
     ENDPOINT_RECORD_SET = "EndpointRecordSet"
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
+from controllers.api.endpoint import EndpointRecordSet
 from controllers.apps.endpoint import controller as endpoint
 from controllers.apps.endpoint.conversion_client import CONVERSION_TIMEOUT_S
 from controllers.apps.include import controller as include
@@ -17,16 +18,22 @@ from controllers.apps.source.dns_endpoint import DNS_ENDPOINT_SOURCE
 from controllers.apps.source.gateway import GATEWAY_SOURCES
 from controllers.apps.source.gateway_plan import ACCEPTANCE_GRACE_S
 from controllers.apps.source.ingress import INGRESS_SOURCE
+from controllers.apps.source.istio import ISTIO_GATEWAY_SOURCE, VIRTUAL_SERVICE_SOURCE
 from controllers.apps.source.service import SERVICE_SOURCES
+from controllers.apps.source.traefik import INGRESS_ROUTES, TRAEFIK_SOURCE
 from controllers.apps.source.writer import NO_TARGETS_GRACE_S, manager_label
+from kube.informer import Informer
 
 _SOURCES_BY_KIND: Final = {
     "Service": SERVICE_SOURCES,
     "Ingress": (INGRESS_SOURCE,),
     "Gateway": GATEWAY_SOURCES,
     "DNSEndpoint": (DNS_ENDPOINT_SOURCE,),
+    **{ref.kind: (TRAEFIK_SOURCE,) for ref in INGRESS_ROUTES},
+    "IstioGateway": (ISTIO_GATEWAY_SOURCE,),
+    "VirtualService": (VIRTUAL_SERVICE_SOURCE,),
 }
-SOURCES: Final = tuple(source for sources in _SOURCES_BY_KIND.values() for source in sources)
+SOURCES: Final = tuple(dict.fromkeys(source for sources in _SOURCES_BY_KIND.values() for source in sources))
 DEFAULT_SOURCES: Final = frozenset(source.name for source in SOURCES if source.enabled)
 
 
@@ -59,9 +66,16 @@ def attach_apps(config: AppsConfig, context: AppContext) -> Iterator[AttachedApp
     yield app
     yield include.attach(context, config.record_set_namespace)
     yield reverse.attach(context)
+    yield from attach_enabled_sources(config, context, informers.endpoints, delay)
+
+
+def attach_enabled_sources(
+    config: AppsConfig, context: AppContext, endpoints: Informer[EndpointRecordSet], delay: DeletionDelay
+) -> Iterator[AttachedApp]:
+    """Create the apps of the enabled sources."""
     source_context = SourceContext(
         context,
-        informers.endpoints,
+        endpoints,
         config.acceptance_grace_s,
         config.no_targets_grace_s,
         config.sources,

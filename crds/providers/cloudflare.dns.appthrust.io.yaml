@@ -106,6 +106,9 @@ spec:
                     description: Type of the zone; full means that Cloudflare is authoritative for it.
     recordSet:
       validationRules:
+      - rule: '!has(self.spec.adoption) || (has(self.spec.adoption.recordIDs) ? !has(self.spec.adoption.enabled) && !has(self.spec.adoption.match)
+          : has(self.spec.adoption.enabled) && self.spec.adoption.enabled)'
+        message: 'spec.adoption.recordIDs: must be set alone, unless adoption.enabled is true instead'
       - rule: '!(has(self.spec.options) && has(self.spec.options.ttl)) || !has(self.spec.ttl)'
         message: 'spec.ttl: must not be set when options.ttl is Auto'
       - rule: '!has(self.spec.ttl) || (self.spec.ttl >= 60 && self.spec.ttl <= 86400)'
@@ -116,8 +119,6 @@ spec:
       - rule: '!(has(self.spec.options) && has(self.spec.options.proxied) && self.spec.options.proxied) || (has(self.spec.options)
           && has(self.spec.options.ttl))'
         message: 'spec.options.proxied: requires options.ttl: Auto'
-      - rule: '!has(self.spec.adoption) || has(self.spec.adoption.recordIDs) != has(self.spec.adoption.match)'
-        message: 'spec.adoption.recordIDs: must be set, unless adoption.match is set instead'
       - rule: '!has(self.spec.options) || !has(self.spec.options.tags) || self.spec.options.tags.all(each, !each.lowerAscii().startsWith(''cf-''))'
         message: 'spec.options.tags: the prefix cf- is reserved by Cloudflare'
       - rule: '!has(self.spec.options) || !has(self.spec.options.tags) || self.spec.options.tags.all(one, self.spec.options.tags.filter(other,
@@ -272,6 +273,19 @@ spec:
             type: object
             description: Existing Cloudflare records to adopt.
             properties:
+              enabled:
+                type: boolean
+                description: Whether to adopt an existing record set with the same name, type, TTL and values.
+                default: false
+              match:
+                type: string
+                description: Exact (the default) requires an identical record set. Targets adopts and updates one whose values
+                  or alias target the RecordSet keeps, and creates one that is absent. Any also replaces other values.
+                enum:
+                - Exact
+                - Targets
+                - Any
+                default: Exact
               recordIDs:
                 type: array
                 description: IDs of all existing records with this name and type. The records must match the RecordSet.
@@ -283,11 +297,6 @@ spec:
                   type: string
                   description: 'Identifier of a record: 32 lowercase hexadecimal digits.'
                   pattern: ^[0-9a-f]{32}$
-              match:
-                type: string
-                description: Any, instead of recordIDs, replaces whatever has this name and type, and creates what is absent.
-                enum:
-                - Any
         statusProviderData:
           openAPIV3Schema:
             type: object

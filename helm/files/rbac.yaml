@@ -595,6 +595,109 @@ sources:
       - list
       - watch
     namespaced: []
+  traefik:
+    cluster:
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    - apiGroups:
+      - traefik.io
+      resources:
+      - ingressroutes
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - traefik.io
+      resources:
+      - ingressroutetcps
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - traefik.io
+      resources:
+      - ingressrouteudps
+      verbs:
+      - list
+      - watch
+    namespaced: []
+  istiogateway:
+    cluster:
+    - apiGroups:
+      - ''
+      resources:
+      - services
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    - apiGroups:
+      - networking.istio.io
+      resources:
+      - gateways
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - networking.k8s.io
+      resources:
+      - ingresses
+      verbs:
+      - list
+      - watch
+    namespaced: []
+  istiovirtualservice:
+    cluster:
+    - apiGroups:
+      - ''
+      resources:
+      - services
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    - apiGroups:
+      - networking.istio.io
+      resources:
+      - gateways
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - networking.istio.io
+      resources:
+      - virtualservices
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - networking.k8s.io
+      resources:
+      - ingresses
+      verbs:
+      - list
+      - watch
+    namespaced: []
 updateGateway:
   cluster:
   - apiGroups:

@@ -45,6 +45,7 @@ FORMAT: Final = "dns-api-backup/1"
 # Defined here so that the command works without the extras that the controllers need.
 GATEWAYS: Final = ResourceRef("gateway.networking.k8s.io", "v1", "gateways", "Gateway")
 HTTP_ROUTES: Final = ResourceRef(GATEWAYS.group, "v1", "httproutes", "HTTPRoute")
+ISTIO_GATEWAYS: Final = ResourceRef("networking.istio.io", "v1", "gateways", "Gateway")
 IDENTITIES: Final = tuple(IDENTITY_SECRET_REFS)
 SOURCES: Final = (
     SERVICES,
@@ -54,6 +55,11 @@ SOURCES: Final = (
     ResourceRef(GATEWAYS.group, "v1", "tlsroutes", "TLSRoute"),
     ResourceRef("networking.k8s.io", "v1", "ingresses", "Ingress"),
     ResourceRef("externaldns.k8s.io", "v1alpha1", "dnsendpoints", "DNSEndpoint"),
+    ResourceRef("traefik.io", "v1alpha1", "ingressroutes", "IngressRoute"),
+    ResourceRef("traefik.io", "v1alpha1", "ingressroutetcps", "IngressRouteTCP"),
+    ResourceRef("traefik.io", "v1alpha1", "ingressrouteudps", "IngressRouteUDP"),
+    ISTIO_GATEWAYS,
+    ResourceRef("networking.istio.io", "v1", "virtualservices", "VirtualService"),
 )
 RESOURCES: Final = (
     NAMESPACES,
@@ -114,8 +120,12 @@ async def collect_backup(client: Client) -> Objects:
 
 def encode_backup(objects: Objects, joined_servers: Sequence[Mapping[str, str]] = ()) -> bytes:
     """Return the file's content. `joined_servers` has the name, group and address of each server with a credential."""
-    content = {ref.kind: list(found.values()) for ref, found in objects.items()}
+    content = {_section(ref): list(found.values()) for ref, found in objects.items()}
     return orjson.dumps({"format": FORMAT, "objects": content, "joinedServers": list(joined_servers)})
+
+
+def _section(ref: ResourceRef) -> str:
+    return "IstioGateway" if ref == ISTIO_GATEWAYS else ref.kind
 
 
 async def _read_dnssec_keys(client: Client, zones: Iterable[Object]) -> dict[ObjectKey, Object]:
@@ -159,9 +169,9 @@ def load_backup(file: Path) -> Objects:
                 f"{file} was written by a development version, which this release cannot read; restore it with that "
                 "version, run `dns-api zone export` there, and import the zones"
             )
-        # A provider that was added after the backup has no identities in it.
-        saved = {ref.kind: [] for ref in IDENTITIES} | content["objects"]
-        return {ref: {ObjectKey.parse(obj): obj for obj in saved[ref.kind]} for ref in RESOURCES}
+        # A provider or source that was added after the backup has no objects in it.
+        saved = {_section(ref): [] for ref in (*IDENTITIES, *SOURCES)} | content["objects"]
+        return {ref: {ObjectKey.parse(obj): obj for obj in saved[_section(ref)]} for ref in RESOURCES}
     except (ValueError, LookupError, TypeError) as error:
         raise _invalid_backup(file, error) from error
 

@@ -169,7 +169,7 @@ def _with_adoption(move: Move, old: Side, new: Side) -> Move:
     adoption = _find_kept_zone(old.zone, new)
     if registration is None or not (adoption or registration.finds_zones_by_domain):
         return move
-    record_adoption = {**(registration.record_adoption or {}), "match": AdoptionMatch.ANY.value}
+    record_adoption = {"enabled": True, "match": AdoptionMatch.ANY.value}
     return move.model_copy(update={"adoption": adoption, "record_adoption": record_adoption})
 
 

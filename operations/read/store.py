@@ -22,6 +22,7 @@ from controllers.api.group import DESCRIPTION, HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.managed_by import find_tool
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
+from controllers.api.zone_sources import SourceKind
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import ObjectKey, ObjectMeta
@@ -110,7 +111,8 @@ def describe_source(endpoint: Manifest) -> str:
     """Name the object that an EndpointRecordSet was generated for, or else the EndpointRecordSet."""
     kind = endpoint["metadata"].get("labels", {}).get(MANAGED_BY_LABEL, "").removeprefix("dns-api-")
     source = endpoint["metadata"].get("annotations", {}).get(f"{kind}.{ENDPOINT_GROUP}/{kind}")
-    return f"{kind.capitalize()} {source}" if source else f"EndpointRecordSet {ObjectKey.parse(endpoint)}"
+    title = next((each for each in SourceKind if each.lower() == kind), kind.capitalize())
+    return f"{title} {source}" if source else f"EndpointRecordSet {ObjectKey.parse(endpoint)}"
 
 
 def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None = None) -> Owner | None:

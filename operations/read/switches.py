@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -114,7 +115,10 @@ def find_off_in_chart(deployments: Iterable[Mapping[str, Any]], prefix: str) -> 
 def _flags_of(deployment: Mapping[str, Any]) -> dict[str, str]:
     containers = deployment["spec"]["template"]["spec"]["containers"]
     parts = (argument.partition("=") for each in containers for argument in each.get("args") or ())
-    return {name.removeprefix("--"): value for name, _, value in parts}
+    values = defaultdict(list)
+    for name, _, value in parts:
+        values[name.removeprefix("--")].append(value)
+    return {name: ",".join(each) if name == "ingress-class" else each[-1] for name, each in values.items()}
 
 
 async def find_key_warnings(client: Client, *, http: bool) -> list[str]:

@@ -18,7 +18,7 @@ from operations.read.reader import fetch_zone
 from operations.read.store import format_keys, is_rejected
 from operations.read.waiting import wait_for
 from operations.zones.connection import is_turned_away
-from operations.zones.deletion import Deletion, delete_zone, finish_deletion
+from operations.zones.deletion import Deletion, delete_zone, finish_deletion, is_name_taken
 from operations.zones.lifecycle import ZoneRequest, build_zone, read_future_group
 from operations.zones.parent import wait_for_delegation, with_delegation
 from operations.zones.secondary import create_with_key, has_tried_transfer, wait_for_transfer
@@ -104,19 +104,23 @@ def _is_accepted(zone: Manifest | None) -> WaitState:
     return WaitState(True) if ConditionGoal("Accepted").evaluate(zone).reached else is_served(zone)
 
 
+def _is_hopeless(zone: StoredZone) -> bool:
+    return is_turned_away(zone) or is_name_taken(zone)
+
+
 async def wait_for_new_zone(
     client: Client, zone: StoredZone, check: Callable[[Manifest | None], WaitState], timeout_s: float
 ) -> StoredZone:
     """Return the Zone once it passes `check`. Raises CommandError otherwise, after deleting it if it was rejected."""
 
     def check_unless_turned_away(obj: Manifest | None) -> WaitState:
-        return replace(is_served(obj), terminal=True) if obj and is_turned_away(StoredZone.parse(obj)) else check(obj)
+        return replace(is_served(obj), terminal=True) if obj and _is_hopeless(StoredZone.parse(obj)) else check(obj)
 
     problems = await wait_for(client, ZONES, [zone.manifest], check_unless_turned_away, timeout_s)
     zone = await fetch_zone(client, zone.key)
     if not problems:
         return zone
-    is_discarded = is_rejected(zone.manifest) or is_turned_away(zone)
+    is_discarded = is_rejected(zone.manifest) or _is_hopeless(zone)
     if is_discarded:
         # There is nothing to undelete, and a copy would keep the TSIG key.
         await delete_zone(client, Deletion(zone, unsaved=[zone.meta.namespace]))

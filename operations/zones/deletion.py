@@ -242,6 +242,14 @@ def _find_delegation_warnings(deletion: Deletion) -> Iterator[str]:
             yield f"the delegation of the child zone {each.fqdn} is no longer maintained"
 
 
+def is_name_taken(zone: StoredZone) -> bool:
+    """Return whether a Zone has no zone at its provider, because one with its domain exists there already."""
+    programmed = find_condition(zone.manifest, "Programmed") or {}
+    has_zone = bool(zone.status.name_servers or zone.spec.adoption)
+    creates_zones = provider_of(zone) in ("route53", "cloudflare")
+    return creates_zones and not has_zone and programmed.get("reason") == "ProviderConflict"
+
+
 async def describe_effect(client: Client, zone: StoredZone, zone_class: ZoneClass | None, *, keep_records: bool) -> str:
     """Return a sentence that says where records disappear or stay when a Zone is deleted.
 
@@ -253,6 +261,8 @@ async def describe_effect(client: Client, zone: StoredZone, zone_class: ZoneClas
     parameters = (zone_class.spec.parameters if zone_class else None) or {}
     if is_hosted(zone):
         return f"The zone will no longer be answered by {location}."
+    if is_name_taken(zone):
+        return f"Nothing changes at {location}, because the Zone has not adopted the zone that exists there."
     is_only_observed = provider_of(zone) == "external"
     if keep_records or is_only_observed or retains_records(zone_class):
         return f"The records will stay at {location}."

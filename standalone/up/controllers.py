@@ -22,7 +22,8 @@ from controllers.api.switches import (
     source_switch,
 )
 from controllers.apps.endpoint.conversion_api import ConversionApi
-from controllers.apps.registry import SOURCES
+from controllers.apps.registry import SOURCES, AppsConfig
+from controllers.apps.shared.filters import format_selector
 from controllers.apps.update.dyndns_server import DyndnsListenError, serve_dyndns
 from controllers.apps.update.gateway import UpdateGateway
 from controllers.manager import Manager, ManagerConfig
@@ -122,6 +123,18 @@ class Controllers:
         await self._client.patch_merge(NAMESPACES, {"metadata": {"annotations": annotations}}, name=SYSTEM_NAMESPACE)
 
 
+def _source_options(apps: AppsConfig) -> dict[str, str]:
+    """Return the options with which `dns-api plan` predicts sources."""
+    options = {
+        "endpoint-recordset-namespace": apps.record_set_namespace,
+        "ingress-class": ",".join(sorted(apps.ingress_classes)),
+        "label-filter": format_selector(apps.filter.labels) if apps.filter.labels else None,
+        "annotation-filter": format_selector(apps.filter.annotations) if apps.filter.annotations else None,
+        "ignore-ingress-tls-spec": "true" if apps.filter.ignore_ingress_tls else None,
+    }
+    return {name: value for name, value in options.items() if value}
+
+
 async def publish_switches(client: Client, config: UpConfig) -> None:
     """Record which features are off, so that commands and status messages can say how to turn them on."""
     file = str(config.config_file)
@@ -130,11 +143,11 @@ async def publish_switches(client: Client, config: UpConfig) -> None:
         off.append(HEALTH_CHECKS)
     if config.dyndns is None:
         off.append(DYNDNS)
-    values = {}
+    values = _source_options(config.apps)
     if config.audit.resolver is None:
         off.append(AUDIT_RESOLVER)
     else:
-        values = {AUDIT_RESOLVER.key: str(config.audit.resolver), AUDIT_LOOKUP_LIMIT: str(config.audit.lookup_limit)}
+        values |= {AUDIT_RESOLVER.key: str(config.audit.resolver), AUDIT_LOOKUP_LIMIT: str(config.audit.lookup_limit)}
     enabled = {each.name for each in config.providers}
     for registration in REGISTRATIONS:
         switch, advice = provider_switch(registration.name), None

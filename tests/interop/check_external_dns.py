@@ -23,14 +23,17 @@ if VERSION == "newest":
     VERSION = newest_buildable_version(MODULE)
 EXTERNAL_DNS = f"{MODULE}@{VERSION}"
 GATEWAY_API = "sigs.k8s.io/gateway-api@v1.5.1"
+ISTIO = "istio.io/api@v1.29.1"
+TRAEFIK = "github.com/traefik/traefik/v3@v3.5.0"
 
 
-def crd_directory(module: str) -> Path:
-    return Path(json.loads(subprocess.check_output(["go", "mod", "download", "-json", module]))["Dir"]) / "config/crd"
+def crd_directory(module: str, path: str = "config/crd") -> Path:
+    return Path(json.loads(subprocess.check_output(["go", "mod", "download", "-json", module]))["Dir"]) / path
 
 
 @pytest.mark.timeout(5400)
-def test_dns_api_replaces_external_dns() -> None:
+@pytest.mark.parametrize("module", ["scenario", "switch"])
+def test_dns_api_replaces_external_dns(module: str) -> None:
     print(f"Comparing with {EXTERNAL_DNS}")
     # external-dns reads TLSRoute v1alpha2, which only the experimental channel serves.
     channel = crd_directory(GATEWAY_API) / "experimental"
@@ -39,6 +42,8 @@ def test_dns_api_replaces_external_dns() -> None:
         for each in ("gateways", "httproutes", "grpcroutes", "tlsroutes")
     ]
     crds.append(crd_directory(EXTERNAL_DNS) / "standard")
+    crds.append(crd_directory(ISTIO, "kubernetes") / "customresourcedefinitions.gen.yaml")
+    crds += crd_directory(TRAEFIK, "docs/content/reference/dynamic-configuration").glob("traefik.io_ingressroute*.yaml")
     inputs = {"DNS_API_EXTERNAL_DNS": str(find_binary(VERSION)), "DNS_API_SOURCE_CRDS": ",".join(map(str, crds))}
     command = [
         sys.executable,
@@ -47,6 +52,7 @@ def test_dns_api_replaces_external_dns() -> None:
         "-vv",
         "--tb=short",
         "--show-capture=stdout",
-        "tests/interop/external_dns/scenario.py",
+        "-rP",
+        f"tests/interop/external_dns/{module}.py",
     ]
     subprocess.check_call(command, cwd=ROOT, env=os.environ | inputs)

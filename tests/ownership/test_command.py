@@ -197,13 +197,13 @@ def test_restore_writes_only_without_dry_run(published: Path) -> None:
 def test_release_writes_only_without_dry_run(published: Path) -> None:
     before = published.read_text()
     dry_run = CLI.run(*at(published, "release", "--owner", "prod", "--dry-run"))
-    assert dry_run.code == 1, "an ambiguous marker remains"
-    last = "would release 3 claims and 1 marker, 1 skipped as ambiguous; DNS records are unchanged"
+    assert dry_run.code == 0
+    last = "would release 3 claims and 2 markers, 0 skipped as ambiguous; DNS records are unchanged"
     assert dry_run.stdout.splitlines()[-1] == last
     assert "host-2.example.com" in dry_run.stdout
     assert published.read_text() == before
-    done = document(published, "release", "--owner", "prod", code=1)
-    assert (len(done["claims"]), done["deleted"], done["to"], done["left"]) == (3, 1, None, None)
+    done = document(published, "release", "--owner", "prod")
+    assert (len(done["claims"]), done["deleted"], done["to"], done["left"]) == (3, 2, None, None)
     shown = document(published, "show")
     assert [(each["owner"], each["claims"]) for each in shown["owners"]] == [("prod", 0), ("test", 2)]
     assert "has no owner 'prdo'; known owners: 'prod', 'test'" in CLI.fails(

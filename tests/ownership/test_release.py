@@ -6,13 +6,13 @@ import contextlib
 
 import pytest
 
-from ownership.entry import Entry, build_entry
+from ownership.entry import Entry, build_entry, build_name_entry
 from ownership.errors import AmbiguousError, BackendError, FormatError, OwnershipError, UnknownOwnerError
-from ownership.legacy import parse_markers
+from ownership.legacy import name_markers, parse_markers
 from ownership.member import Member, MemberType
 from ownership.naming import Layout, OwnerID, owner_state_name
 from ownership.publish import Publisher
-from ownership.release import plan_release, preview_release, release
+from ownership.release import Selection, plan_release, preview_release, release
 from ownership.state import read_state
 from tests.ownership import golden
 from tests.ownership.fake_zone import ZONE, CallOutcome, FakeBackend, FakeZone, run, run_until
@@ -21,7 +21,10 @@ from tests.ownership.test_legacy import all_markers, owned_entries
 from zonemodel.name import Fqdn
 
 OLD, NEW, OTHER = OwnerID("old"), OwnerID("new"), OwnerID("other")
-OUTSIDE = {("_dnsweaver.www.example.com", "heritage=dnsweaver,instance=old"), ("_dnsweaver.spf.example.com", "v=spf1")}
+OUTSIDE = {
+    ("_dnsweaver.www.example.com", "heritage=dnsweaver,instance=old,malformed"),
+    ("_dnsweaver.spf.example.com", "v=spf1"),
+}
 KINDS = [True, False]
 
 
@@ -165,3 +168,24 @@ def test_release_preview_checks_new_owners_manifests() -> None:
     for work in (preview_release, release):
         with pytest.raises(AmbiguousError, match="InvalidManifest"):
             run(work(backend, OLD, all_markers(zone), NEW))
+
+
+@pytest.mark.parametrize("to", [None, NEW])
+@pytest.mark.parametrize("is_in_snapshot", [False, True])
+def test_release_removes_or_transfers_an_unversioned_marker(to: OwnerID | None, is_in_snapshot: bool) -> None:
+    zone, adopted = FakeZone(), a(NEW, "three")
+    backend, claim = FakeBackend(zone, True), build_name_entry(OLD, adopted.name)
+    run(Publisher(backend, NEW).add([adopted]))
+    if is_in_snapshot:
+        run(Publisher(backend, OLD).add([claim]))
+    else:
+        zone.put(claim.name, claim.value.encode())
+
+    def claimants() -> list[OwnerID]:
+        return [each.owner for each in (*all_markers(zone), *name_markers(run(read_state(backend, ()))))]
+
+    run(release(backend, OLD, all_markers(zone), to, selection=Selection(types=frozenset({"A"}))))
+    assert claimants() == [OLD]
+    done = run(release(backend, OLD, all_markers(zone), to, selection=Selection(frozenset({adopted.fqdn}))))
+    assert (done.plan.ambiguous, done.plan.unmatched, done.incomplete_reason) == ((), (), "")
+    assert claimants() == ([to] if to else [])

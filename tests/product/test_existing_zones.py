@@ -157,21 +157,33 @@ def test_zone_is_migrated_imported_and_edited(up: Installation, kind: str) -> No
         for each in holders:
             each.set_records(domain, f"{owner}.{domain}", rdtype, 300, text)
     before = backend.records(domain)
-    migrated = imported = ["--webhook", f"{domain}@{up.webhook_url}"]
+    migrated = [f"--webhook-provider-url={up.webhook_url}", f"--domain-filter={domain}"]
+    imported = ["--webhook", f"{domain}@{up.webhook_url}"]
     if kind == "rfc2136":
-        migrated = ["--provider", kind, "--server", server, "--tsig-keys", "key"]
+        key = {"tsig-keyname": KEY_NAME, "tsig-secret": SECRET, "tsig-secret-alg": ALGORITHM}
+        settings = {"host": HOST, "port": up.bind.port, "zone": domain, **key}
+        migrated = [f"--rfc2136-{name}={value}" for name, value in settings.items()]
         imported = ["--provider", kind, "--axfr", server, "--origin", domain, "--tsig-keys", "key"]
 
-    migrate = ("migrate", "external-dns", "--plan", "--zone", domain, *migrated)
-    retaining, *_ = yaml.safe_load_all(up.run(*migrate, "--policy", "upsert-only", "--identity", "main"))
-    up.apply(retaining, *yaml.safe_load_all(up.run(*migrate)))
+    def publish(address: str) -> None:
+        metadata = {"name": kind, "annotations": {"external-dns.kubernetes.io/target": address}}
+        spec = {"rules": [{"host": f"www.{domain}"}]}
+        up.apply({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec})
+
+    publish("192.0.2.1")
+    migrate = ("migrate", "external-dns", "-n", "default")
+    flags = ("--", f"--provider={kind}", "--source=ingress", "--txt-owner-id=prod", *migrated)
+    assert "1 identical, 0 would be created, 0 would change" in up.run(*migrate, *flags)
+    *_, zone = yaml.safe_load_all(up.run(*migrate, "-o", "manifests", *flags))
+    up.apply(zone)  # The installation has the class already.
+    up.run("wait", "zones", domain)
     up.run("wait", "recordsets")
     up.run("zone", "import", *imported, "--zone-class", kind, "--apply", "--verify-server", server)
     assert backend.records(domain) == before, "adoption must not write"
 
-    up.run("record", "set", f"www.{domain}", "A", "192.0.2.2")
+    publish("192.0.2.2")
+    poll_until(lambda: up.addresses(backend, f"www.{domain}") == {"192.0.2.2"}, "the new address", 60)
     up.run("record", "delete", f"mail.{domain}", "MX")
-    assert up.addresses(backend, f"www.{domain}") == {"192.0.2.2"}
     assert not any(each[1] == "MX" for each in backend.records(domain))
     if kind == "rfc2136":
         up.run("verify", domain, "--server", server)

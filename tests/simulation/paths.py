@@ -22,6 +22,8 @@ from controllers.api.update_key import DYNDNS_PATH
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS
 from controllers.apps.source.gateway_plan import GATEWAYS, ROUTE_SOURCES
 from controllers.apps.source.ingress import INGRESSES
+from controllers.apps.source.istio import ISTIO_GATEWAYS, VIRTUAL_SERVICES
+from controllers.apps.source.traefik import INGRESS_ROUTES
 from kube.client import Client
 from kube.errors import KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
@@ -285,6 +287,21 @@ def _dns_endpoint(metadata: Object, hostname: str, change: Change) -> Iterator[O
     yield _object(DNS_ENDPOINTS, metadata, {"endpoints": [endpoint]})
 
 
+def _ingress_route(metadata: Object, hostname: str, change: Change) -> Iterator[Object]:
+    annotated = {**metadata, "annotations": {TARGET: change.value}}
+    yield _object(INGRESS_ROUTES[0], annotated, {"routes": [{"match": f"Host(`{hostname}`)"}]})
+
+
+def _istio_gateway(metadata: Object, hostname: str, change: Change) -> Iterator[Object]:
+    annotated = {**metadata, "annotations": {TARGET: change.value}}
+    yield _object(ISTIO_GATEWAYS, annotated, {"servers": [{"hosts": [hostname]}]})
+
+
+def _virtual_service(metadata: Object, hostname: str, change: Change) -> Iterator[Object]:
+    yield from _istio_gateway(metadata, "*", change)
+    yield _object(VIRTUAL_SERVICES, metadata, {"hosts": [hostname], "gateways": [metadata["name"]]})
+
+
 def _endpoint_record_set(metadata: Object, hostname: str, change: Change) -> Iterator[Object]:
     spec = {"hostnames": [hostname], "targets": [{"type": "IPAddress", "value": change.value}]}
     yield _object(ENDPOINT_RECORD_SETS, metadata, spec)
@@ -544,6 +561,9 @@ SOURCES: Final = (
     SourcePath("ingress", _ingress),
     *(SourcePath(name, partial(_route, ref)) for ref, name in ROUTE_SOURCES.items()),
     SourcePath("dnsendpoint", _dns_endpoint),
+    SourcePath("traefik", _ingress_route),
+    SourcePath("istiogateway", _istio_gateway),
+    SourcePath("istiovirtualservice", _virtual_service),
     SourcePath("endpointrecordset", _endpoint_record_set),
 )
 INTERNAL_INGRESS: Final = SourcePath("ingress", _internal_ingress)

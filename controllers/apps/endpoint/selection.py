@@ -26,14 +26,15 @@ from controllers.api.endpoint import (
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import selector_matches
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import ALL_SOURCES, SourceKind, SourceSelector, ZoneSources
+from controllers.api.zone_sources import ALL_SOURCES, ROUTE_KINDS, SourceKind, SourceSelector, ZoneSources
 from kube.objects import ObjectKey
 from kube.text import format_list
 
 MAX_ZONES_PER_DOMAIN: Final = 8
 """Bounds the work and the status for each hostname."""
 MAX_LISTED: Final = 3
-SOURCE_MANAGERS: Final = frozenset(f"dns-api-{kind}" for kind in ("service", "ingress", "gateway", "dnsendpoint"))
+_OWNER_KINDS: Final = {"Gateway", *SourceKind} - {SourceKind.ENDPOINT_RECORD_SET, *ROUTE_KINDS}
+SOURCE_MANAGERS: Final = frozenset(f"dns-api-{kind.lower()}" for kind in _OWNER_KINDS)
 """The managed-by labels of the EndpointRecordSets that sources generate."""
 PUBLISHED: Final = frozenset({PlacementReason.SELECTED, PlacementReason.FALLBACK, PlacementReason.DEFAULT})
 UNDECIDED: Final = frozenset({PlacementReason.AMBIGUOUS, PlacementReason.SOURCE_UNKNOWN})

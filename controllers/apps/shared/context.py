@@ -82,12 +82,13 @@ class AttachedApp:
     """An app registered with the manager.
 
     `informers` must sync before controllers start. `optional_informers` watch resources that may not be installed
-    and do not block startup.
+    and do not block startup. `preview` returns the EndpointRecordSets that a source would write for what they hold.
     """
 
     lead: ControllerFactory
     informers: tuple[Informer[Any], ...] = ()
     optional_informers: tuple[Informer[Any], ...] = ()
+    preview: Callable[[], Sequence[dict[str, Any]]] = tuple
 
 
 @dataclass(frozen=True, slots=True)

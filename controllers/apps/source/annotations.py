@@ -60,6 +60,7 @@ class Annotations:
     hostnames: tuple[str, ...] = ()
     internal_hostnames: tuple[str, ...] = ()
     targets: tuple[str, ...] = ()
+    ingress: str = ""
     hostname_source: str = ""
     controller: str = CONTROLLER_NAME
     options: EndpointOptions = NO_OPTIONS
@@ -153,6 +154,7 @@ _FIELDS: Final[Mapping[str, tuple[str, Callable[[str], Any]]]] = {
     "hostname": ("hostnames", _parse_names),
     "internal-hostname": ("internal_hostnames", _parse_names),
     "target": ("targets", _parse_names),
+    "ingress": ("ingress", str),
     "controller": ("controller", str),
     "ingress-hostname-source": ("hostname_source", _parse_hostname_source),
     "gateway-hostname-source": ("hostname_source", _parse_hostname_source),

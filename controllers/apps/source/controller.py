@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
-from dataclasses import dataclass, field
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass, field, replace
 from typing import Any, Final, Generic, Protocol, TypeVar
 
 from controllers.api.endpoint import EndpointRecordSet
 from controllers.apps.endpoint.status import find_private_addresses
 from controllers.apps.shared.context import AttachedApp, SourceContext
 from controllers.apps.source.plan import DesiredEndpoint, Published
-from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner
+from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner, source_kind
 from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new, own_key
 from kube.errors import NotFound, ResourceNotServed
 from kube.informer import Change, Informer
@@ -48,16 +48,36 @@ class Source(Generic[T]):
 
     def attach(self, context: SourceContext, *, required: bool = False) -> AttachedApp:
         """Build the app. Unless the kind is `required`, the manager starts even if it is not installed."""
+        app = attach_sources([self], context)
+        if not required:
+            return app
+        related = tuple(each for each in app.optional_informers if each is not self.objects)
+        return replace(app, informers=(self.objects,), optional_informers=related)
 
-        @contextmanager
-        def lead() -> Iterator[Sequence[Controller[Any]]]:
-            with closing(SourceController(self, context)) as source:
-                yield (source.controller,)
+    def preview(self, context: SourceContext) -> Iterator[dict[str, Any]]:
+        """Yield the EndpointRecordSet that the controller would write for each cached object, even an empty one."""
+        writer = EndpointWriter(context, self.ref)
+        for key, obj in self.objects.items():
+            if not obj.meta.deleting and not obj.ignored:
+                existing = context.endpoints.get(endpoint_key(self.ref, key))
+                published = existing.spec.by_hostname if existing is not None else {}
+                yield writer.preview(obj.meta, self.plan(obj, published), published)
 
-        related = tuple(each for each in self.related if each is not context.app.namespaces)
-        if required:
-            return AttachedApp(lead, (self.objects,), related)
-        return AttachedApp(lead, (), (self.objects, *related))
+
+def attach_sources(sources: Sequence[Source[Any]], context: SourceContext) -> AttachedApp:
+    """Build one app for sources that may share informers. The manager starts even if their kinds are not installed."""
+
+    @contextmanager
+    def lead() -> Iterator[Sequence[Controller[Any]]]:
+        with ExitStack() as stack:
+            yield [stack.enter_context(closing(SourceController(each, context))).controller for each in sources]
+
+    def preview() -> list[dict[str, Any]]:
+        return [manifest for source in sources for manifest in source.preview(context)]
+
+    informers = dict.fromkeys(each for source in sources for each in (source.objects, *source.related))
+    informers.pop(context.app.namespaces, None)
+    return AttachedApp(lead, (), tuple(informers), preview)
 
 
 def is_loading(informer: Informer[Any]) -> bool:
@@ -74,7 +94,7 @@ class SourceController(Generic[T]):
         self._scheduler = context.app.scheduler
         self._writer = EndpointWriter(context, source.ref)
         self.controller: Controller[ObjectKey] = Controller(
-            f"endpoint-{source.ref.kind.lower()}", self.reconcile, workers=WORKERS, batch_delay_s=BATCH_DELAY_S
+            f"endpoint-{source_kind(source.ref).lower()}", self.reconcile, workers=WORKERS, batch_delay_s=BATCH_DELAY_S
         )
         self._watches = Watches()
         self._watches.watch(source.objects, own_key, self.controller)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 import structlog
 
@@ -36,6 +36,7 @@ _log = structlog.get_logger(__name__)
 
 M = TypeVar("M", bound=Model)
 
+ISTIO_GROUP: Final = "networking.istio.io"
 NO_TARGETS_GRACE_S: Final = 300.0
 MAX_WARNING_EVENTS: Final = 10
 """Maximum number of Events per object and reconcile."""
@@ -43,11 +44,16 @@ REJECTED_RETRY_S: Final = 60.0
 """Ownership conflicts and API rejections can clear without a watch event, so they are retried on a timer."""
 
 
+def source_kind(ref: ResourceRef) -> str:
+    """Return a name for a kind of source that is unique, although both Istio and the Gateway API have a Gateway."""
+    return "IstioGateway" if (ref.group, ref.kind) == (ISTIO_GROUP, "Gateway") else ref.kind
+
+
 def endpoint_key(ref: ResourceRef, owner: ObjectKey) -> ObjectKey:
     """Return the key of a source object's EndpointRecordSet."""
-    if ref.kind == "Gateway":
+    if source_kind(ref) == "Gateway":
         return ObjectKey(owner.namespace, hashed_name(f"{owner.namespace}-{owner.name}", tuple(owner)))
-    return ObjectKey(owner.namespace, hashed_name(owner.name, (ref.kind, *owner)))
+    return ObjectKey(owner.namespace, hashed_name(owner.name, (source_kind(ref), *owner)))
 
 
 def find_owner(ref: ResourceRef, endpoint: ObjectMeta) -> ObjectKey | None:
@@ -65,13 +71,14 @@ def manager_label(kind: str) -> str:
 
 def _owner_annotation(ref: ResourceRef) -> str:
     """Return the annotation for the owner's namespace/name, which may be too long for a label value."""
-    return f"{ref.kind}.{ENDPOINT_GROUP}/{ref.kind}".lower()
+    kind = source_kind(ref).lower()
+    return f"{kind}.{ENDPOINT_GROUP}/{kind}"
 
 
 def _owner_labels(ref: ResourceRef, owner: ObjectKey) -> dict[str, str]:
     prefix, name = _owner_annotation(ref), owner.name
     return {
-        MANAGED_BY_LABEL: manager_label(ref.kind),
+        MANAGED_BY_LABEL: manager_label(source_kind(ref)),
         f"{prefix}-namespace": owner.namespace,
         f"{prefix}-name": name if len(name) <= MAX_LABEL_CHARS else hashed_name(name, (name,)),
     }
@@ -118,6 +125,13 @@ class EndpointWriter:
             delay_s = min(delay_s, self._events.record(regarding, desired.routes, existing))
         delay_s = min(delay_s, desired.requeue_after_s or math.inf)
         return Requeue(delay_s) if delay_s < math.inf else None
+
+    def preview(self, owner: ObjectMeta, desired: DesiredEndpoint, published: Published) -> dict[str, Any]:
+        """Return the manifest that `sync` would apply."""
+        hostnames = desired.partition(published)
+        specs, _ = self._resolve(owner.key, {name: desired.hostnames[name] for name in hostnames.published}, published)
+        annotations = _build_annotations(self._ref, owner, hostnames)
+        return _build_manifest(self._ref, owner.key, _build_spec(specs), annotations)
 
     def _resolve(
         self, owner: ObjectKey, hostnames: Mapping[str, DesiredHostname], published: Published
@@ -175,24 +189,16 @@ class EndpointWriter:
         self, owner: ObjectMeta, spec: EndpointRecordSetSpec, hostnames: Hostnames, existing: EndpointRecordSet | None
     ) -> bool:
         """Apply the EndpointRecordSet. If the API server rejects it, emit an Event and return False."""
-        annotations = {
-            _owner_annotation(self._ref): str(owner.key),
-            RETIREMENT_ANNOTATION: owner.annotations.get(RETIREMENT_ANNOTATION),
-            PTR_ANNOTATION: owner.annotations.get(PTR_ANNOTATION),
-            OMITTED_HOSTNAMES_ANNOTATION: encode_skipped(hostnames.skipped) if hostnames.skipped else None,
-        }
-        key, labels = endpoint_key(self._ref, owner.key), _owner_labels(self._ref, owner.key)
-        present = {name: value for name, value in annotations.items() if value is not None}
-        metadata = {**key._asdict(), "labels": labels, "annotations": present}
+        key, annotations = endpoint_key(self._ref, owner.key), _build_annotations(self._ref, owner, hostnames)
         if existing is not None:
             current = {name: existing.meta.annotations.get(name) for name in annotations}
             if (existing.spec, current) == (spec, annotations):
                 return True
-            metadata["uid"] = existing.meta.uid
-        ref = ENDPOINT_RECORD_SETS
-        manifest = {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata, "spec": spec.dump()}
+        manifest = _build_manifest(self._ref, owner.key, spec, annotations)
+        if existing is not None:
+            manifest["metadata"]["uid"] = existing.meta.uid
         try:
-            await write_generated(self._context.client, ref, manifest, existing, annotations)
+            await write_generated(self._context.client, ENDPOINT_RECORD_SETS, manifest, existing, annotations)
         except (BadRequest, Forbidden, Invalid, NotFound, TooLarge) as error:
             _log.warning("EndpointRecordSet rejected", endpoint=str(key), message=error.message)
             self._warn(
@@ -208,6 +214,28 @@ class EndpointWriter:
             counts[regarding] += 1
             if counts[regarding] <= MAX_WARNING_EVENTS:
                 self._context.recorder.event(regarding, EventType.WARNING, each.reason, each.message)
+
+
+def _build_annotations(ref: ResourceRef, owner: ObjectMeta, hostnames: Hostnames) -> dict[str, str | None]:
+    """Return the annotations that a source manages, with None for those that must be absent."""
+    return {
+        _owner_annotation(ref): str(owner.key),
+        RETIREMENT_ANNOTATION: owner.annotations.get(RETIREMENT_ANNOTATION),
+        PTR_ANNOTATION: owner.annotations.get(PTR_ANNOTATION),
+        OMITTED_HOSTNAMES_ANNOTATION: encode_skipped(hostnames.skipped) if hostnames.skipped else None,
+    }
+
+
+def _build_manifest(
+    ref: ResourceRef, owner: ObjectKey, spec: EndpointRecordSetSpec, annotations: Mapping[str, str | None]
+) -> dict[str, Any]:
+    present = {name: value for name, value in annotations.items() if value is not None}
+    return {
+        "apiVersion": ENDPOINT_RECORD_SETS.api_version,
+        "kind": ENDPOINT_RECORD_SETS.kind,
+        "metadata": {**endpoint_key(ref, owner)._asdict(), "labels": _owner_labels(ref, owner), "annotations": present},
+        "spec": spec.dump(),
+    }
 
 
 def _status_warnings(endpoint: EndpointRecordSet | None) -> list[SourceWarning]:

@@ -92,6 +92,15 @@ def describe_provider(
     )
 
 
+def batch_limits(zone: CloudflareZone) -> BatchLimits:
+    return BatchLimits(
+        maximum=BatchSize(zone.batch_limit),
+        target=BatchSize(min(MAX_CHANGES_PER_REQUEST, zone.batch_limit)),
+        description=f"{zone.batch_limit} records on the zone's plan",
+        batches_per_sync=REQUESTS_PER_SYNC,
+    )
+
+
 class ListingFailedError(ProviderError):
     """The records could not be listed, so whether they are programmed is unknown."""
 
@@ -140,7 +149,10 @@ class ZoneBackend(Backend):
         is_newer = since is not None and zone.created is not None and zone.created >= since - MAX_CLOCK_SKEW
         if is_newer and zone.type == FULL_ZONE_TYPE and not others:
             return ZoneSearch(new_token, created=self._to_remote(zone))
-        conflict = f"Cloudflare zone {zone.name} already exists. Adopt it with spec.adoption.zoneID, or delete it."
+        conflict = (
+            f"Cloudflare zone {zone.name} already exists. To adopt it, set spec.adoption.zoneID to {zone.id}. "
+            f"To adopt its records too, run `dns-api zone import --cloudflare {zone.id} --apply`."
+        )
         return ZoneSearch(new_token, conflict=conflict)
 
     async def create_zone(self, creation_token: str) -> tuple[RemoteZone, str | None]:
@@ -207,12 +219,7 @@ class ZoneBackend(Backend):
             self.recheck_token()
 
     def _to_remote(self, zone: CloudflareZone) -> RemoteZone:
-        limits = BatchLimits(
-            maximum=BatchSize(zone.batch_limit),
-            target=BatchSize(min(MAX_CHANGES_PER_REQUEST, zone.batch_limit)),
-            description=f"{zone.batch_limit} records on the zone's plan",
-            batches_per_sync=REQUESTS_PER_SYNC,
-        )
+        limits = batch_limits(zone)
         data = {"zone": {"id": zone.id, "status": zone.status, "type": zone.type}}
         return RemoteZone(zone.id, zone.name_servers, limits, data, self._mismatch(zone), self._unusable(zone))
 

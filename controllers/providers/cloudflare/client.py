@@ -205,6 +205,13 @@ class CloudflareClient:
             raise InvalidResponseError("Cloudflare API returned a different zone than requested")
         return zone
 
+    async def list_zones(self) -> list[CloudflareZone]:
+        """List all zones that the token can read."""
+        items, _ = await self._paginate(
+            lambda page: self._sdk.zones.with_raw_response.list(page=page, per_page=ZONES_PER_PAGE)
+        )
+        return [parse_zone(each) for each in items]
+
     async def list_zones_by_name(self, name: str, account_id: str) -> ZoneListing:
         listings = [await self._list_zones(each, account_id) for each in name_variants(name)]
         zones = {zone.id: zone for items, _ in listings for zone in map(parse_zone, items)}

@@ -50,6 +50,7 @@ from controllers.providers.shared.api import (
     RecordDeletionPolicy,
     parse_payload,
 )
+from controllers.providers.shared.api import RecordAdoption as AdoptionByName
 from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
 from controllers.providers.shared.record_style import (
@@ -158,14 +159,8 @@ def _id_list_schema(description: str) -> dict[str, Any]:
     }
 
 
-class AnyMatch(StrEnum):
-    """The only way to adopt records without their IDs."""
-
-    ANY = "Any"
-
-
-class RecordAdoption(Payload):
-    """Existing records to adopt."""
+class RecordAdoption(AdoptionByName):
+    """Existing records to adopt, either by their IDs or by name and type."""
 
     record_ids: Annotated[
         tuple[str, ...] | None,
@@ -173,12 +168,6 @@ class RecordAdoption(Payload):
             alias="recordIDs",
             description="IDs of all existing records with this name and type. The records must match the RecordSet.",
             json_schema_extra=_id_list_schema("Identifier of a record: 32 lowercase hexadecimal digits."),
-        ),
-    ] = None
-    match: Annotated[
-        AnyMatch | None,
-        Field(
-            description="Any, instead of recordIDs, replaces whatever has this name and type, and creates what is absent."
         ),
     ] = None
 
@@ -274,7 +263,7 @@ def parse_adopted_ids(source: UnitRecordSet) -> tuple[str, ...] | str:
     if isinstance(adoption, str):
         return adoption
     ids = adoption.record_ids
-    if adoption.match is not None and ids is None:
+    if ids is None and adoption.enabled:
         return ()
     if not ids or not all(map(is_valid_id, ids)) or len(set(ids)) != len(ids):
         return "adoption.recordIDs: must list one or more unique IDs of 32 lowercase hexadecimal digits"
@@ -328,6 +317,12 @@ _SAME_TAG: Final = (
 
 RECORD_SET_RULES: Final = (
     ValidationRule(
+        rule="!has(self.spec.adoption) || (has(self.spec.adoption.recordIDs) "
+        "? !has(self.spec.adoption.enabled) && !has(self.spec.adoption.match) "
+        ": has(self.spec.adoption.enabled) && self.spec.adoption.enabled)",
+        message="spec.adoption.recordIDs: must be set alone, unless adoption.enabled is true instead",
+    ),
+    ValidationRule(
         rule=f"!{_HAS_AUTO_TTL} || !has(self.spec.ttl)", message="spec.ttl: must not be set when options.ttl is Auto"
     ),
     ValidationRule(
@@ -340,10 +335,6 @@ RECORD_SET_RULES: Final = (
     ),
     ValidationRule(
         rule=f"!{_IS_PROXIED} || {_HAS_AUTO_TTL}", message="spec.options.proxied: requires options.ttl: Auto"
-    ),
-    ValidationRule(
-        rule="!has(self.spec.adoption) || has(self.spec.adoption.recordIDs) != has(self.spec.adoption.match)",
-        message="spec.adoption.recordIDs: must be set, unless adoption.match is set instead",
     ),
     ValidationRule(
         rule=f"{_TAGS}.all(each, !each.lowerAscii().startsWith('cf-'))",

@@ -26,7 +26,7 @@ from controllers.providers.cloudflare.contract import (
     parse_adopted_ids,
     validate_options,
 )
-from controllers.providers.shared.api import parse_payload
+from controllers.providers.shared.api import parse_adoption, parse_payload
 from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item, Listing
 from controllers.providers.shared.lifecycle.protocol import Codec
 from ownership.member import Member
@@ -91,14 +91,12 @@ class CloudflareRecords(Codec):
     def convert(self, source: UnitRecordSet, domain: Fqdn) -> Item:
         name = owner_fqdn(OwnerName(source.name), domain)
         errors = []
-        adoption = None
+        adoption = Adoption.from_match(parse_adoption(source.adoption))
         adopted_ids = parse_adopted_ids(source)
         if isinstance(adopted_ids, str):
             errors.append(adopted_ids)
         elif adopted_ids:
             adoption = Adoption(adopted_ids)
-        elif source.adoption is not None:  # It has `match: Any`.
-            adoption = Adoption(may_update=True, may_redirect=True)
         if name_error := validate_name_length(OwnerName(source.name), domain):
             errors.append(f"name: {name_error}")
         options = parse_payload(Options, source.options, "options")
@@ -175,6 +173,12 @@ class CloudflareRecords(Codec):
             return RecordType.DS not in types
         # Cloudflare flattens CNAMEs, so only addresses cannot share their name.
         return RecordType.CNAME in types and not types.isdisjoint(_ADDRESS_TYPES)
+
+    def keeps_targets(self, item: Item, records: Sequence[CloudflareRecord]) -> bool:
+        desired: DesiredRecords = item.desired
+        values = {each.value for each in desired.records}
+        # Turning the proxy on or off moves traffic too, and can expose the origin's address.
+        return all(each.proxied == desired.proxied and not values.isdisjoint(each.values) for each in records)
 
     def created_at(self, record: CloudflareRecord) -> datetime | None:
         return record.created

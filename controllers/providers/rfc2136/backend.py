@@ -80,7 +80,7 @@ class PrimaryBackend(Backend):
         return Rfc2136Backend(self._domain, address.host, address.port, self._primary.key)
 
 
-def describe_provider(identities: Identities, network: DnsClient, intervals: Intervals) -> ApiProvider:
+def describe_provider(identities: Identities | None, network: DnsClient, intervals: Intervals) -> ApiProvider:
     return ApiProvider(
         name=NAME,
         title="RFC 2136 server",

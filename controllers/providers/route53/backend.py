@@ -47,9 +47,6 @@ from zonemodel.name import Fqdn
 COMMENT: Final = "Managed by dns-api"
 MAX_NAME_CHARS: Final = 253
 LIMITS: Final = BatchLimits(MAX_BATCH, MAX_BATCH, "1,000 values or 32,000 characters")
-NAME_IN_USE: Final = (
-    "The AWS account already has a public hosted zone with this name. Set spec.adoption.hostedZoneId to adopt it."
-)
 
 
 def describe_provider(
@@ -112,7 +109,7 @@ class HostedZoneBackend(Backend):
             if zone.caller_reference == creation_token:
                 return ZoneSearch(new_token, created=await self.get_zone(zone.id))  # listings omit the name servers
         if same_name and self.parameters.same_name_zone_policy is SameNamePolicy.DENY:
-            return ZoneSearch(new_token, conflict=NAME_IN_USE)
+            return ZoneSearch(new_token, conflict=_describe_existing(same_name[0]))
         if creation_token is None:
             return ZoneSearch(new_token, conflict=await self._check_not_tagged(same_name))
         return ZoneSearch(new_token)
@@ -223,7 +220,7 @@ class HostedZoneBackend(Backend):
             mismatch = f"Hosted zone {zone.id} is private. Only public hosted zones are supported."
         elif zone.name != self.spec.domain_name:
             mismatch = f"The name of hosted zone {zone.id} does not match spec.domainName."
-        return RemoteZone(zone.id, zone.name_servers, LIMITS, {"hostedZoneID": zone.id}, mismatch)
+        return to_remote(zone, mismatch)
 
     def _emit_submitted(self, operation: ZoneOperation, zone_id: str, change_id: str) -> None:
         message = f"{self._describe(operation, zone_id)} was submitted as change {change_id}."
@@ -231,6 +228,17 @@ class HostedZoneBackend(Backend):
 
     def _describe(self, operation: ZoneOperation, zone_id: str) -> str:
         return f"{OPERATIONS[operation]} of hosted zone {zone_id} for {self.spec.domain_name}"
+
+
+def _describe_existing(zone: HostedZone) -> str:
+    return (
+        f"The AWS account already has a public hosted zone with this name. To adopt it, set spec.adoption.hostedZoneId "
+        f"to {zone.id}. To adopt its records too, run `dns-api zone import --route53 {zone.id} --apply`."
+    )
+
+
+def to_remote(zone: HostedZone, mismatch: str | None = None) -> RemoteZone:
+    return RemoteZone(zone.id, zone.name_servers, LIMITS, {"hostedZoneID": zone.id}, mismatch)
 
 
 def _created_ids(change: Change) -> tuple[str, ...]:

@@ -111,6 +111,20 @@ class Route53Api:
             cursor = {"DNSName": next_name, "HostedZoneId": response["NextHostedZoneId"]}
 
     @_translate_parse_errors
+    async def list_zones(self) -> list[HostedZone]:
+        """List all hosted zones of the account."""
+        results: list[HostedZone] = []
+        cursor: dict[str, str] = {}
+        guard = _PaginationGuard("hosted zones")
+        while True:
+            guard.visit(cursor)
+            response = await self._call("list_hosted_zones_by_name", MaxItems=ZONES_PER_PAGE, **cursor)
+            results += map(_parse_zone, response["HostedZones"])
+            if "NextDNSName" not in response:
+                return results
+            cursor = {"DNSName": response["NextDNSName"], "HostedZoneId": response["NextHostedZoneId"]}
+
+    @_translate_parse_errors
     async def get_zone(self, zone_id: str) -> HostedZone:
         """Return a hosted zone with its name servers."""
         response = await self._call("get_hosted_zone", Id=zone_id)

@@ -233,14 +233,19 @@ DEFAULT_REGION: Final = "us-east-1"
 """Signing region for the global Route 53 service, unless the environment sets one."""
 
 
+def user_credentials() -> CredentialChain:
+    """Return the default AWS credentials of whoever runs a command."""
+    region = os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or DEFAULT_REGION
+    return CredentialChain(OWNERSHIP_KEY, IdentitySpec(region=region))
+
+
 @asynccontextmanager
 async def open_route53_backend(zone_id: str) -> AsyncIterator[Route53Backend]:
     """Open a backend for the CLI with the default AWS credentials. Raises UnavailableError or RejectedError."""
-    region = os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or DEFAULT_REGION
     sessions = SessionCache(None, utc_now)
     limiter = RateLimiter(RateLimitPolicy(REQUESTS_PER_S))
     with ThreadPoolExecutor(1, thread_name_prefix="route53") as executor:
-        client = Route53Api(CredentialChain(OWNERSHIP_KEY, IdentitySpec(region=region)), sessions, limiter, executor)
+        client = Route53Api(user_credentials(), sessions, limiter, executor)
         with translate_read_errors():
             zone = await client.get_zone(zone_id)
         yield Route53Backend(client, zone.id, Fqdn(zone.name))

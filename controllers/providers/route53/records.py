@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 
 from controllers.api.routing import ROUTING, parse_routing
@@ -113,6 +114,12 @@ class Route53Records(Codec):
 
     def unmanageable(self, record: Route53Record) -> str | None:
         return UNSUPPORTED_POLICY if record.routing_id is not None and record.policy is None else None
+
+    def set_identifier(self, record: Route53Record) -> str:
+        return record.routing_id or ""
+
+    def split_by_set_identifier(self, item: Item) -> Mapping[str, Item]:
+        return {self.set_identifier(each): replace(item, desired=each) for each in desired_sets(item)}
 
     def is_peer(self, item: Item, record: Route53Record) -> bool:
         return record.policy is not None and all(each.id != record.id for each in desired_sets(item))

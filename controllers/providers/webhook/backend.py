@@ -11,7 +11,6 @@ from typing import Final
 import aiohttp
 
 from controllers.api.zone_unit import UnitZone
-from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.lifecycle.events import ZoneEvents
 from controllers.providers.shared.lifecycle.model import (
     BatchLimits,
@@ -142,18 +141,20 @@ def accept_adjustment(item: Item, adjusted: RRset | None) -> Item:
     return with_ttl(replace(item, desired=adjusted), adjusted.ttl_s)
 
 
-def describe_provider(config: WebhookConfig, session: aiohttp.ClientSession, context: ControllerContext) -> ApiProvider:
+def describe_provider(
+    config: WebhookConfig, session: aiohttp.ClientSession, now: Callable[[], float], wall_clock: Callable[[], datetime]
+) -> ApiProvider:
     endpoints = {each.name: each for each in config.endpoints}
     history: dict[tuple[str, str], Sightings] = {}
 
     def connect(_: None, parameters: Parameters, zone: UnitZone, events: ZoneEvents) -> WebhookBackend:
         key = parameters.endpoint, zone.domain_name
         if key not in history:
-            for unused in [each for each, seen in history.items() if context.now() - seen.listed_at > FORGET_AFTER_S]:
+            for unused in [each for each, seen in history.items() if now() - seen.listed_at > FORGET_AFTER_S]:
                 del history[unused]
-            history[key] = Sightings(config.intervals.confirm_absence_s, context.now)
+            history[key] = Sightings(config.intervals.confirm_absence_s, now)
         client = WebhookClient(session, endpoints[parameters.endpoint])
-        return WebhookBackend(WebhookZone(client, Fqdn(zone.domain_name), history[key]), context.wall_clock)
+        return WebhookBackend(WebhookZone(client, Fqdn(zone.domain_name), history[key]), wall_clock)
 
     return ApiProvider(
         name=NAME,

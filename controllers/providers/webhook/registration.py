@@ -36,7 +36,7 @@ async def lead(manager: ProviderContext, config: WebhookConfig) -> AsyncIterator
     client, context = manager.client, manager.for_controllers(config.binding)
     # A reused connection can fail after it was idle, which would make the outcome of a change unknown.
     async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(force_close=True)) as session:
-        provider = describe_provider(config, session, context)
+        provider = describe_provider(config, session, context.now, context.wall_clock)
         with closing(Watches()) as watches:
             controllers = (
                 setup_zone_class_controller(client, context, watches, provider),

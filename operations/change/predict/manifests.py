@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Mapping
-from dataclasses import replace
+from collections.abc import AsyncIterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any
 
-from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.core.zoneunit.dry_run import ClusterState, DryRunPlan, PlanAction, make_plan
 from kube.client import Client
 from kube.discovery import Discovery
 from kube.documents import Document, DocumentError
-from kube.errors import ResourceNotServed
+from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
 from kube.ratelimit import map_concurrently
 from operations.change.predict.audit import audit_plan
@@ -73,6 +73,7 @@ def _may_lack_records(dry_run: DryRun) -> bool:
 
 
 async def build_report(
+    client: Client,
     dry_run: DryRun,
     documents: list[Document],
     load_errors: list[DocumentError],
@@ -87,24 +88,68 @@ async def build_report(
     def keys_of(ref: ResourceRef) -> list[ObjectKey]:
         return [each.key for each in admitted if each.ref is ref]
 
+    others = [each for each in outcomes if isinstance(each, IgnoredManifest)]
+    sources = await _follow_sources(client, dry_run, admitted, others, namespace)
+    after = sources.state
     plan = make_plan(
         before,
-        dry_run.after,
+        after,
         named=keys_of(RECORD_SETS),
         named_zones=keys_of(ZONES),
         named_withdrawals=keys_of(RECORD_WITHDRAWALS),
     )
     unchecked = _find_unchecked(dry_run.after, admitted) if dry_run.is_filtered else {}
     plan = replace(plan, zones=tuple(each for each in plan.zones if each.key not in unchecked.values()))
-    plan = reject_name_server_redirects(plan, dry_run.after)
-    ignored = [each for each in outcomes if isinstance(each, IgnoredManifest)]
+    plan = _name_sources(reject_name_server_redirects(plan, after), sources.origins)
     errors = [*unserved, *(each for each in outcomes if isinstance(each, DocumentError))]
     rejections = [*map(Rejection, load_errors), *_assign_to_zones(errors, documents, namespace)]
-    derived = predict_derived(before, dry_run.after, plan)
-    findings = () if _may_lack_records(dry_run) else audit_plan(before, dry_run.after, plan)
-    return PlanReport(
-        plan, admitted, ignored, rejections, _find_replaced_glue(plan, before), derived, findings, unchecked
-    )
+    derived = predict_derived(before, after, plan)
+    findings = () if _may_lack_records(dry_run) else audit_plan(before, after, plan)
+    glue = _find_replaced_glue(plan, before)
+    return PlanReport(plan, admitted, sources.ignored, rejections, glue, derived, findings, unchecked, sources.notes)
+
+
+@dataclass(frozen=True, slots=True)
+class _SourceEffects:
+    """The state once sources have reacted, the source of each RecordSet that changes, and the manifests that none reads."""
+
+    state: ClusterState
+    ignored: Sequence[IgnoredManifest]
+    origins: Mapping[ObjectKey, str] = field(default_factory=dict)
+    notes: Sequence[str] = ()
+
+
+async def _follow_sources(
+    client: Client,
+    dry_run: DryRun,
+    admitted: Sequence[AdmittedManifest],
+    others: Sequence[IgnoredManifest],
+    namespace: str,
+) -> _SourceEffects:
+    after = dry_run.after
+    changed = {each.ref for each in admitted if each.created or each.changes}
+    if not others and changed.isdisjoint({ZONES, ZONE_CLASSES, NAMESPACES}):
+        return _SourceEffects(after, others)
+    from operations.change.predict.source_changes import predict_source_changes  # Slow to import.
+
+    documents = [each.document for each in others]
+    try:
+        found, used = await predict_source_changes(client, dry_run.before, after, documents, namespace)
+    except Forbidden:
+        return _SourceEffects(after, others, notes=["their records are not predicted, because you cannot list them"])
+    ignored = [each for each in others if each.document.location not in used]
+    notes = [
+        f"{each.source} would not publish {each.hostname}: {each.reason}: {each.message}" for each in found.unpublished
+    ]
+    return _SourceEffects(found.apply_to(after), ignored, found.sources, notes)
+
+
+def _name_sources(plan: DryRunPlan, origins: Mapping[ObjectKey, str]) -> DryRunPlan:
+    zones = []
+    for zone in plan.zones:
+        record_sets = tuple(replace(each, origin=origins.get(each.key, each.origin)) for each in zone.record_sets)
+        zones.append(replace(zone, record_sets=record_sets))
+    return replace(plan, zones=tuple(zones))
 
 
 def _find_unchecked(state: ClusterState, admitted: list[AdmittedManifest]) -> dict[str, ObjectKey]:

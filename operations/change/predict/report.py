@@ -118,6 +118,8 @@ class PlanReport:
     """The records that would not work. They affect neither the counts nor the exit code."""
     unchecked: Mapping[str, ObjectKey] = field(default_factory=dict)
     """By location, the Zone of each manifest whose effect cannot be predicted with the user's access."""
+    source_notes: Sequence[str] = ()
+    """Why hostnames of sources are missing from the plan."""
 
     @property
     def counts(self) -> Counter[str]:
@@ -159,6 +161,7 @@ class PlanReport:
             if rejection.zone not in known:
                 yield from _error_lines(rejection.error, "")
         yield from self.format_derived()
+        yield from (f"sources: {each}" for each in self.source_notes)
         for key in sorted(set(self.unchecked.values())):
             yield f"assumed: Zone {key} accepts the changes; you cannot read its grants or its ZoneClass"
         for each in self.plan.assumed:
@@ -189,6 +192,7 @@ class PlanReport:
             "zones": list(zones.values()),
             **({"derived": [each.to_json() for each in self.derived]} if self.derived else {}),
             **({"warnings": list(map(_finding_to_json, self.findings))} if self.findings else {}),
+            **({"sources": list(self.source_notes)} if self.source_notes else {}),
             "rejected": rejected,
             "assumedAccepted": [key_to_json(each.zone_class) for each in self.plan.assumed],
             **({"uncheckedZones": sorted(set(map(str, self.unchecked.values())))} if self.unchecked else {}),

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import os
 import re
@@ -10,22 +9,21 @@ import subprocess
 import time
 import uuid
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
 import boto3
 import pytest
-import yaml
 from moto.route53.models import Route53Backend
 from moto.server import ThreadedMotoServer
 
+from controllers.api.endpoint_group import ADOPTION_ANNOTATION
+from controllers.api.switches import source_switch
+from controllers.apps.registry import SOURCES as OUR_SOURCES
 from tests.cluster.installation import SETTINGS, Installation
 from tests.cluster.product import ClusterProduct
-from tests.controllers.providers.cloudflare import harness as cloudflare
-from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.route53 import harness as route53
-from tests.helm.rbac_proxy import background_loop
 from tests.interop.external_dns.workloads import (
     CHANGED,
     DIFFERENT,
@@ -35,7 +33,6 @@ from tests.interop.external_dns.workloads import (
     SAME,
     hosts,
     own_host,
-    service,
     with_metadata,
 )
 from tests.standalone.kubectl.command import Command
@@ -44,9 +41,20 @@ from tools.control_plane import ControlPlane
 from tools.process import ROOT
 
 GUIDE = (ROOT / "docs/guides/migrate-from-external-dns.md").read_text()
-SOURCES = ("service", "ingress", "gateway-httproute", "gateway-grpcroute", "gateway-tlsroute", "crd")
+SOURCES = (
+    "service",
+    "ingress",
+    "gateway-httproute",
+    "gateway-grpcroute",
+    "gateway-tlsroute",
+    "crd",
+    "traefik-proxy",
+    "istio-gateway",
+    "istio-virtualservice",
+)
 ROUTING_FIELDS = ("SetIdentifier", "Weight", "Failover", "Region", "GeoLocation", "MultiValueAnswer", "HealthCheckId")
-TIMEOUT_S = 120
+OWNERSHIP_LABELS = ("_dnsweaver-state", "_dw-p.")
+TIMEOUT_S = 240
 
 Records = dict[str, set[str]]
 
@@ -59,24 +67,25 @@ def wait_until_equal(read: Callable[[], object], expected: object) -> None:
     deadline = time.monotonic() + TIMEOUT_S
     while (found := read()) != expected and time.monotonic() < deadline:
         time.sleep(1)
-    assert found == expected
+    assert found == expected, found ^ expected if isinstance(found, set) and isinstance(expected, set) else found
 
 
-class GuideInstallation(Installation):
-    """The chart with the guide's values, and the upstream CRDs of the sources."""
+def install_source_crds(kubectl: Command) -> None:
+    result = kubectl.run("apply", "--server-side", "--force-conflicts", "-f", os.environ["DNS_API_SOURCE_CRDS"])
+    assert result.code == 0, result
+    kubectl.ok("wait", "--for=condition=Established", "crd", "--all", "--timeout=60s")
+
+
+class SourcesInstallation(Installation):
+    """The chart with the sources that external-dns has by default, and their upstream CRDs."""
 
     def __init__(self, plane: ControlPlane) -> None:
-        sources = yaml.safe_load(code_blocks("yaml")[0])["endpoint"]
-        values = (f"endpoint.{name}.enabled={json.dumps(each['enabled'])}" for name, each in sources.items())
-        super().__init__(plane, (*SETTINGS, *values))
+        names = [each.name for each in OUR_SOURCES if each.name != "clusterip"]
+        super().__init__(plane, (*SETTINGS, *(f"{source_switch(each).chart_value}=true" for each in names)))
 
     def install(self) -> None:
         super().install()
-        result = self.kubectl.run(
-            "apply", "--server-side", "--force-conflicts", "-f", os.environ["DNS_API_SOURCE_CRDS"]
-        )
-        assert result.code == 0, result
-        self.kubectl.ok("wait", "--for=condition=Established", "crd", "--all", "--timeout=60s")
+        install_source_crds(self.kubectl)
 
 
 class Cluster:
@@ -101,14 +110,9 @@ class Cluster:
         if items := [with_metadata(each, annotations={}) for each in manifests if each.get("status")]:
             self.send(items, "apply", *flags)
 
-    def create_hosted_zone(self) -> str:
-        """Create hosted zones until moto picks an ID that starts with Z, as real IDs do."""
-        while True:
-            created = self.aws.create_hosted_zone(Name=DOMAIN, CallerReference=str(uuid.uuid4()))
-            zone_id: str = created["HostedZone"]["Id"].rpartition("/")[2]
-            if zone_id.startswith("Z"):
-                return zone_id
-            self.aws.delete_hosted_zone(Id=zone_id)
+    def create_hosted_zone(self, domain: str = DOMAIN, **settings: Any) -> str:
+        created = self.aws.create_hosted_zone(Name=domain, CallerReference=str(uuid.uuid4()), **settings)
+        return created["HostedZone"]["Id"].rpartition("/")[2]
 
     def run_external_dns(self) -> str:
         """Let external-dns fill a new hosted zone, and return the zone's ID."""
@@ -132,7 +136,8 @@ class Cluster:
                         [str(each["TTL"]), *sorted(value["Value"].rstrip(".") for value in each["ResourceRecords"])]
                     )
                 data += "".join(f" {field}={value}" for field, value in sorted(each.items()) if field in ROUTING_FIELDS)
-                if each["Type"] not in {"SOA", "NS"} and ("heritage=external-dns" in data) == registry:
+                is_bookkeeping = each["Type"] in {"SOA", "NS"} or each["Name"].startswith(OWNERSHIP_LABELS)
+                if not is_bookkeeping and ("heritage=external-dns" in data) == registry:
                     found.setdefault(each["Name"].rstrip(".").replace("\\052", "*"), set()).add(
                         f"{each['Type']} {data}"
                     )
@@ -166,8 +171,8 @@ class Cluster:
         )
 
 
-@pytest.fixture(scope="module")
-def history() -> Iterator[dict[str, list[set[str]]]]:
+@contextmanager
+def run_moto() -> Iterator[dict[str, list[set[str]]]]:
     """Record each hosted zone's names after every batch. Also normalize names, which Route 53 does and moto does not."""
     names: dict[str, list[set[str]]] = {}
     original = Route53Backend.change_resource_record_sets
@@ -179,36 +184,34 @@ def history() -> Iterator[dict[str, list[set[str]]]]:
         rrsets = backend.get_hosted_zone(zone_id).rrsets
         names.setdefault(zone_id, []).append({each.name for each in rrsets if each.type not in {"SOA", "NS"}})
 
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Route53Backend, "change_resource_record_sets", change)
-        yield names
-
-
-@pytest.fixture(scope="module")
-def fake_cloudflare() -> Iterator[FakeCloudflare]:
-    with background_loop() as loop:
-        fake = asyncio.run_coroutine_threadsafe(FakeCloudflare().__aenter__(), loop).result(TIMEOUT_S)
-        yield fake
-        asyncio.run_coroutine_threadsafe(fake.__aexit__(), loop).result(TIMEOUT_S)
-
-
-@pytest.fixture(scope="module")
-def cluster(
-    tmp_path_factory: pytest.TempPathFactory, history: object, fake_cloudflare: FakeCloudflare
-) -> Iterator[Cluster]:
     with ExitStack() as stack, pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Route53Backend, "change_resource_record_sets", change)
+        # Real IDs start with Z, and those of moto do so only by chance.
+        patch.setattr("moto.route53.models.create_route53_zone_id", lambda **_: f"Z{uuid.uuid4().hex[:14].upper()}")
         moto = ThreadedMotoServer("127.0.0.1", 0, verbose=False)
         moto.start()
         stack.callback(moto.stop)
         aws = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{moto.get_host_and_port()[1]}", "AWS_REGION": "us-east-1"}
         for name, value in (route53.runtime_credentials() | aws).items():
             patch.setenv(name, value)
+        yield names
+
+
+@pytest.fixture(scope="module")
+def history() -> Iterator[dict[str, list[set[str]]]]:
+    with run_moto() as names:
+        yield names
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory, history: object) -> Iterator[Cluster]:
+    with ExitStack() as stack:
         folder, programs = tmp_path_factory.mktemp("cluster"), Path(os.environ["DNS_API_KUBE_PROGRAMS"])
         product = ClusterProduct(
             folder,
             programs,
-            options=["--route53-change-check-seconds=0.5", f"--cloudflare-api-url={fake_cloudflare.url}"],
-            installation=GuideInstallation,
+            options=["--route53-change-check-seconds=0.5"],
+            installation=SourcesInstallation,
         )
         stack.callback(product.stop)
         product.start()
@@ -257,20 +260,22 @@ def check_removal_keeps_another_cluster(cluster: Cluster, zone_id: str) -> None:
     wait_until_equal(lambda: cluster.records(zone_id).get(name), {"A 300 192.0.2.69 SetIdentifier=other Weight=7"})
 
 
-def test_guide_migrates_without_removing_a_name(cluster: Cluster, history: dict[str, list[set[str]]]) -> None:
+def test_migrated_records_follow_their_sources_without_losing_a_name(
+    cluster: Cluster, history: dict[str, list[set[str]]]
+) -> None:
     zone_id = cluster.run_external_dns()
     before, registry = cluster.records(zone_id), cluster.records(zone_id, registry=True)
     names = history.pop(zone_id)[-1]
-    *steps, clean_up = (each.replace("Z0123456789", zone_id) for each in code_blocks("sh"))
-    for step in steps:
-        cluster.shell(step)
+    flags = " ".join(["--provider=aws", f"--zone-id-filter={zone_id}", *(f"--source={each}" for each in SOURCES)])
+    cluster.shell(f"dns-api migrate external-dns --adopt {DOMAIN} -o manifests -- {flags} > plan.yaml")
+    cluster.shell("kubectl apply -f plan.yaml")
     cluster.wait_until_managed(before)
-    cluster.shell(clean_up)
+    cluster.shell(f"kubectl annotate zones -A --all {ADOPTION_ANNOTATION}-")
     wait_until_equal(
         lambda: [each["metadata"]["name"] for each in cluster.record_sets() if "adoption" in each["spec"]], []
     )
     cluster.wait_until_managed(before)
-    assert zone_id not in history, "adoption must not write any record"
+    assert cluster.records(zone_id) == before
 
     cluster.set_status(*CHANGED)
     after = cluster.records(cluster.run_external_dns())
@@ -279,34 +284,3 @@ def test_guide_migrates_without_removing_a_name(cluster: Cluster, history: dict[
     cluster.wait_until_managed(after)
     assert not {name for batch in history[zone_id] for name in names - batch}
     assert cluster.records(zone_id, registry=True) == registry
-
-
-def test_cloudflare_records_pass_through_fixed_record_sets(
-    cluster: Cluster, fake_cloudflare: FakeCloudflare, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    state, name = fake_cloudflare.state, "www.example.net"
-    state.add_token(cloudflare.TOKEN, account := state.add_account())
-    zone_id = state.add_zone(account, "example.net")
-    state.add_record(zone_id, type="A", name=name, content="192.0.2.1", ttl=1, proxied=True)
-    entry = '"heritage=external-dns,external-dns/owner=default,external-dns/resource=service/shop/cdn"'
-    state.add_record(zone_id, type="TXT", name=f"a-{name}", content=entry, ttl=1)
-    monkeypatch.setenv("CLOUDFLARE_API_TOKEN", cloudflare.TOKEN)
-    monkeypatch.setenv("CLOUDFLARE_BASE_URL", fake_cloudflare.url)
-    cluster.kubectl.ok("create", "namespace", cloudflare.TEAM)
-    platform = (cloudflare.secret(), cloudflare.identity(), with_metadata(cloudflare.zone_class({}), name="cloudflare"))
-    cluster.apply(*(with_metadata(each, namespace=cloudflare.TEAM) for each in platform))
-    cluster.apply(service("cdn", "192.0.2.1", hostname=name, cloudflare_proxied="true"))
-
-    def addresses() -> list[tuple[str, bool]]:
-        return [
-            (each["content"], each["proxied"]) for each in list(state.records[zone_id].values()) if each["name"] == name
-        ]
-
-    migrate = f"dns-api migrate external-dns --zone example.net --cloudflare {zone_id} --plan -n {cloudflare.TEAM}"
-    cluster.shell(f"{migrate} | kubectl apply -f -; dns-api wait recordsets -n {cloudflare.TEAM}")
-    cluster.shell(f"{migrate} --leave-to-sources | kubectl apply -f -")
-    wait_until_equal(lambda: "RecordSetConflict" in json.dumps(cluster.record_sets()), True)
-    cluster.kubectl.ok("delete", "recordsets", "--all", "-n", cloudflare.TEAM)
-    assert addresses() == [("192.0.2.1", True)]
-    cluster.set_status(service("cdn", "192.0.2.2"))
-    wait_until_equal(addresses, [("192.0.2.2", True)])

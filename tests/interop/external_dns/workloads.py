@@ -10,6 +10,7 @@ DOMAIN = "example.com"
 NAMESPACES = ("shop", "blog", "edge", "dns")
 ALB = "web-1.eu-central-1.elb.amazonaws.com"
 NLB = "tcp-0123456789abcdef.elb.us-east-1.amazonaws.com"
+ISTIO = "networking.istio.io/v1"
 GATEWAY_API = "gateway.networking.k8s.io/v1"
 
 
@@ -90,6 +91,27 @@ def route(
 def endpoint(key: str, kind: str, *targets: str, **fields: Any) -> Manifest:
     spec = {"endpoints": [{"dnsName": own_host(key), "recordType": kind, "targets": targets, **fields}]}
     return build("externaldns.k8s.io/v1alpha1", "DNSEndpoint", key, {}, spec=spec)
+
+
+def traefik(key: str, rule: str, kind: str = "IngressRoute", **annotations: str) -> Manifest:
+    routes = [{"match": rule}] if rule else [{"services": [{"name": "web", "port": 53}]}]
+    return build("traefik.io/v1alpha1", kind, key, annotations, spec={"routes": routes})
+
+
+def istio_balancer(key: str, address: str) -> Manifest:
+    return service(key, address, spec={"selector": {"istio": "ingressgateway", "app": "istio"}}, hostname="")
+
+
+def istio_gateway(key: str, *names: str, **annotations: str) -> Manifest:
+    server = {"port": {"number": 80, "name": "http", "protocol": "HTTP"}, "hosts": names}
+    return build(
+        ISTIO, "Gateway", key, annotations, spec={"selector": {"istio": "ingressgateway"}, "servers": [server]}
+    )
+
+
+def virtual_service(key: str, *gateways: str, export_to: str = "*", **annotations: str) -> Manifest:
+    spec = {"hosts": [own_host(key)], "gateways": gateways, "exportTo": [export_to]}
+    return build(ISTIO, "VirtualService", key, annotations, spec=spec)
 
 
 def node(number: int, **spec: Any) -> Manifest:
@@ -191,6 +213,23 @@ SAME = [
     route("rejected", "east", rejected_by="east"),
     route("grpc.aws", "aws", kind="GRPCRoute"),
     route("passthrough", "east", kind="TLSRoute"),
+    traefik("rules", f"(Host(`{hosts('t1')}`) || Host(`{hosts('t2')}`)) && Path(`/`)", target="192.0.2.70", ttl="60"),
+    traefik("blog/listed", f"Host(`{hosts('t3')}`, `{hosts('t4')}`)", target=ALB, hostname=hosts("t5")),
+    traefik("no-target", f"Host(`{hosts('t6')}`)"),
+    traefik("sni", f"HostSNI(`{hosts('t7')}`) || HostSNI(`*`)", "IngressRouteTCP", target="192.0.2.71"),
+    traefik("udp", "", "IngressRouteUDP", target="192.0.2.72", hostname=hosts("t8")),
+    istio_balancer("dns/istio", "192.0.2.80"),
+    istio_gateway("edge/east", f"shop/{hosts('*.mesh')}", hosts("istio"), ttl="60"),
+    istio_gateway("edge/any", "*", target="192.0.2.81"),
+    istio_gateway("behind", hosts("behind"), ingress="blog/www"),
+    istio_gateway("blog/own", hosts("own")),
+    virtual_service("blog/own", "own"),
+    virtual_service("a.mesh", "edge/east", "mesh", hostname=hosts("b.mesh")),
+    virtual_service("two.mesh", "edge/east", "edge/any"),
+    virtual_service("blog/foreign.mesh", "edge/east"),
+    virtual_service("unexported.mesh", "edge/east", export_to="."),
+    virtual_service("sidecars", "mesh"),
+    virtual_service("declared", target="192.0.2.82"),
     endpoint("static", "A", "192.0.2.40", "192.0.2.41", recordTTL=180),
     endpoint("blog/static6", "AAAA", "2001:db8::40"),
     endpoint("docs", "CNAME", "pages.example.org"),
@@ -232,6 +271,7 @@ CHANGED = [
     ingress("blog/www-api", NLB),
     gateway("edge/east", "192.0.2.105"),
     gateway("edge/aws", ALB),
+    istio_balancer("dns/istio", "192.0.2.106"),
 ]
 """Load balancer changes after the migration. Only the status is applied."""
 
@@ -251,6 +291,7 @@ DIFFERENT: dict[str, tuple[Manifest, set[str]]] = {
     "Partly accepted routes": (route("partly", "east", "west", rejected_by="west"), set()),
     "Other DNSEndpoint types": (endpoint("mail", "MX", "10 mx.example.org"), {"MX 300 10 mx.example.org"}),
     "Different TTLs for A and AAAA": (_TWO_TTLS, {"A 60 192.0.2.58", "AAAA 60 2001:db8::58"}),
+    "Negated Traefik hosts": (traefik("negated", f"!Host(`{hosts('negated')}`)", target="192.0.2.59"), set()),
     "CloudFront aliases": (
         service("cloudfront", target="d1.cloudfront.net"),
         {f"{kind} d1.cloudfront.net Z2FDTNDATAQYW2 False" for kind in ("A", "AAAA")},

@@ -277,11 +277,24 @@ class Planner:
             adopting = self._plan_adoption(plan, item.adoption, listing)
             # Ownership entries can still show that the records are ours, as in a cluster that was rebuilt from Git.
             return adopting if adopting.adopts else replace(adopting, foreign=foreign)
+        if self._adopts_further_members(item, foreign):
+            owned = [*plan.owned, *foreign]
+            return replace(plan, owned=owned, change=self.provider.codec.diff(item, owned), adopts=True)
         message = (
             f"{self.provider.title} already has an unmanaged record set for {item.source.type} {item.name}. "
             f"Adopt it with {self.provider.record_adoption_field}, or remove it."
         )
         return replace(plan.block(condition_false(Reason.PROVIDER_CONFLICT, message)), foreign=foreign)
+
+    def _adopts_further_members(self, item: Item, foreign: Sequence[RemoteRecord]) -> bool:
+        """Return whether a RecordSet that has records also takes over these members of its routing policy.
+
+        Each member can come from another source, so a generated RecordSet may be written before it has all of them.
+        """
+        codec = self.provider.codec
+        if item.adoption is None or not item.adoption.may_update:
+            return False
+        return all(map(codec.set_identifier, foreign)) and codec.keeps_targets(item, foreign)
 
     def _plan_adoption(self, plan: Plan, adoption: Adoption, listing: Listing) -> Plan:
         """Adopt existing records if they are the complete record set and match the item."""

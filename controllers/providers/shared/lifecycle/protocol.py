@@ -89,6 +89,14 @@ class Codec(Protocol):
         """Return why a record can never be adopted, such as a routing policy that a RecordSet cannot express."""
         return None
 
+    def set_identifier(self, record: Any) -> str:
+        """Return what tells a member of a routing policy from the others, or an empty string for any other record."""
+        return ""
+
+    def split_by_set_identifier(self, item: Item) -> Mapping[str, Item]:
+        """Return a valid item as one item for each set identifier of its records."""
+        return {"": item}
+
     def is_peer(self, item: Item, record: Any) -> bool:
         """Return whether a record with the item's name and type is a separate member of a routing policy.
 

@@ -24,7 +24,7 @@ from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, P
 from controllers.providers.shared.lifecycle.events import ADOPTED, RETAINED, ZoneEvents
 from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone
 from controllers.providers.shared.lifecycle.ownership import OwnershipTracker
-from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, add_ids
+from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
@@ -59,6 +59,36 @@ class SyncResult:
     waits_s: Sequence[float] = field(default_factory=tuple)
     failure: ProviderError | None = None
     zone_size: int | None = None
+
+
+async def plan_and_review(
+    planner: Planner,
+    items: Sequence[Item],
+    saved: States,
+    tracker: OwnershipTracker | None,
+    *,
+    desired: Collection[tuple[str, str]],
+    paused: ConditionResult | None = None,
+) -> list[Plan]:
+    """Plan all items, and block what is unsafe or another owner's. This only reads, so a preview can use it too.
+
+    For `desired`, see `OwnershipTracker.review`, and for `paused`, `RecordSetSyncer.sync`.
+    """
+    items = planner.provider.codec.resolve_targets(items, planner.zone.id, planner.listing)
+
+    def plan_with(recovered: Mapping[ObjectKey, tuple[str, ...]], kept_ids: frozenset[str]) -> list[Plan]:
+        states = dict(saved)
+        for key, ids in recovered.items():
+            states[key] = replace(add_ids(states[key], ids), zone_id=planner.zone.id)
+        plans = replace(planner, kept_ids=kept_ids).plan(items, states)
+        if paused is None:
+            return plans
+        return [plan if plan.item.deleting else replace(plan.block(paused), foreign=()) for plan in plans]
+
+    plans = plan_with({}, frozenset())
+    if tracker is not None:
+        plans = await tracker.review(plans, plan_with, desired)
+    return planner.block_unsafe(plans)
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,22 +214,9 @@ class RecordSetSyncer:
         self, items: Sequence[Item], listing: Listing, tracker: OwnershipTracker | None, paused: ConditionResult | None
     ) -> list[Plan]:
         """Plan all items, block what must not be sent, and publish the ownership entries for the rest."""
-        items = self.provider.codec.resolve_targets(items, self.zone.id, listing)
         planner = Planner(self.provider, self.zone, self.domain, listing)
-
-        def plan_with(recovered: Mapping[ObjectKey, tuple[str, ...]], kept_ids: frozenset[str]) -> list[Plan]:
-            states = dict(self.store.record_sets)
-            for key, ids in recovered.items():
-                states[key] = replace(add_ids(states[key], ids), zone_id=self.zone.id)
-            plans = replace(planner, kept_ids=kept_ids).plan(items, states)
-            if paused is None:
-                return plans
-            return [plan if plan.item.deleting else replace(plan.block(paused), foreign=()) for plan in plans]
-
-        plans = plan_with({}, frozenset())
-        if tracker is not None:
-            plans = await tracker.review(plans, plan_with, self._desired_names_and_types())
-        plans = planner.block_unsafe(plans)
+        desired = self._desired_names_and_types()
+        plans = await plan_and_review(planner, items, self.store.record_sets, tracker, desired=desired, paused=paused)
         plans = self.backoff.hold_back(plans, listing)
         plans = planner.couple_replacements(plans)
         if tracker is None:

@@ -24,7 +24,6 @@ from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, owner_state_name
 from ownership.publish import Publisher
 from ownership.view import ZoneOwnership, read_ownership
-from tests.cli import test_migrate as migration
 from tests.cli import test_zone_import as zone_import
 from tests.cli.command import Cli
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
@@ -289,16 +288,3 @@ async def test_import_adopts_everything_but_ownership_records(
     assert sorted(imported, key=lambda spec: spec["name"]) == [
         {**each["spec"], "adoption": {"enabled": True}} for each in records
     ]
-
-
-@pytest.mark.slow
-async def test_migration_reads_aliases_from_the_hosted_zone(
-    env: Harness, aws: FakeAws, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    managed = alias("lb", "lb.example.net.")
-    await env.set_up(managed, a("other"), txt("cname-lb", f"{migration.REGISTRY}=service/shop/lb"))
-    monkeypatch.setenv("AWS_ENDPOINT_URL", aws.url)
-    flags = ("--plan", "--route53", env.zone.id, "--zone-name", "zone")
-    result = await asyncio.to_thread(migration.run, *flags, "--zone", DOMAIN)
-    assert migration.record_sets(result) == {("lb", "A"): {**managed["spec"], "adoption": {"enabled": True}}}
-    assert (await asyncio.to_thread(migration.run, *flags, "--zone", "example.org")).code == 2

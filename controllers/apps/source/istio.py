@@ -1,0 +1,280 @@
+"""The sources for Istio's Gateways and VirtualServices.
+
+Neither kind reports an address. A Gateway has those of the Services in front of the Pods that it selects, and a
+VirtualService has those of the Gateways that admit its hosts (Istio reference, `Server.hosts`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cache, partial
+from typing import Any, Final
+
+from controllers.api.group import SERVICES
+from controllers.api.zone_sources import SourceKind
+from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
+from controllers.apps.shared.filters import NO_FILTER, SourceFilter
+from controllers.apps.source.annotations import (
+    COMMON_NAMES,
+    MAX_LIST_ITEMS,
+    Annotations,
+    normalize_hostname,
+    parse_annotations,
+)
+from controllers.apps.source.controller import CACHE_SYNC_RETRY_S, MapFunc, Source, attach_sources, is_loading
+from controllers.apps.source.ingress import INGRESSES
+from controllers.apps.source.plan import (
+    KEEP,
+    DesiredEndpoint,
+    DesiredHostname,
+    Published,
+    Targets,
+    build_origin,
+    classify_targets,
+    load_balancer_targets,
+    merge_targets,
+    parse_targets,
+    skip_without_targets,
+)
+from controllers.apps.source.writer import ISTIO_GROUP
+from controllers.runtime.controller import old_and_new
+from kube.informer import Change, Informer
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+
+ISTIO_GATEWAYS: Final = ResourceRef(ISTIO_GROUP, "v1", "gateways", "Gateway")
+VIRTUAL_SERVICES: Final = ResourceRef(ISTIO_GROUP, "v1", "virtualservices", "VirtualService")
+MAX_GATEWAYS: Final = 32
+"""For one VirtualService. The Gateway API has the same limit."""
+MAX_HOST_CHARS: Final = 253
+_OLDER_VERSIONS: Final = ("v1beta1",)
+"""Istio serves v1 since 1.22."""
+_ANY: Final = "*"
+_MESH: Final = "mesh"
+_SELECTOR_INDEX: Final = "selector"
+_INGRESS_INDEX: Final = "ingress"
+_GATEWAY_INDEX: Final = "gateway"
+_NOT_ADMITTED: Final = "No Gateway in spec.gateways admits this host from this namespace."
+_AMBIGUOUS: Final = Targets(
+    errors=("Services in several namespaces match the Gateway's selector. Set the target annotation on the Gateway",)
+)
+
+Selector = frozenset[tuple[str, str]]
+
+
+@dataclass(frozen=True, slots=True)
+class IstioGateway:
+    """The Gateway fields that affect DNS. `hosts` pairs a namespace with a host that it may use; either can be `*`."""
+
+    meta: ObjectMeta
+    annotations: Annotations
+    selector: Selector
+    hosts: frozenset[tuple[str, str]]
+    ignored: bool = False
+
+    @property
+    def ingress(self) -> ObjectKey | None:
+        """The Ingress that an annotation names as the Gateway's load balancer."""
+        return _resolve_key(self.annotations.ingress, self.meta) if self.annotations.ingress else None
+
+
+@dataclass(frozen=True, slots=True)
+class VirtualService:
+    """The VirtualService fields that affect DNS. `exported_to` holds namespaces or `*`."""
+
+    meta: ObjectMeta
+    annotations: Annotations
+    hosts: tuple[str, ...]
+    gateways: tuple[ObjectKey, ...]
+    exported_to: frozenset[str]
+    ignored: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Balancer:
+    """A Service. `selector` is empty unless it can be reached from outside the cluster."""
+
+    namespace: str
+    selector: Selector
+    addresses: Targets
+
+
+def parse_istio_gateway(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTER) -> IstioGateway:
+    """Parse a Gateway. Raises ValueError if it is too large."""
+    meta, spec = ObjectMeta.parse(obj), obj.get("spec") or {}
+    listed = [host for server in spec.get("servers") or () for host in server.get("hosts") or ()]
+    hosts = set()
+    for text in _bounded(listed, "spec.servers[*].hosts"):
+        namespace, _, host = text.rpartition("/")
+        hosts.add((_resolve_namespace(namespace or _ANY, meta), normalize_hostname(host)))
+    annotations = parse_annotations(meta.annotations, COMMON_NAMES | {"target", "ingress"})
+    return IstioGateway(meta, annotations, _parse_selector(spec), frozenset(hosts), source_filter.ignores(obj))
+
+
+def parse_virtual_service(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTER) -> VirtualService:
+    """Parse a VirtualService. Raises ValueError if it is too large."""
+    meta, spec = ObjectMeta.parse(obj), obj.get("spec") or {}
+    hosts = _bounded(spec.get("hosts"), "spec.hosts")
+    gateways = _bounded(spec.get("gateways"), "spec.gateways", MAX_GATEWAYS)
+    exported_to = _bounded(spec.get("exportTo"), "spec.exportTo") or [_ANY]
+    return VirtualService(
+        meta,
+        parse_annotations(meta.annotations, COMMON_NAMES | {"target"}),
+        # A host without a dot is `*` or the short name of a Service.
+        hosts=tuple(normalize_hostname(each) for each in hosts if "." in each),
+        gateways=tuple(_resolve_key(each, meta) for each in gateways if each != _MESH),
+        exported_to=frozenset(_resolve_namespace(each, meta) for each in exported_to),
+        ignored=source_filter.ignores(obj),
+    )
+
+
+def _parse_balancer(obj: Mapping[str, Any]) -> Balancer:
+    namespace, spec = obj["metadata"]["namespace"], obj.get("spec") or {}
+    if external_ips := _bounded(spec.get("externalIPs"), "spec.externalIPs"):
+        return Balancer(namespace, _parse_selector(spec), parse_targets(external_ips, ()))
+    if spec.get("type") == "LoadBalancer":
+        return Balancer(namespace, _parse_selector(spec), load_balancer_targets(obj))
+    return Balancer(namespace, frozenset(), Targets())
+
+
+def _parse_selector(spec: Mapping[str, Any]) -> Selector:
+    return frozenset(_bounded(list((spec.get("selector") or {}).items()), "spec.selector"))
+
+
+def _bounded(items: Sequence[Any] | None, path: str, limit: int = MAX_LIST_ITEMS) -> Sequence[Any]:
+    if len(items or ()) > limit:
+        raise ValueError(f"{path}: must have at most {limit} entries")
+    return items or ()
+
+
+def _resolve_namespace(text: str, meta: ObjectMeta) -> str:
+    return meta.namespace if text == "." else text
+
+
+def _resolve_key(text: str, meta: ObjectMeta) -> ObjectKey:
+    namespace, _, name = text.rpartition("/")
+    return ObjectKey(_resolve_namespace(namespace or ".", meta), name)
+
+
+def _admitting_entries(namespace: str, host: str) -> set[tuple[str, str]]:
+    """Return the items of `IstioGateway.hosts` that would admit a VirtualService's host."""
+    wildcards = [f"*{host[index:]}" for index, char in enumerate(host[:MAX_HOST_CHARS]) if char == "."]
+    return {(scope, pattern) for scope in (namespace, _ANY) for pattern in (host, _ANY, *wildcards)}
+
+
+class IstioPlanner:
+    """The mappings from Gateways and VirtualServices to endpoints, and the informers that they read."""
+
+    def __init__(self, context: SourceContext) -> None:
+        client = context.app.client
+        parse_gateway = partial(parse_istio_gateway, source_filter=context.filter)
+        self._gateways = Informer(client, ISTIO_GATEWAYS, parse_gateway, other_versions=_OLDER_VERSIONS)
+        self._gateways.add_index(_SELECTOR_INDEX, lambda each: sorted(each.selector)[:1])
+        self._gateways.add_index(_INGRESS_INDEX, lambda each: [each.ingress])
+        parse_route = partial(parse_virtual_service, source_filter=context.filter)
+        self._routes = Informer(client, VIRTUAL_SERVICES, parse_route, other_versions=_OLDER_VERSIONS)
+        self._routes.add_index(_GATEWAY_INDEX, lambda each: each.gateways)
+        self._balancers = Informer(client, SERVICES, _parse_balancer)
+        self._balancers.add_index(_SELECTOR_INDEX, lambda each: each.selector)
+        self._ingresses = Informer(client, INGRESSES, load_balancer_targets)
+
+        to_gateways: dict[Informer[Any], MapFunc] = {
+            self._balancers: self._map_balancer,
+            self._ingresses: lambda change: self._gateways.keys_by_index(_INGRESS_INDEX, change.key),
+        }
+        to_routes: dict[Informer[Any], MapFunc] = {
+            informer: partial(self._map_through_gateways, find) for informer, find in to_gateways.items()
+        }
+        to_routes[self._gateways] = lambda change: self._routes.keys_by_index(_GATEWAY_INDEX, change.key)
+        self._related = tuple(to_routes)
+        self.sources: dict[str, Source[Any]] = {
+            ISTIO_GATEWAY_SOURCE.name: Source(ISTIO_GATEWAYS, self._gateways, self.plan_gateway, to_gateways),
+            VIRTUAL_SERVICE_SOURCE.name: Source(VIRTUAL_SERVICES, self._routes, self.plan_virtual_service, to_routes),
+        }
+
+    def plan_gateway(self, gateway: IstioGateway, published: Published) -> DesiredEndpoint:
+        """Compute a Gateway's endpoint from the hosts of its servers and its `hostname` annotation."""
+        if any(map(is_loading, self._related)):
+            return DesiredEndpoint(dict.fromkeys(published, KEEP), requeue_after_s=CACHE_SYNC_RETRY_S)
+        annotations = gateway.annotations
+        names = annotations.select_hostnames(sorted(host for _, host in gateway.hosts if "." in host))
+        hostname = DesiredHostname(self._find_targets(gateway), annotations.options)
+        origin = build_origin(SourceKind.ISTIO_GATEWAY, gateway.meta, inferred=not annotations.targets)
+        return annotations.apply(DesiredEndpoint(dict.fromkeys(names, hostname)).with_origin(origin), published)
+
+    def plan_virtual_service(self, route: VirtualService, published: Published) -> DesiredEndpoint:
+        """Compute a VirtualService's endpoint. One that only routes inside the mesh requests nothing."""
+        annotations = route.annotations
+        if not route.gateways and not annotations.targets:
+            return DesiredEndpoint()
+        if any(map(is_loading, self._related)):
+            return DesiredEndpoint(dict.fromkeys(published, KEEP), requeue_after_s=CACHE_SYNC_RETRY_S)
+        if any(key in self._gateways.undecodable for key in route.gateways):
+            annotations = annotations.blocked_by("A Gateway in spec.gateways is too large or malformed")
+        names = annotations.select_hostnames(route.hosts)
+        if annotations.targets:
+            targets = dict.fromkeys(names, classify_targets(annotations.targets))
+        else:
+            targets = dict(self._find_admitted(route, names))
+        hostnames = {name: DesiredHostname(targets.get(name, Targets()), annotations.options) for name in names}
+        skipped = [skip_without_targets(name, _NOT_ADMITTED) for name in names if name not in targets]
+        origin = build_origin(SourceKind.VIRTUAL_SERVICE, route.meta, inferred=not annotations.targets)
+        return annotations.apply(DesiredEndpoint(hostnames, skipped).with_origin(origin), published)
+
+    def _find_admitted(self, route: VirtualService, names: Sequence[str]) -> Iterator[tuple[str, Targets]]:
+        """Yield each name that a Gateway admits, with the targets of all Gateways that do."""
+        visible = [key for key in route.gateways if route.exported_to & {_ANY, key.namespace}]
+        gateways = {key: gateway for key in visible if (gateway := self._gateways.get(key))}
+        targets = {key: self._find_targets(gateway) for key, gateway in gateways.items()}
+
+        @cache
+        def merge(keys: tuple[ObjectKey, ...]) -> Targets:
+            return merge_targets([targets[key] for key in keys])
+
+        for name in names:
+            entries = _admitting_entries(route.meta.namespace, name)
+            if admitting := tuple(key for key, gateway in gateways.items() if not gateway.hosts.isdisjoint(entries)):
+                yield name, merge(admitting)
+
+    def _find_targets(self, gateway: IstioGateway) -> Targets:
+        if gateway.annotations.targets:
+            return classify_targets(gateway.annotations.targets)
+        if gateway.ingress is not None:
+            return self._ingresses.get(gateway.ingress) or Targets()
+        if not gateway.selector:
+            return Targets()
+        candidates = self._balancers.by_index(_SELECTOR_INDEX, min(gateway.selector))
+        matching = [each for each in candidates if gateway.selector <= each.selector]
+        # Any tenant can copy the selector into a Service of its own. Merging namespaces would give it the traffic.
+        chosen = [each for each in matching if each.namespace == gateway.meta.namespace] or matching
+        if len({each.namespace for each in chosen}) > 1:
+            return _AMBIGUOUS
+        return merge_targets([each.addresses for each in chosen])
+
+    def _map_balancer(self, change: Change[Balancer]) -> Iterator[ObjectKey]:
+        if change.old != change.new:
+            for label in sorted({label for each in old_and_new(change) for label in each.selector}):
+                yield from self._gateways.keys_by_index(_SELECTOR_INDEX, label)
+
+    def _map_through_gateways(self, find_gateways: MapFunc, change: Change[Any]) -> Iterator[ObjectKey]:
+        for key in find_gateways(change):
+            yield from self._routes.keys_by_index(_GATEWAY_INDEX, key)
+
+
+def _attach(context: SourceContext) -> AttachedApp:
+    sources = IstioPlanner(context).sources
+    return attach_sources([source for name, source in sources.items() if name in context.enabled], context)
+
+
+ISTIO_GATEWAY_SOURCE: Final = SourceRegistration(
+    "istiogateway",
+    "Publish the hosts of Istio's Gateways. Requires its CRDs.",
+    (ISTIO_GATEWAYS, SERVICES, INGRESSES),
+    _attach,
+)
+VIRTUAL_SERVICE_SOURCE: Final = SourceRegistration(
+    "istiovirtualservice",
+    "Publish the hosts of Istio's VirtualServices. Requires its CRDs.",
+    (VIRTUAL_SERVICES, ISTIO_GATEWAYS, SERVICES, INGRESSES),
+    _attach,
+)

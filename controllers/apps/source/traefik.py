@@ -1,0 +1,111 @@
+"""The source for Traefik's IngressRoute, IngressRouteTCP and IngressRouteUDP.
+
+These kinds have no status, so their targets come only from the `target` annotation, as they do in external-dns.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final
+
+from controllers.api.zone_sources import SourceKind
+from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
+from controllers.apps.shared.filters import NO_FILTER, SourceFilter
+from controllers.apps.source.annotations import (
+    COMMON_NAMES,
+    MAX_LIST_ITEMS,
+    Annotations,
+    normalize_hostname,
+    parse_annotations,
+)
+from controllers.apps.source.controller import Source, attach_sources
+from controllers.apps.source.plan import (
+    DesiredEndpoint,
+    DesiredHostname,
+    Published,
+    build_origin,
+    classify_targets,
+    skip_without_targets,
+)
+from kube.informer import Informer
+from kube.objects import ObjectMeta, ResourceRef
+
+INGRESS_ROUTES: Final = tuple(
+    ResourceRef("traefik.io", "v1alpha1", f"{kind.lower()}s", kind)
+    for kind in ("IngressRoute", "IngressRouteTCP", "IngressRouteUDP")
+)
+MAX_RULE_CHARS: Final = 100_000
+"""For all rules of one object together."""
+_HOST_MATCHERS: Final = frozenset({"host", "hostheader", "hostsni"})
+_TOKEN: Final = re.compile(r'`[^`]*`?|"(?:[^"\\]|\\.)*"?|\w+|[!()]')
+_NO_TARGET: Final = "Traefik reports no address. Set the annotation external-dns.kubernetes.io/target."
+
+
+@dataclass(frozen=True, slots=True)
+class IngressRoute:
+    """The fields of any of the three kinds that affect DNS."""
+
+    meta: ObjectMeta
+    annotations: Annotations
+    hostnames: tuple[str, ...]
+    ignored: bool = False
+
+
+def rule_hosts(rule: str) -> Iterator[str]:
+    """Yield the hosts that a router rule of Traefik 2 or 3 matches, without those that it negates."""
+    negated = [False]  # for each open parenthesis
+    negates_next = False
+    matcher = ""
+    for token in _TOKEN.findall(rule):
+        if token == "!":
+            negates_next = not negates_next
+        elif token == "(":
+            negated.append(negated[-1] != negates_next)
+            negates_next = False
+        elif token == ")":
+            if len(negated) > 1:
+                negated.pop()
+        elif token[0] not in '`"':
+            matcher = token.lower()
+        elif matcher in _HOST_MATCHERS and not negated[-1]:
+            yield normalize_hostname(token.strip('`"'))
+
+
+def parse_ingress_route(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTER) -> IngressRoute:
+    meta, ignored = ObjectMeta.parse(obj), source_filter.ignores(obj)
+    annotations = parse_annotations(meta.annotations, COMMON_NAMES | {"target"})
+    rules = [each["match"] for each in (obj.get("spec") or {}).get("routes") or () if each.get("match")]
+    if sum(map(len, rules)) > MAX_RULE_CHARS:
+        blocked = annotations.blocked_by(f"The rules must have at most {MAX_RULE_CHARS} characters")
+        return IngressRoute(meta, blocked, (), ignored)
+    hosts = sorted({host for rule in rules for host in rule_hosts(rule)} - {"", "*"})
+    if len(hosts) > MAX_LIST_ITEMS:
+        annotations = annotations.blocked_by(f"The rules must have at most {MAX_LIST_ITEMS} hosts")
+    return IngressRoute(meta, annotations, tuple(hosts[:MAX_LIST_ITEMS]), ignored)
+
+
+def plan_ingress_route(kind: SourceKind, route: IngressRoute, published: Published) -> DesiredEndpoint:
+    """Compute a route's endpoint from the hosts in its rules and its `hostname` annotation."""
+    annotations = route.annotations
+    names = annotations.select_hostnames(route.hostnames)
+    hostname = DesiredHostname(classify_targets(annotations.targets), annotations.options)
+    skipped = [] if annotations.targets else [skip_without_targets(each, _NO_TARGET) for each in names]
+    desired = DesiredEndpoint(dict.fromkeys(names, hostname), skipped)
+    return annotations.apply(desired.with_origin(build_origin(kind, route.meta, inferred=False)), published)
+
+
+def _attach(context: SourceContext) -> AttachedApp:
+    parse = partial(parse_ingress_route, source_filter=context.filter)
+    sources = [
+        Source(ref, Informer(context.app.client, ref, parse), partial(plan_ingress_route, SourceKind(ref.kind)))
+        for ref in INGRESS_ROUTES
+    ]
+    return attach_sources(sources, context)
+
+
+TRAEFIK_SOURCE: Final = SourceRegistration(
+    "traefik", "Publish the hostnames of Traefik's IngressRoutes. Requires its CRDs.", INGRESS_ROUTES, _attach
+)

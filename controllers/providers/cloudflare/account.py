@@ -1,0 +1,50 @@
+"""The zones that the user's Cloudflare token can read, for a migration from external-dns."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from functools import partial
+from typing import Final
+
+from controllers.providers.cloudflare.backend import batch_limits, describe_provider
+from controllers.providers.cloudflare.client import CloudflareClient
+from controllers.providers.cloudflare.codec import FULL_ZONE_TYPE, CloudflareZone
+from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint, CloudflareConfig
+from controllers.providers.cloudflare.ownership_backend import CloudflareBackend
+from controllers.providers.cloudflare.session import AccountRegistry
+from controllers.providers.cloudflare.zone_access import TOKEN_ENV, URL_ENV
+from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, ListedZone, SettingError
+from controllers.providers.shared.lifecycle.model import Listing, RemoteZone
+from kube.ratelimit import RateLimiter
+from zonemodel.name import Fqdn
+
+_NOT_FULL: Final = "the Cloudflare provider supports only full zones; keep external-dns for this one"
+
+
+@asynccontextmanager
+async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator[Account]:
+    """List the zones with the token in the environment. Raises CloudflareError or SettingError."""
+    if not (token := os.environ.get(TOKEN_ENV)):
+        raise SettingError(f"set the environment variable {TOKEN_ENV} to a token that can read the zones")
+    client = CloudflareClient(token, ApiEndpoint(os.environ.get(URL_ENV)), RateLimiter(DEFAULT_RATE_LIMIT))
+    try:
+        zones = []
+        for zone in await client.list_zones():
+            unsupported = "" if zone.type == FULL_ZONE_TYPE else _NOT_FULL
+            zones.append(AccountZone(Fqdn(zone.name), zone.id, partial(_read, client, zone), unsupported))
+        yield Account(
+            describe_provider(lambda _: None, AccountRegistry(), CloudflareConfig()),
+            zones,
+            f"create the Secret {namespace}/cloudflare with the key `token`, for a token of one account that can edit DNS",
+            identity={"accessToken": {"secretRef": {"name": "cloudflare", "key": "token"}}},
+        )
+    finally:
+        await client.close()
+
+
+async def _read(client: CloudflareClient, zone: CloudflareZone) -> ListedZone:
+    records = (await client.list_records(zone.id)).records
+    remote = RemoteZone(zone.id, zone.name_servers, batch_limits(zone))
+    return ListedZone(remote, Listing(records), CloudflareBackend(client, zone.id, Fqdn(zone.name), records))

@@ -1,0 +1,73 @@
+"""The hosted zones of the user's AWS account, for a migration from external-dns."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import asynccontextmanager
+from functools import partial
+from typing import Any, Final
+
+from controllers.providers.route53.backend import describe_provider, to_remote
+from controllers.providers.route53.client import HostedZone, Route53Api
+from controllers.providers.route53.config import REQUESTS_PER_S, Intervals
+from controllers.providers.route53.ownership_backend import Route53Backend, user_credentials
+from controllers.providers.route53.session import SessionCache
+from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, ListedZone, SettingError
+from controllers.providers.shared.lifecycle.model import Listing
+from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from kube.timestamp import utc_now
+from zonemodel.name import Fqdn
+
+PRIVATE_ZONE: Final = (
+    "the Route 53 provider does not support private hosted zones; keep external-dns for them with "
+    "--aws-zone-type=private, or use it as a webhook of dns-api by adding --webhook-server to that"
+)
+_PREPARATION: Final = "give the manager's ServiceAccount an IAM role with the policy of the Route 53 guide"
+
+
+@asynccontextmanager
+async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator[Account]:
+    """List the hosted zones with the default AWS credentials. Raises Route53Error or SettingError."""
+    chain, sessions = user_credentials(), SessionCache(None, utc_now)
+    limiters = KeyedRateLimiter(RateLimitPolicy(REQUESTS_PER_S))
+    account_id = await asyncio.to_thread(sessions.get_caller_account, chain)
+    identity = _build_identity(flags, account_id, chain.spec.region)
+    zone_type, tags = flags.get("aws-zone-type"), flags.get_all("aws-zone-tags")
+    with ThreadPoolExecutor(1, thread_name_prefix="route53") as executor:
+        client = Route53Api(chain, sessions, limiters.for_key(account_id), executor)
+        zones = []
+        for zone in await client.list_zones():
+            has_type = zone_type in ("", "private" if zone.private else "public")
+            if has_type and await _has_tags(client, zone, tags):
+                unsupported = PRIVATE_ZONE if zone.private else ""
+                zones.append(AccountZone(Fqdn(zone.name), zone.id, partial(_read, client, zone), unsupported))
+        provider = describe_provider(lambda _: None, sessions, limiters, executor, Intervals())
+        yield Account(provider, zones, _PREPARATION, identity)
+
+
+def _build_identity(flags: ExternalDnsFlags, account_id: str, region: str) -> dict[str, Any]:
+    identity: dict[str, Any] = {"accountID": account_id, "region": region, "credentials": {"runtime": {}}}
+    role_arn = flags.get("aws-assume-role")
+    if not role_arn:
+        return identity
+    # The role can write, so the trial does not assume it.
+    if f":{account_id}:" not in role_arn:
+        raise SettingError(f"external-dns assumes {role_arn}; use credentials for that account instead of {account_id}")
+    role = {"roleARN": role_arn}
+    if external_id := flags.get("aws-assume-role-external-id"):
+        role["externalID"] = external_id
+    return identity | {"assumeRoleChain": [role]}
+
+
+async def _has_tags(client: Route53Api, zone: HostedZone, filters: Sequence[str]) -> bool:
+    """Return whether a zone matches each filter, which is `KEY` or `KEY=VALUE`."""
+    tags = await client.list_tags(zone.id) if filters else {}
+    return set(filters) <= {*tags, *(f"{key}={value}" for key, value in tags.items())}
+
+
+async def _read(client: Route53Api, zone: HostedZone) -> ListedZone:
+    observed = await client.list_records(zone.id)
+    listing = Listing([record for records in observed.values() for record in records])
+    return ListedZone(to_remote(zone), listing, Route53Backend(client, zone.id, Fqdn(zone.name), observed))

@@ -1,0 +1,121 @@
+"""The changes to the records of sources that follow from applying manifests."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from controllers.api.endpoint import EndpointRecordSet, EndpointRecordSetSpec, parse_endpoint_record_set
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from controllers.api.switches import source_switch
+from controllers.apps.endpoint.resources import validate_endpoint
+from controllers.apps.endpoint.selection import domain_suffixes
+from controllers.apps.registry import SOURCES, AppsConfig
+from controllers.apps.shared.filters import SourceFilter, parse_selector
+from controllers.apps.shared.hostnames import read_skipped_hostnames, split_list
+from controllers.core.zoneunit.dry_run import ClusterState
+from kube.client import Client
+from kube.documents import Document
+from kube.errors import NotFound, ResourceNotServed
+from kube.objects import ObjectKey, ResourceRef
+from operations.change.predict.sources import Endpoints, SourcePrediction, predict_endpoints, predict_record_sets
+from operations.output.errors import CommandError
+from operations.read.manifests import Manifest
+from operations.read.switches import read_switches
+
+
+async def predict_source_changes(
+    client: Client, before: ClusterState, after: ClusterState, documents: Sequence[Document], namespace: str
+) -> tuple[SourcePrediction, set[str]]:
+    """Return what sources would do that is not already due, and the locations of the `documents` that they read.
+
+    `namespace` is the default for the documents. Raises KubeError, or CommandError for a malformed source.
+    """
+    config = await _read_config(client)
+    refs = {ENDPOINT_RECORD_SETS, *(ref for each in SOURCES if each.name in config.sources for ref in each.watches)}
+    by_kind = {(ref.group, ref.kind): ref for ref in refs}
+    manifests = {}
+    for document in documents:
+        group, _, version = document.api_version.rpartition("/")
+        if ref := by_kind.get((group, document.kind)):
+            manifests[document.location] = await _as_applied(client, replace(ref, version=version), document, namespace)
+
+    old = await _list_endpoints(client)
+    edited = await _predict_edited(client, config, after, old, list(manifests.values())) if manifests else {}
+    new = {**old, **edited}
+    keys = _find_affected(before, after, old, edited)
+    due = await predict_record_sets(client, before, old, keys, config.record_set_namespace)
+    found = await predict_record_sets(client, after, new, keys, config.record_set_namespace)
+    for key, each in due.record_sets.items():
+        same = found.record_sets.get(key)
+        if same is not None and (same.spec, same.deleting) == (each.spec, each.deleting):
+            del found.record_sets[key]
+    found.unpublished = sorted(set(found.unpublished).difference(due.unpublished))
+    return found, set(manifests)
+
+
+async def _read_config(client: Client) -> AppsConfig:
+    """Return the manager's settings. If they cannot be read, every source counts as enabled and unfiltered."""
+    switches = await read_switches(client)
+    values = switches.values
+    labels, annotations = (parse_selector(values.get(f"{each}-filter", "")) for each in ("label", "annotation"))
+    return AppsConfig(
+        record_set_namespace=values.get("endpoint-recordset-namespace") or None,
+        sources=frozenset(each.name for each in SOURCES if source_switch(each.name).key not in switches.off),
+        ingress_classes=frozenset(split_list(values.get("ingress-class", ""))),
+        filter=SourceFilter(labels, annotations, values.get("ignore-ingress-tls-spec", "false") != "false"),
+    )
+
+
+async def _as_applied(client: Client, ref: ResourceRef, document: Document, namespace: str) -> Manifest:
+    """Return a manifest with the addresses that the cluster has assigned to its object."""
+    obj = dict(document.content)
+    obj["metadata"] = {"namespace": namespace if ref.namespaced else "", **obj["metadata"]}
+    live: Manifest = {}
+    with suppress(NotFound, ResourceNotServed):
+        live = await client.get(ref, **ObjectKey.parse(obj)._asdict())
+    if (cluster_ip := live.get("spec", {}).get("clusterIP")) and isinstance(obj.get("spec"), dict):
+        obj["spec"] = {"clusterIP": cluster_ip, **obj["spec"]}
+    return obj | {"status": live.get("status", {})}
+
+
+async def _list_endpoints(client: Client) -> Endpoints:
+    endpoints = {}
+    with suppress(ResourceNotServed):
+        for obj in (await client.list(ENDPOINT_RECORD_SETS, allow_filtered=True)).items:
+            with suppress(ValueError):  # The manager ignores it too.
+                endpoints[ObjectKey.parse(obj)] = parse_endpoint_record_set(obj)
+    return endpoints
+
+
+async def _predict_edited(
+    client: Client, config: AppsConfig, state: ClusterState, existing: Endpoints, manifests: Sequence[Manifest]
+) -> Endpoints:
+    """Return the EndpointRecordSets that the manifests change. One that they remove has no hostnames."""
+    old = await predict_endpoints(client, config, state, existing)
+    new = await predict_endpoints(client, config, state, existing, manifests)
+    edited = {key: each for key, each in new.items() if each != old.get(key)}
+    for key in old.keys() - new.keys():
+        edited[key] = replace(old[key], spec=EndpointRecordSetSpec(hostnames=()))
+    for obj in manifests:
+        if obj["kind"] == ENDPOINT_RECORD_SETS.kind:
+            if errors := validate_endpoint(obj, None):
+                raise CommandError(f"{obj['kind']} {ObjectKey.parse(obj)} is invalid: {errors[0]}")
+            edited[ObjectKey.parse(obj)] = parse_endpoint_record_set(obj)
+    return edited
+
+
+def _find_affected(before: ClusterState, after: ClusterState, old: Endpoints, edited: Endpoints) -> set[ObjectKey]:
+    """Return the edited endpoints, and those with a hostname that they share or that is in a changed Zone."""
+    if (before.zone_classes, before.namespaces) != (after.zone_classes, after.namespaces):
+        return {*old, *edited}
+    names = {zone.spec.domain_name for key, zone in after.zones.items() if zone != before.zones.get(key)}
+    for key, each in edited.items():
+        names.update(each.spec.hostnames, old.get(key, each).spec.hostnames)
+    return {*edited, *(key for key, each in old.items() if not names.isdisjoint(_names_and_domains(each)))}
+
+
+def _names_and_domains(endpoint: EndpointRecordSet) -> set[str]:
+    hostnames = [*endpoint.spec.hostnames, *(each.hostname for each in read_skipped_hostnames(endpoint))]
+    return {*hostnames, *(domain for each in hostnames for domain in domain_suffixes(each))}

@@ -1,0 +1,183 @@
+"""The RecordSets that sources would generate, predicted by the manager's own planners on caches that do not watch."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import chain
+
+from controllers.api.endpoint import EndpointReason, EndpointRecordSet, parse_endpoint_record_set
+from controllers.api.record_set import RecordSet, parse_record_set
+from controllers.apps.endpoint.conversion_client import EndpointConversionClient, EndpointFailure
+from controllers.apps.endpoint.inputs import EndpointInformers, EndpointInputs, gather
+from controllers.apps.endpoint.plan import (
+    GeneratedRecordSet,
+    HostnamePlan,
+    HostnameRequest,
+    build_requests,
+    find_orphans,
+    plan_hostname,
+)
+from controllers.apps.endpoint.state import is_outside_zones
+from controllers.apps.registry import AppsConfig, attach_enabled_sources
+from controllers.apps.shared.context import AppContext
+from controllers.apps.shared.deletion_delay import DeletionDelay
+from controllers.apps.shared.hostnames import read_skipped_hostnames
+from controllers.core.withdrawal.informer import WithdrawalInformers
+from controllers.core.zoneunit.dry_run import ClusterState
+from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.manager import build_app_context
+from controllers.registry import REGISTRATIONS
+from controllers.runtime.recorder import EventRecorder
+from kube.client import Client
+from kube.objects import ObjectKey
+from kube.timestamp import format_now
+from operations.output.errors import CommandError
+from operations.output.notices import warn
+from operations.read.manifests import Manifest
+from operations.read.store import describe_source
+
+Endpoints = Mapping[ObjectKey, EndpointRecordSet]
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class UnpublishedHostname:
+    """A hostname inside a Zone that a source requests in vain."""
+
+    hostname: str
+    source: str
+    reason: str
+    message: str
+
+
+@dataclass(slots=True)
+class SourcePrediction:
+    """What the endpoint controller would do.
+
+    Attributes:
+        record_sets: Those that it would write. The ones that it would delete are terminating.
+        sources: The object that each of them is generated for, such as `Ingress shop/web`.
+        outside: The requested hostnames that no Zone contains.
+    """
+
+    record_sets: dict[ObjectKey, RecordSet] = field(default_factory=dict)
+    sources: dict[ObjectKey, str] = field(default_factory=dict)
+    unpublished: list[UnpublishedHostname] = field(default_factory=list)
+    outside: set[str] = field(default_factory=set)
+
+    def apply_to(self, state: ClusterState) -> ClusterState:
+        return replace(state, record_sets={**state.record_sets, **self.record_sets})
+
+
+async def predict_endpoints(
+    client: Client, config: AppsConfig, state: ClusterState, existing: Endpoints, manifests: Sequence[Manifest] = ()
+) -> dict[ObjectKey, EndpointRecordSet]:
+    """List the objects of the enabled sources, and return the EndpointRecordSets that they would get.
+
+    `manifests` take the place of the listed objects with their names. Raises KubeError, or CommandError for a
+    malformed manifest.
+    """
+    context, informers = _build_caches(client, state, existing)
+    apps = list(attach_enabled_sources(config, context, informers.endpoints, DeletionDelay(0)))
+    for informer in chain.from_iterable((*app.informers, *app.optional_informers) for app in apps):
+        await informer.list_once()
+        for key, problem in informer.undecodable.items():
+            warn(f"{informer.resource} {key} cannot be read and publishes nothing: {problem}")
+        for obj in manifests:
+            try:
+                informer.assume_manifest(obj)
+            except (ValueError, LookupError, TypeError, AttributeError) as error:
+                raise CommandError(f"{obj['kind']} {ObjectKey.parse(obj)} is malformed: {error}") from error
+    return {ObjectKey.parse(each): parse_endpoint_record_set(each) for app in apps for each in app.preview()}
+
+
+async def predict_record_sets(
+    client: Client, state: ClusterState, endpoints: Endpoints, keys: Iterable[ObjectKey], namespace: str | None = None
+) -> SourcePrediction:
+    """Plan the `keys` among `endpoints` against the Zones of `state`, without sending a request.
+
+    `namespace` is the manager's `--endpoint-recordset-namespace`. Only built-in providers are converted.
+    """
+    context, informers = _build_caches(client, state, endpoints)
+    conversions = EndpointConversionClient(client, context.clock, local=context.local_conversions)
+    prediction = SourcePrediction()
+    for key in sorted(keys):
+        inputs = gather(context, informers, key, namespace)
+        if (endpoint := inputs.live_endpoint) is not None:
+            plans = {name: await _plan_hostname(name, inputs, conversions) for name in endpoint.spec.hostnames}
+            _add_plans(prediction, endpoint, inputs, plans)
+    return prediction
+
+
+def _build_caches(client: Client, state: ClusterState, endpoints: Endpoints) -> tuple[AppContext, EndpointInformers]:
+    core = CoreInformers.from_client(client, WithdrawalInformers.from_client(client))
+    conversions = [each.endpoint for each in REGISTRATIONS if each.endpoint is not None]
+    context = build_app_context(client, core, EventRecorder(client, "dns-api"), conversions)
+    informers = EndpointInformers.create(context)
+    informers.endpoints.assume(endpoints)
+    core.providers.assume(state.providers)
+    core.zone_classes.assume(state.zone_classes)
+    core.zones.assume(state.zones)
+    core.record_sets.assume(state.record_sets)
+    core.all_units.assume(state.zone_units)
+    core.namespaces.assume(state.namespaces)
+    return context, informers
+
+
+async def _plan_hostname(
+    hostname: str, inputs: EndpointInputs, conversions: EndpointConversionClient
+) -> list[HostnamePlan]:
+    plans = []
+    for request in build_requests(hostname, inputs):
+        if isinstance(request, HostnameRequest):
+            converted = await conversions.convert(request.api, request.input) if request.input else ()
+            plans.append(plan_hostname(request, converted, inputs))
+        else:
+            plans.append(request)
+    return plans
+
+
+def _add_plans(
+    prediction: SourcePrediction,
+    endpoint: EndpointRecordSet,
+    inputs: EndpointInputs,
+    plans: Mapping[str, Sequence[HostnamePlan]],
+) -> None:
+    meta = endpoint.meta
+    metadata = {**meta.key._asdict(), "labels": meta.labels, "annotations": meta.annotations}
+    source = describe_source({"metadata": metadata})
+    written = [_as_deleted(each) for each in find_orphans(inputs, plans)]
+    for plan in chain.from_iterable(plans.values()):
+        if plan.failure is not None:
+            _add_failure(prediction, plan.hostname, source, plan.failure)
+        elif inputs.is_writer(plan.hostname):
+            written += [_as_written(each) for each in plan.desired if not each.up_to_date]
+    for each in written:
+        prediction.record_sets[each.key] = each
+        prediction.sources[each.key] = source
+    for skipped in read_skipped_hostnames(endpoint):
+        if not is_outside_zones(skipped, inputs):
+            _add_failure(prediction, skipped.hostname, source, EndpointFailure(skipped.reason, skipped.message))
+
+
+def _add_failure(prediction: SourcePrediction, hostname: str, source: str, failure: EndpointFailure) -> None:
+    if failure.reason is EndpointReason.ZONE_NOT_FOUND:
+        prediction.outside.add(hostname)
+        return
+    message = failure.message
+    if failure.reason is EndpointReason.CONVERSION_UNSUPPORTED:
+        message = "The records are unknown, because only the conversions of built-in providers can be predicted."
+    prediction.unpublished.append(UnpublishedHostname(hostname, source, failure.reason, message))
+
+
+def _as_written(desired: GeneratedRecordSet) -> RecordSet:
+    manifest = desired.manifest()
+    if desired.existing is None:
+        manifest["metadata"] |= {"creationTimestamp": format_now(), "generation": 1}
+        return parse_record_set(manifest)
+    meta = desired.existing.meta
+    return replace(desired.existing, meta=replace(meta, generation=meta.generation + 1), spec=desired.spec)
+
+
+def _as_deleted(record_set: RecordSet) -> RecordSet:
+    return replace(record_set, meta=replace(record_set.meta, deletion_timestamp=format_now()))

@@ -1,0 +1,69 @@
+"""The rules of the Traefik and Istio sources. tests/interop compares the ordinary cases with external-dns."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from controllers.api.zone_sources import SourceKind
+from controllers.apps.source.gateway_plan import GATEWAYS
+from controllers.apps.source.istio import ISTIO_GATEWAYS, VIRTUAL_SERVICE_SOURCE, IstioPlanner, parse_virtual_service
+from controllers.apps.source.plan import KEEP, Targets
+from controllers.apps.source.traefik import MAX_RULE_CHARS, parse_ingress_route, plan_ingress_route, rule_hosts
+from controllers.apps.source.writer import endpoint_key
+from kube.objects import ObjectKey
+from tests.controllers.apps.caches import Caches
+from tests.controllers.apps.test_source_rules import PUBLISHED, source_context
+from tests.interop.external_dns.workloads import hosts, istio_balancer, istio_gateway, traefik, virtual_service
+
+
+@pytest.mark.parametrize(
+    ("rule", "expected"),
+    [
+        ("Host(`a.test`) && PathPrefix(`/b.test`)", ["a.test"]),
+        ('Host(`a.test`, `B.test.`) || (HostSNI("c.test"))', ["a.test", "b.test", "c.test"]),
+        ("!Host(`a.test`) && !(Path(`/`) || Host(`b.test`)) && Host(`c.test`)", ["c.test"]),
+        ('HostRegexp(`.+\\.test`) && Header(`x`, "Host(`a.test`)")', []),
+        (")))Host(`a.test`)", ["a.test"]),
+    ],
+)
+def test_rule_yields_the_hosts_that_it_matches(rule: str, expected: list[str]) -> None:
+    assert list(rule_hosts(rule)) == expected
+
+
+def test_oversized_rule_freezes_the_records() -> None:
+    route = parse_ingress_route(traefik("web", "(" * (MAX_RULE_CHARS + 1), target="192.0.2.1"))
+    assert plan_ingress_route(SourceKind.INGRESS_ROUTE, route, PUBLISHED).hostnames == dict.fromkeys(PUBLISHED, KEEP)
+
+
+def test_gateways_of_both_apis_can_have_the_same_name() -> None:
+    key = ObjectKey("edge", "public")
+    assert endpoint_key(ISTIO_GATEWAYS, key) != endpoint_key(GATEWAYS, key)
+
+
+def targets_of(*objects: dict[str, Any], export_to: str = "*") -> Targets:
+    source = IstioPlanner(source_context(Caches())).sources[VIRTUAL_SERVICE_SOURCE.name]
+    for informer in source.related:
+        informer.synced.set()
+        for each in objects:
+            informer.assume_manifest(each)
+    route = parse_virtual_service(virtual_service("shop/www", "edge/public", export_to=export_to))
+    return source.plan(route, {}).hostnames[hosts("www")].targets
+
+
+@pytest.mark.parametrize(
+    ("host", "export_to", "is_admitted"),
+    [("*", "*", True), ("shop/*.com", "edge", True), ("./*", "*", False), ("*.org", "*", False), ("*", ".", False)],
+)
+def test_gateway_must_admit_the_host_and_namespace(host: str, export_to: str, is_admitted: bool) -> None:
+    found = targets_of(istio_gateway("edge/public", host, target="192.0.2.1"), export_to=export_to)
+    assert bool(found.valid) == is_admitted
+
+
+def test_tenant_cannot_attract_traffic_by_copying_the_selector() -> None:
+    gateway, hostile = istio_gateway("edge/public", "*"), istio_balancer("rival/copy", "192.0.2.66")
+    beside, elsewhere = istio_balancer("edge/real", "192.0.2.1"), istio_balancer("istio/real", "192.0.2.1")
+    for objects in ((beside, hostile), (elsewhere,)):
+        assert [each.value for each in targets_of(gateway, *objects).valid] == ["192.0.2.1"]
+    assert targets_of(gateway, elsewhere, hostile).unknown

@@ -1,0 +1,235 @@
+"""The trial of a migration and `plan` predict what the manager then does with sources."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, cast
+
+import pytest
+import yaml
+
+from controllers.api.group import ZONES
+from tests.cli.command import Cli, Result
+from tests.controllers.providers.cloudflare import harness as cloudflare
+from tests.controllers.providers.route53 import harness as route53
+from tests.simulation.cluster import Cluster, Object, run_cluster
+from tests.simulation.promises import QUIET_S
+from tests.simulation.site import PLATFORM, RIVAL, SHOP, View, create_namespaces
+from tests.simulation.test_lifecycle import features
+
+pytestmark = pytest.mark.slow
+
+DOMAIN = "w.example"
+OLD, NEW, THEIRS = "192.0.2.21", "192.0.2.31", "192.0.2.22"
+
+
+def ingress(label: str, target: str, namespace: str = SHOP, **settings: str) -> Object:
+    annotations = {
+        f"external-dns.kubernetes.io/{name.replace('_', '-')}": text
+        for name, text in {"target": target, **settings}.items()
+    }
+    metadata = {"namespace": namespace, "name": label, "annotations": annotations}
+    spec = {"rules": [{"host": f"{label}.{DOMAIN}"}]}
+    return {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
+
+
+def entry(owner: str) -> str:
+    return f'"heritage=external-dns,external-dns/owner={owner}"'
+
+
+class Migration:
+    """A zone at a provider, in which external-dns has run with the owner ID `blue`."""
+
+    def __init__(self, cluster: Cluster, provider: str) -> None:
+        self.cluster, self.provider = cluster, provider
+        self.backend = cast(Any, cluster.backends[provider])
+        (self.zone_id,) = self.backend.create_zone(DOMAIN).values()
+
+    @property
+    def environment(self) -> dict[str, str]:
+        if self.provider == "route53":
+            return {"AWS_ENDPOINT_URL": self.backend._aws.url, **route53.runtime_credentials()}
+        return {"CLOUDFLARE_API_TOKEN": cloudflare.TOKEN, "CLOUDFLARE_BASE_URL": self.backend._api.url}
+
+    def add(self, label: str, address: str, owner: str = "", **fields: object) -> None:
+        self._add_record(f"{label}.{DOMAIN}", "A", address, fields)
+        if owner:
+            self._add_record(f"a-{label}.{DOMAIN}", "TXT", entry(owner), fields)
+
+    def _add_record(self, name: str, kind: str, value: str, fields: Object) -> None:
+        if self.provider == "cloudflare":
+            self.backend._state.add_record(self.zone_id, type=kind, name=name, content=value, ttl=300, **fields)
+        else:
+            record = {"Name": name, "Type": kind, "TTL": 300, "ResourceRecords": [{"Value": value}], **fields}
+            request = {"ChangeBatch": {"Changes": [{"Action": "CREATE", "ResourceRecordSet": record}]}}
+            self.backend._aws.route53.change_record_sets(self.backend._zone(DOMAIN).account, self.zone_id, request)
+
+    def addresses(self, label: str) -> set[str]:
+        return {text for _, text in self.backend.lookup(DOMAIN, f"{label}.{DOMAIN}", "A")}
+
+    def run(self, *options: str, flags: tuple[str, ...] = ()) -> Result:
+        theirs = (f"--provider={self.provider.replace('route53', 'aws')}", "--source=ingress", "--txt-owner-id=blue")
+        cli = Cli({**self.cluster.cli.environment, **self.environment})
+        return cli.run("migrate", "external-dns", "-n", PLATFORM, *options, "--", *theirs, *flags)
+
+    def outcomes(self, *options: str, flags: tuple[str, ...] = ()) -> dict[str, str]:
+        revision = self.backend.revision()
+        result = self.run("-o", "json", *options, flags=flags)
+        assert result.code in (0, 3), result.stderr
+        assert self.backend.revision() == revision
+        return {
+            f"{each['name'].removesuffix(f'.{DOMAIN}')} {each['setIdentifier']}".strip(): each["outcome"]
+            for each in json.loads(result.stdout)["results"]
+        }
+
+    def switch(self, *options: str, flags: tuple[str, ...] = ()) -> None:
+        _, *declared = yaml.safe_load_all(self.run("-o", "manifests", *options, flags=flags).stdout)
+        self.apply(*declared)  # The cluster has the identity already.
+
+    def apply(self, *manifests: Object) -> None:
+        self.cluster.apply(*manifests)
+        self.cluster.world.sleep(QUIET_S)
+
+
+@contextmanager
+def migrating(provider: str = "route53") -> Iterator[Migration]:
+    with run_cluster(features(provider)) as cluster:
+        create_namespaces(cluster)
+        yield Migration(cluster, provider)
+
+
+@pytest.mark.parametrize("provider", ["route53", "cloudflare"])
+def test_switch_takes_over_only_what_the_trial_found_to_be_ours(provider: str) -> None:
+    with migrating(provider) as zone:
+        owners = dict.fromkeys(("same", "ttl", "moved", "split", "orphan"), "blue")
+        for label, owner in (owners | {"green": "green", "manual": "", "claimed": ""}).items():
+            zone.add(label, OLD, owner)
+        zone.apply(
+            *(ingress(each, OLD, ttl="300") for each in ("same", "new", "green", "manual", "claimed", "split")),
+            *(ingress("ttl", OLD, ttl="60"), ingress("moved", THEIRS), ingress("split", THEIRS, RIVAL)),
+        )
+        adopt = ("--adopt", f"claimed.{DOMAIN}", "--adopt", "green.*")
+        outcomes = zone.outcomes(*adopt)
+        assert outcomes == {
+            **dict.fromkeys(("same", "claimed"), "identical"),
+            "new": "would be created",
+            "ttl": "would change",
+            **dict.fromkeys(("green", "manual"), "someone else's"),
+            **dict.fromkeys(("moved", "split", "orphan"), "unsupported"),
+        }
+        assert zone.run(*adopt).code == 3
+
+        zone.switch(*adopt)
+        assert all(zone.addresses(each) == {OLD} for each in outcomes)
+        zone.apply(*(ingress(each, NEW) for each in outcomes))
+        assert {each for each in outcomes if zone.addresses(each) != {OLD}} == {"same", "claimed", "new", "ttl"}
+
+
+def test_only_our_member_of_a_weighted_name_is_migrated() -> None:
+    with migrating() as zone:
+        for label, address, owner in (("api", OLD, "blue"), ("api", THEIRS, "green"), ("only", THEIRS, "green")):
+            zone.add(label, address, owner, SetIdentifier=owner, Weight=50)
+        zone.apply(ingress("api", OLD, set_identifier="blue", aws_weight="50"))
+        foreign = dict.fromkeys(("api green", "only green"), "someone else's")
+        assert zone.outcomes() == {"api blue": "identical", **foreign}
+        assert zone.run().code == 0
+
+        zone.switch()
+        zone.apply(ours := ingress("api", NEW, set_identifier="blue", aws_weight="50"))
+        assert zone.addresses("api") == {NEW, THEIRS}
+        zone.cluster.delete(ours)
+        zone.cluster.world.poll_until(lambda: zone.addresses("api") == {THEIRS}, lambda: "only the other member")
+
+
+def test_members_are_adopted_even_if_their_sources_are_reconciled_apart() -> None:
+    def member(name: str, address: str) -> Object:
+        return ingress(name, address, hostname=f"api.{DOMAIN}", set_identifier=name, aws_weight="50")
+
+    with migrating() as zone:
+        canary = "192.0.2.23"
+        for name, address in (("stable", OLD), ("canary", canary)):
+            zone.add("api", address, "blue", SetIdentifier=name, Weight=50)
+        zone.apply(member("stable", OLD))
+        zone.switch()
+        zone.apply(member("canary", NEW))
+        assert zone.addresses("api") == {OLD, canary}, "an adoption must not redirect traffic"
+        zone.apply(member("canary", canary))
+        zone.apply(member("canary", NEW))
+        assert zone.addresses("api") == {OLD, NEW}
+
+
+@pytest.mark.parametrize("flag", [f"--namespace={SHOP}", f"--exclude-domains=hidden.{DOMAIN}"])
+def test_names_that_external_dns_filters_out_stay_unpublished(flag: str) -> None:
+    with migrating() as zone:
+        zone.apply(ingress("shown", OLD), ingress("hidden", OLD, RIVAL))
+        assert zone.outcomes(flags=(flag,)) == {"shown": "would be created", "hidden": "unsupported"}
+        zone.switch(flags=(flag,))
+        assert (zone.addresses("shown"), zone.addresses("hidden")) == ({OLD}, set())
+
+
+def test_new_type_at_the_name_of_another_owner_needs_review() -> None:
+    with migrating() as zone:
+        zone.add("www", THEIRS, "green")
+        zone.apply(ingress("www", "2001:db8::1"))
+        result = zone.run()
+        assert (result.code, "takes traffic from someone else's" in result.stdout) == (3, True)
+
+
+def test_proxied_record_is_not_adopted_by_a_source_that_would_expose_it() -> None:
+    with migrating("cloudflare") as zone:
+        zone.add("www", OLD, proxied=True)
+        zone.apply(ingress("www", OLD))
+        assert zone.outcomes("--adopt", "*") == {"www": "unsupported"}
+        zone.apply(ingress("www", OLD, cloudflare_proxied="true"))
+        assert zone.outcomes("--adopt", "*") == {"www": "identical"}
+
+
+def test_private_zone_is_refused_with_the_alternative() -> None:
+    with migrating() as zone:
+        zone.backend._zone(DOMAIN).private = True
+        result = zone.run("-o", "values")
+        assert (result.code, result.stdout) == (1, "")
+        assert "--webhook-server" in result.stderr
+
+
+@pytest.mark.parametrize("provider", ["route53", "cloudflare"])
+def test_creating_a_zone_that_exists_offers_to_adopt_it(provider: str) -> None:
+    with migrating(provider) as zone:
+        view, cli = View(zone.cluster, provider, DOMAIN, provider), zone.cluster.cli
+        zone.apply(view.zone_class())
+        error = cli.fails("zone", "create", DOMAIN, "--provider", provider, "-n", PLATFORM)
+        assert f"dns-api zone import --{provider} {zone.zone_id} --apply" in error
+        assert not zone.cluster.list(ZONES)
+
+        zone.apply(view.zone())
+        deletion = cli.run("zone", "delete", DOMAIN, "--yes")
+        assert "Nothing changes" in deletion.stdout + deletion.stderr
+        assert zone.backend.has_zone(DOMAIN)
+
+
+def test_plan_shows_the_records_of_sources(tmp_path: Path) -> None:
+    with run_cluster(features("hosted")) as cluster:
+
+        def plan_and_apply(*manifests: Object) -> tuple[set[tuple[str, ...]], list[str]]:
+            (file := tmp_path / "plan.yaml").write_text(yaml.safe_dump_all(manifests))
+            report = json.loads(cluster.cli.run("plan", "-f", str(file), "-o", "json").stdout)
+            cluster.cli.ok("apply", "-f", str(file))
+            cluster.world.sleep(QUIET_S)
+            changes = [each for zone in report["zones"] for each in zone["recordSets"]]
+            return {(each["effect"], each["type"], each["origin"]) for each in changes}, report.get("sources", [])
+
+        create_namespaces(cluster)
+        view, source = View(cluster, "public", DOMAIN), f"Ingress {PLATFORM}/shop"
+        assert plan_and_apply(view.zone_class(), ingress("shop", OLD, PLATFORM), ingress("guest", OLD)) == (set(), [])
+        changes, (refusal,) = plan_and_apply(view.zone())
+        assert changes == {("create", "A", source)}
+        assert f"guest.{DOMAIN}: NotAllowedByZone" in refusal
+        view.wait_for("shop", OLD)
+
+        assert plan_and_apply(view.zone(), ingress("shop", OLD, PLATFORM)) == (set(), [])
+        assert plan_and_apply(ingress("shop", NEW, PLATFORM)) == ({("change", "A", source)}, [])
+        changes, _ = plan_and_apply(ingress("shop", "2001:db8::1", PLATFORM))
+        assert changes == {("delete", "A", source), ("create", "AAAA", source)}
