@@ -214,11 +214,9 @@ def source_shows_its_state(trial: Trial) -> None:
 
     def events_about(change: Change) -> list[Object]:
         # A route follows its Gateway, and a Service precedes its EndpointSlice.
-        kinds = [
-            each["kind"] for each in path.objects(site, change) if each["kind"] not in ("Gateway", "EndpointSlice")
-        ]
+        *_, kind = (each["kind"] for each in path.objects(site, change) if each["kind"] != "EndpointSlice")
         own = (each for each in cluster.list(EVENTS) if each["metadata"]["namespace"] == change.author)
-        return [each for each in own if each["involvedObject"]["kind"] in kinds]
+        return [each for each in own if each["involvedObject"]["kind"] == kind]
 
     def expect(change: Change, reason: str, text: str) -> None:
         def is_shown() -> bool:

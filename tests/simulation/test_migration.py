@@ -127,6 +127,10 @@ def test_switch_takes_over_only_what_the_trial_found_to_be_ours(provider: str) -
         zone.apply(*(ingress(each, NEW) for each in outcomes))
         assert {each for each in outcomes if zone.addresses(each) != {OLD}} == {"same", "claimed", "new", "ttl"}
 
+        answers = list(map(zone.addresses, outcomes))
+        zone.cluster.cli.ok("zone", "delete", DOMAIN, "--keep-records", "--yes")
+        assert list(map(zone.addresses, outcomes)) == answers
+
 
 def test_only_our_member_of_a_weighted_name_is_migrated() -> None:
     with migrating() as zone:
