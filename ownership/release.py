@@ -76,18 +76,26 @@ def plan_release(
     if not state.may_delete:
         raise AmbiguousError(state.deletion_blocked_reason)
     found = (*markers, *name_markers(state))
-    if owner not in state.owners and all(marker.owner != owner for marker in found):
-        others = ", ".join(map(quote, sorted({*state.owners, *(marker.owner for marker in found)})))
-        raise UnknownOwnerError(f"zone {state.zone} has no owner {quote(owner)}; known owners: {others or 'none'}")
+    _require_known(owner, state, found)
     marked = plan_migration((each for each in found if selection.matches(each.record.name, each.entry)), owner)
     entries = tuple(each for each in state.get_entries(owner) if each.is_exact and selection.matches(each.name, each))
     # An unversioned marker covers all types at its name, so a release of some types must leave it.
     whole_names = dict.fromkeys(each for each in marked.ambiguous if each.claims_name and not selection.types)
     ambiguous = tuple(each for each in marked.ambiguous if each not in whole_names)
     plan = ReleasePlan(entries, (*marked.moved, *whole_names), ambiguous)
+    return replace(plan, unmatched=_find_unmatched(plan, selection))
+
+
+def _require_known(owner: OwnerID, state: ZoneState, found: Sequence[LegacyMarker]) -> None:
+    if owner not in state.owners and all(marker.owner != owner for marker in found):
+        others = ", ".join(map(quote, sorted({*state.owners, *(marker.owner for marker in found)})))
+        raise UnknownOwnerError(f"zone {state.zone} has no owner {quote(owner)}; known owners: {others or 'none'}")
+
+
+def _find_unmatched(plan: ReleasePlan, selection: Selection) -> tuple[str, ...]:
     matched = {text for each in plan.all_entries for text in (each.fqdn, _record_type(each))}
-    matched.update(each.record.name.removeprefix(f"{MARKER_LABEL}.") for each in whole_names)
-    return replace(plan, unmatched=tuple(sorted((selection.names | selection.types) - matched)))
+    matched.update(name.removeprefix(f"{MARKER_LABEL}.") for name in plan.whole_names)
+    return tuple(sorted((selection.names | selection.types) - matched))
 
 
 async def preview_release(
