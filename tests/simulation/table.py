@@ -164,6 +164,7 @@ WRITERS: Final = {
     "operations/change/records.py": "recordset",
     "operations/change/builder.py": "import",
     "operations/zones/history.py": "rollback",
+    "operations/zones/split.py": "recordset",
     "operations/zones/undelete.py": "recordset",
     "controllers/apps/endpoint/writer.py": "endpointrecordset",
     "controllers/apps/update/writer.py": "update",

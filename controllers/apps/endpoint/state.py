@@ -169,12 +169,16 @@ def _record_set_state(desired: GeneratedRecordSet, own: Sequence[RecordSet], inp
         in_same_zone = (each for each in own if inputs.zone_for(each) is zone)
         return _explain_condition(_refused_or_frozen(in_same_zone, inputs), accepted)
     if stalled := find_condition(conditions, STALLED):
-        waits_for_operator = (inputs.zone_for(existing) or existing).spec.provider.name == _OBSERVING_PROVIDER
         waits_for_access = stalled.reason == Reason.PROVIDER_ACCESS_DENIED
-        is_waiting = waits_for_operator or waits_for_access
+        is_waiting = _waits_for_operator(existing, inputs) or waits_for_access
         return _explain_condition(HostnameState.WAITING if is_waiting else HostnameState.REFUSED, stalled)
     progress = find_condition(conditions, RECONCILING)
     return explain(HostnameState.WAITING, progress.reason if progress else Reason.RECONCILING, _NOT_PUBLISHED)
+
+
+def _waits_for_operator(existing: RecordSet, inputs: EndpointInputs) -> bool:
+    zone = inputs.zone_for(existing)
+    return zone is not None and zone.spec.provider.name == _OBSERVING_PROVIDER
 
 
 def _explain_condition(state: HostnameState, condition: Condition) -> Publication:
