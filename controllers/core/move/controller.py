@@ -288,7 +288,14 @@ class _Step:
             adoption = move.record_adoption if self._phase is not MovePhase.READY and obstacle is None else None
             problems += await self._write(destination, memory.standby, self._plan_copy(destination, copies, adoption))
         memory.backlog.update(self.zone, memory.active, memory.standby)
+        return await self._decide(move, destination, problems, is_in_place=is_in_place)
 
+    async def _decide(
+        self, move: Move, destination: ZoneInputs, problems: list[str], *, is_in_place: bool
+    ) -> MoveStatus:
+        """Return the status of a move that has not taken effect, and switch if its phase says so."""
+        inputs, memory = self.inputs, self.memory
+        has_started = bool(destination.units)
         wants_switch = move.step is MoveStep.FINISH and bool(name_servers_of(destination.units))
         delegations = self._find_manual_delegations(inputs, destination) if wants_switch else []
         evidence = Evidence(
