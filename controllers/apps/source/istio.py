@@ -6,11 +6,12 @@ VirtualService has those of the Gateways that admit its hosts (Istio reference, 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cache, partial
+from functools import partial
 from typing import Any, Final
 
+from controllers.api.endpoint import MAX_TARGETS
 from controllers.api.group import SERVICES
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
@@ -58,6 +59,7 @@ _NOT_ADMITTED: Final = "No Gateway in spec.gateways admits this host from this n
 _AMBIGUOUS: Final = Targets(
     errors=("Services in several namespaces match the Gateway's selector. Set the target annotation on the Gateway",)
 )
+_TOO_MANY: Final = Targets(errors=("Too many addresses would have to be merged. Set the target annotation",))
 
 Selector = frozenset[tuple[str, str]]
 
@@ -70,6 +72,7 @@ class IstioGateway:
     annotations: Annotations
     selector: Selector
     hosts: frozenset[tuple[str, str]]
+    annotated_targets: Targets
     ignored: bool = False
 
     @property
@@ -108,7 +111,8 @@ def parse_istio_gateway(obj: Mapping[str, Any], source_filter: SourceFilter = NO
         namespace, _, host = text.rpartition("/")
         hosts.add((_resolve_namespace(namespace or _ANY, meta), normalize_hostname(host)))
     annotations = parse_annotations(meta.annotations, COMMON_NAMES | {"target", "ingress"})
-    return IstioGateway(meta, annotations, _parse_selector(spec), frozenset(hosts), source_filter.ignores(obj))
+    targets = classify_targets(annotations.targets)
+    return IstioGateway(meta, annotations, _parse_selector(spec), frozenset(hosts), targets, source_filter.ignores(obj))
 
 
 def parse_virtual_service(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTER) -> VirtualService:
@@ -162,6 +166,10 @@ def _admitting_entries(namespace: str, host: str) -> set[tuple[str, str]]:
     return {(scope, pattern) for scope in (namespace, _ANY) for pattern in (host, _ANY, *wildcards)}
 
 
+def _count(groups: Iterable[Targets]) -> int:
+    return sum(len(each.valid) + len(each.errors) for each in groups)
+
+
 class IstioPlanner:
     """The mappings from Gateways and VirtualServices to endpoints, and the informers that they read."""
 
@@ -213,32 +221,37 @@ class IstioPlanner:
             annotations = annotations.blocked_by("A Gateway in spec.gateways is too large or malformed")
         names = annotations.select_hostnames(route.hosts)
         if annotations.targets:
-            targets = dict.fromkeys(names, classify_targets(annotations.targets))
+            declared = classify_targets(annotations.targets)
+            targets = dict.fromkeys(names, declared)
         else:
-            targets = dict(self._find_admitted(route, names))
+            targets = self._find_admitted(route, names)
         hostnames = {name: DesiredHostname(targets.get(name, Targets()), annotations.options) for name in names}
         skipped = [skip_without_targets(name, _NOT_ADMITTED) for name in names if name not in targets]
         origin = build_origin(SourceKind.VIRTUAL_SERVICE, route.meta, inferred=not annotations.targets)
         return annotations.apply(DesiredEndpoint(hostnames, skipped).with_origin(origin), published)
 
-    def _find_admitted(self, route: VirtualService, names: Sequence[str]) -> Iterator[tuple[str, Targets]]:
-        """Yield each name that a Gateway admits, with the targets of all Gateways that do."""
+    def _find_admitted(self, route: VirtualService, names: Sequence[str]) -> dict[str, Targets]:
+        """Return each name that a Gateway admits, with the targets of all Gateways that do."""
         visible = [key for key in route.gateways if route.exported_to & {_ANY, key.namespace}]
         gateways = {key: gateway for key in visible if (gateway := self._gateways.get(key))}
         targets = {key: self._find_targets(gateway) for key, gateway in gateways.items()}
 
-        @cache
-        def merge(keys: tuple[ObjectKey, ...]) -> Targets:
-            return merge_targets([targets[key] for key in keys])
-
+        admitted = {}
         for name in names:
             entries = _admitting_entries(route.meta.namespace, name)
             if admitting := tuple(key for key, gateway in gateways.items() if not gateway.hosts.isdisjoint(entries)):
-                yield name, merge(admitting)
+                admitted[name] = admitting
+
+        # A tenant can give each of thousands of hosts its own combination of Gateways, which would stall the manager.
+        combinations = set(admitted.values())
+        if _count(targets[key] for keys in combinations for key in keys) > MAX_LIST_ITEMS:
+            return dict.fromkeys(admitted, _TOO_MANY)
+        merged = {keys: merge_targets([targets[key] for key in keys]) for keys in combinations}
+        return {name: merged[keys] for name, keys in admitted.items()}
 
     def _find_targets(self, gateway: IstioGateway) -> Targets:
         if gateway.annotations.targets:
-            return classify_targets(gateway.annotations.targets)
+            return gateway.annotated_targets
         if gateway.ingress is not None:
             return self._ingresses.get(gateway.ingress) or Targets()
         if not gateway.selector:
@@ -249,7 +262,8 @@ class IstioPlanner:
         chosen = [each for each in matching if each.namespace == gateway.meta.namespace] or matching
         if len({each.namespace for each in chosen}) > 1:
             return _AMBIGUOUS
-        return merge_targets([each.addresses for each in chosen])
+        addresses = [each.addresses for each in chosen]
+        return _TOO_MANY if _count(addresses) > MAX_TARGETS else merge_targets(addresses)
 
     def _map_balancer(self, change: Change[Balancer]) -> Iterator[ObjectKey]:
         if change.old != change.new:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 import pytest
@@ -42,13 +43,13 @@ def test_gateways_of_both_apis_can_have_the_same_name() -> None:
     assert endpoint_key(ISTIO_GATEWAYS, key) != endpoint_key(GATEWAYS, key)
 
 
-def targets_of(*objects: dict[str, Any], export_to: str = "*") -> Targets:
+def targets_of(*objects: dict[str, Any], export_to: str = "*", gateways: Sequence[str] = ("edge/public",)) -> Targets:
     source = IstioPlanner(source_context(Caches())).sources[VIRTUAL_SERVICE_SOURCE.name]
     for informer in source.related:
         informer.synced.set()
         for each in objects:
             informer.assume_manifest(each)
-    route = parse_virtual_service(virtual_service("shop/www", "edge/public", export_to=export_to))
+    route = parse_virtual_service(virtual_service("shop/www", *gateways, export_to=export_to))
     return source.plan(route, {}).hostnames[hosts("www")].targets
 
 
@@ -67,3 +68,14 @@ def test_tenant_cannot_attract_traffic_by_copying_the_selector() -> None:
     for objects in ((beside, hostile), (elsewhere,)):
         assert [each.value for each in targets_of(gateway, *objects).valid] == ["192.0.2.1"]
     assert targets_of(gateway, elsewhere, hostile).unknown
+
+
+def test_merging_of_addresses_is_bounded() -> None:
+    addresses = [f"192.0.2.{number}" for number in range(101)]
+    balancers = [istio_balancer(f"edge/{each}", each) for each in addresses]
+    assert targets_of(istio_gateway("edge/public", "*"), *balancers).unknown
+
+    keys = [f"edge/g{number}" for number in range(21)]
+    gateways = [istio_gateway(key, "*", target=",".join(addresses[:100])) for key in keys]
+    assert len(targets_of(*gateways, gateways=keys[:20]).valid) == 100
+    assert targets_of(*gateways, gateways=keys).unknown
