@@ -108,11 +108,15 @@ class ZoneOwnership:
         owners = {entry.owner for kind in MemberType for entry in self.entries(fqdn, kind)}
         return tuple(sorted(owners - {self.owner_id}))
 
-    def _find_ambiguity(self, fqdn: Fqdn, entries: Iterable[Entry]) -> str:
+    def _find_ambiguity(self, fqdn: Fqdn, entries: Sequence[Entry]) -> str:
         """Return the reason why a record set's ownership is ambiguous, or "" if it is not."""
         if self.state.ambiguities:
             return "; ".join(map(str, self.state.ambiguities))
-        if markers := self._ambiguous.get(marker_name(fqdn)):
+        markers = self._ambiguous.get(marker_name(fqdn), [])
+        if any(entry.owner == self.owner_id for entry in entries):
+            # This owner's claim to the whole name proves no record, but casts no doubt on those that it also lists.
+            markers = [each for each in markers if not (each.claims_name and each.owner == self.owner_id)]
+        if markers:
             owner = quote(markers[0].owner)
             return f"{markers[0].record.name}: a marker of {owner} does not identify a record"
         for entry in entries:

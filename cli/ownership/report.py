@@ -268,7 +268,7 @@ def print_release(result: ReleaseResult, to: OwnerID | None, output: OutputForma
     print_lines((f"error: no claim of this owner matches {each}" for each in plan.unmatched), err=True)
     print_lines(_advise(plan.ambiguous), err=True)
     if to is not None and plan.whole_names:
-        note = "note: dns-api cannot change records under an unversioned marker until it is released without --to"
+        note = "note: an unversioned marker lists no records, so dns-api changes only those that the new owner adopts"
         print_lines([note], err=True)
     if result.incomplete_reason or plan.ambiguous or plan.unmatched:
         raise typer.Exit(EXIT_AMBIGUOUS)

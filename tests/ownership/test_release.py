@@ -14,6 +14,7 @@ from ownership.naming import Layout, OwnerID, owner_state_name
 from ownership.publish import Publisher
 from ownership.release import Selection, plan_release, preview_release, release
 from ownership.state import read_state
+from ownership.view import read_ownership
 from tests.ownership import golden
 from tests.ownership.fake_zone import ZONE, CallOutcome, FakeBackend, FakeZone, run, run_until
 from tests.ownership.golden import marker
@@ -181,11 +182,17 @@ def test_release_removes_or_transfers_an_unversioned_marker(to: OwnerID | None, 
     else:
         zone.put(claim.name, claim.value.encode())
 
+    def is_blocked(kind: MemberType) -> bool:
+        return bool(run(read_ownership(backend, NEW)).lookup(adopted.fqdn, kind).ambiguity)
+
     def claimants() -> list[OwnerID]:
         return [each.owner for each in (*all_markers(zone), *name_markers(run(read_state(backend, ()))))]
 
     run(release(backend, OLD, all_markers(zone), to, selection=Selection(types=frozenset({"A"}))))
     assert claimants() == [OLD]
+    assert is_blocked(MemberType.A)
     done = run(release(backend, OLD, all_markers(zone), to, selection=Selection(frozenset({adopted.fqdn}))))
     assert (done.plan.ambiguous, done.plan.unmatched, done.incomplete_reason) == ((), (), "")
     assert claimants() == ([to] if to else [])
+    assert not is_blocked(MemberType.A)
+    assert is_blocked(MemberType.AAAA) == bool(to)

@@ -81,11 +81,12 @@ def test_unversioned_marker_makes_name_ambiguous() -> None:
         assert "a marker of 'test' does not identify a record" in found.ambiguity
 
 
-def test_own_unversioned_marker_is_ambiguous() -> None:
+def test_own_unversioned_marker_is_ambiguous_for_unlisted_types() -> None:
     content = zone()
     content.put(f"_dnsweaver.mine.{ZONE}", b"heritage=dnsweaver,instance=prod")
     found = view(content).lookup(name("mine"), A)
-    assert (found.owner_kind, found.ambiguity != "") == (OwnerKind.SELF, True)
+    assert (found.owner_kind, found.ambiguity) == (OwnerKind.SELF, "")
+    assert view(content).lookup(name("mine"), MemberType.MX).owner_kind is OwnerKind.AMBIGUOUS
 
 
 def test_corrupt_snapshot_blocks_deletions_but_keeps_known_owners() -> None:
