@@ -12,6 +12,7 @@ import yaml
 from controllers.providers.route53.codec import Route53Record, parse_record
 from controllers.providers.route53.records import Route53Records
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, SettingError
+from kube.errors import Forbidden, ResourceNotServed
 from operations.imports.external_dns.registry import Affix, Registry, parse_txt_name, parse_txt_value
 from operations.imports.external_dns.settings import (
     Settings,
@@ -20,6 +21,7 @@ from operations.imports.external_dns.settings import (
     parse_settings,
     read_flags,
 )
+from operations.imports.external_dns.trial import describe_legacy_routes
 from operations.imports.external_dns.values import (
     GrantedName,
     build_domain,
@@ -79,6 +81,9 @@ async def test_settings_come_from_the_only_deployment() -> None:
         ("--exclude-domains=corp.example.com", True, False),
         ("--regex-domain-filter=com$", True, False),
         ("--zone-id-filter=/hostedzone/Z0123456789", True, True),
+        (r"--regex-domain-filter=org\z", False, False),
+        ("--regex-domain-exclusion=^[[:alpha:]]+.com", False, False),
+        ("--exclude-domains= example.com", False, False),
         ("--zone-id-filter=Z1", False, True),
     ],
 )
@@ -137,6 +142,7 @@ def record(label: str, kind: str, value: str) -> Route53Record:
         ("A", "192.0.2.1", {"www": "blue", "a-www": "green"}, False),
         ("A", "192.0.2.1", {"cname-www": "blue", "aaaa-www": "blue"}, False),
         ("A", "alias", {"cname-www": "blue"}, True),
+        ("A", "alias", {"a-www": "blue", "cname-www": "green"}, False),
         ("AAAA", "alias", {"www": "blue"}, True),
         ("AAAA", "2001:db8::1", {"www": "blue", "a-www": "blue"}, False),
         ("MX", "1 mail.test.", {"www": "blue"}, False),
@@ -172,3 +178,54 @@ def test_unrelated_txt_values_are_not_registry_entries() -> None:
     assert parse_txt_value("heritage=dnsweaver,owner=x") is None
     assert parse_txt_value("v=spf1 -all") is None
     assert parse_txt_value(f'"{REGISTRY}=crd/a/b"') == {"owner": "prod", "resource": "crd/a/b"}
+
+
+@pytest.mark.parametrize("entry", ["green-a-www", "_dns.a-www", "k8scname-www"])
+def test_wildcard_does_not_adopt_what_another_owner_registered_under_its_prefix(entry: str) -> None:
+    def adopts(pattern: str, label: str) -> bool:
+        registry = Registry(Route53Records(), [record(entry, "TXT", f'"{REGISTRY}"')], Affix(), "blue", [pattern])
+        return registry.is_ours(record(label, "A", "alias"))
+
+    assert not adopts("*", "www")
+    assert adopts("*", "shop")
+    assert adopts("www.example.com", "www")
+
+
+@pytest.mark.parametrize("hidden", [{"envFrom": [{}]}, {"command": ["sh", "-c", "external-dns $FLAGS"]}])
+async def test_hidden_owner_id_is_not_guessed(hidden: dict[str, Any]) -> None:
+    client = cluster_with({"image": "external-dns", **hidden})
+    with pytest.raises(SettingError, match="--txt-owner-id=ID"):
+        await read_flags(client, None, REQUIRED, {})
+    flags, warnings = await read_flags(client, None, [*REQUIRED, "--txt-owner-id=blue"], {})
+    assert (parse_settings(flags).owner_id, len(warnings)) == ("blue", 1)
+
+
+@pytest.mark.parametrize("flag", ["--regex-domain-filter=(", "--exclude-domains=ü.test", "--pdns-api-key hunter2"])
+def test_unusable_flag_is_refused_without_printing_secrets(flag: str) -> None:
+    with pytest.raises(SettingError) as caught:
+        settings_of(flag)
+    assert "hunter2" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    "flags",
+    ["--rfc2136-host=a --rfc2136-host=b", "--exclude-record-types=AAAA", "--domain-filter=a --regex-domain-filter=b"],
+)
+def test_flag_that_has_no_effect_is_reported(flags: str) -> None:
+    (warning,) = settings_of(*flags.split()).warnings
+    assert flags.partition("=")[0] in warning
+
+
+def test_filters_without_a_zone_are_reported() -> None:
+    unmatched = ["--zone-id-filter=Z1", "--domain-filter=example.org"]
+    settings = settings_of(*unmatched, f"--zone-id-filter={ZONE.id}", "--domain-filter=apps.example.com")
+    assert list(settings.find_unmatched([ZONE])) == unmatched
+
+
+async def test_routes_of_the_former_traefik_group_are_reported() -> None:
+    routes = MagicMock(items=[{"metadata": {"namespace": "shop", "name": "web"}}])
+    client = MagicMock(list=AsyncMock(side_effect=[routes, Forbidden("no"), ResourceNotServed("no")]))
+    found, forbidden = await describe_legacy_routes(client)
+    assert "move shop/web to traefik.io" in found
+    assert "may not list" in forbidden
+    assert client.list.call_args.args[0].group == "traefik.containo.us"

@@ -182,6 +182,29 @@ def test_new_type_at_the_name_of_another_owner_needs_review() -> None:
         assert (result.code, "takes traffic from someone else's" in result.stdout) == (3, True)
 
 
+def test_type_that_external_dns_ignores_earns_no_grant() -> None:
+    with migrating() as zone:
+        spec = {"endpoints": [{"dnsName": DOMAIN, "recordType": "MX", "targets": ["10 mx.rival.test"]}]}
+        metadata = {"namespace": RIVAL, "name": "mail"}
+        zone.apply(
+            {"apiVersion": "externaldns.k8s.io/v1alpha1", "kind": "DNSEndpoint", "metadata": metadata, "spec": spec}
+        )
+        sources = ("--source=crd", "--source=traefik-proxy")
+        assert zone.outcomes(flags=sources) == {DOMAIN: "unsupported"}
+        assert zone.outcomes(flags=(*sources, "--managed-record-types=MX")) == {DOMAIN: "would be created"}
+
+
+@pytest.mark.parametrize(("claimant", "address"), [("weaver", OLD), ("blue", NEW)])
+def test_unversioned_marker_blocks_only_other_owners(claimant: str, address: str) -> None:
+    with migrating() as zone:
+        zone.add("www", OLD, "blue")
+        zone._add_record(f"_dnsweaver.www.{DOMAIN}", "TXT", f'"heritage=dnsweaver,instance={claimant}"', {})
+        zone.apply(ingress("www", OLD))
+        zone.switch()
+        zone.apply(ingress("www", NEW))
+        assert zone.addresses("www") == {address}
+
+
 def test_proxied_record_is_not_adopted_by_a_source_that_would_expose_it() -> None:
     with migrating("cloudflare") as zone:
         zone.add("www", OLD, proxied=True)

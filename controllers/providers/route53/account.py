@@ -62,9 +62,10 @@ def _build_identity(flags: ExternalDnsFlags, account_id: str, region: str) -> di
 
 
 async def _has_tags(client: Route53Api, zone: HostedZone, filters: Sequence[str]) -> bool:
-    """Return whether a zone matches each filter, which is `KEY` or `KEY=VALUE`."""
+    """Return whether a zone matches each filter, which is `KEY=VALUE`, or `KEY` or `KEY=` for any value."""
     tags = await client.list_tags(zone.id) if filters else {}
-    return set(filters) <= {*tags, *(f"{key}={value}" for key, value in tags.items())}
+    wanted = {key.strip(): value.strip() for key, _, value in (each.partition("=") for each in filters)}
+    return all(key in tags and value in ("", tags[key]) for key, value in wanted.items())
 
 
 async def _read(client: Route53Api, zone: HostedZone) -> ListedZone:

@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Annotated, Any, Final
 
 import dns.name
+import re2
 from pydantic import BeforeValidator, Field
 
 from controllers.api.zone_unit import UnitRecordSet
@@ -74,11 +75,12 @@ class DomainFilter(Model):
         return not roots or any(is_at_or_below(domain, root) or is_at_or_below(root, domain) for root in roots)
 
     def _matches_expressions(self, name: str) -> bool:
+        """Match with RE2, which has the syntax of Go."""
         try:
-            is_excluded = bool(self.regex_exclude and re.search(self.regex_exclude, name))
-            return not is_excluded and re.search(self.regex_include, name) is not None
-        except re.error:
-            return True  # Go has syntax that Python lacks. Reading back still shows what the webhook ignored.
+            is_excluded = bool(self.regex_exclude and re2.search(self.regex_exclude, name))
+            return not is_excluded and re2.search(self.regex_include, name) is not None
+        except re2.error:
+            return True  # Reading back still shows what the webhook ignored.
 
 
 def _is_covered(name: str, entry: str) -> bool:

@@ -7,8 +7,9 @@ The entry of a routing policy's member has that member's set identifier. Encrypt
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
+from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import Final
@@ -22,6 +23,7 @@ HOST_TYPES: Final = frozenset({"A", "AAAA", "CNAME"})
 HERITAGE: Final = "heritage=external-dns"
 TYPE_TEMPLATE: Final = "%{record_type}"
 REGISTRY_TYPES: Final = tuple(map(RecordType, ("AAAA", "A", "CNAME", "NS", "MX", "PTR", "SRV", "NAPTR", "TXT")))
+_HOST_TYPE_TAG: Final = re.compile(r"(?:a|cname)-")
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +39,7 @@ class Registry:
     """The owners of records, by name, type and set identifier.
 
     `owner_id` is this cluster's. `adopted` has shell patterns for the names that the user declares to be ours if they
-    have no entry.
+    have no entry. A name that another owner may have registered under its own prefix must be listed literally.
     """
 
     def __init__(
@@ -47,12 +49,17 @@ class Registry:
         self._owner_id = owner_id
         self._adopted = adopted
         self._owners: dict[tuple[str, str | None, str], set[str]] = defaultdict(set)
+        self._maybe_foreign: set[tuple[str, str]] = set()
         for record in records:
             for owner in self._listed_owners(record):
                 # Another instance may use the default names. Ours never reads those, so they prove nothing for it.
                 affixes = {affix} if owner == owner_id else {affix, Affix()}
                 for name, kind in filter(None, (parse_txt_name(record.name, each) for each in affixes)):
                     self._owners[name, kind, codec.set_identifier(record)].add(owner)
+                if owner != owner_id:
+                    # Its prefix is unknown, so whatever follows a type can be the name of its record.
+                    names = (record.name[tag.end() :] for tag in _HOST_TYPE_TAG.finditer(record.name))
+                    self._maybe_foreign.update((name, codec.set_identifier(record)) for name in names)
 
     def is_entry(self, record: RemoteRecord) -> bool:
         return bool(self._listed_owners(record))
@@ -61,26 +68,27 @@ class Registry:
         """Return whether this cluster alone owns a record."""
         if owners := self.owners(record):
             return owners == {self._owner_id}
-        return record.type in HOST_TYPES and any(fnmatchcase(record.name, each) for each in self._adopted)
+        if record.type not in HOST_TYPES:
+            return False
+        if (record.name, self.codec.set_identifier(record)) in self._maybe_foreign:
+            return record.name in self._adopted
+        return any(fnmatchcase(record.name, each) for each in self._adopted)
 
     def owners(self, record: RemoteRecord) -> Set[str]:
-        """Return the owner IDs in the most specific entry for a record, or none."""
-        for kind in self._entry_types(record):
-            if found := self._owners.get((record.name, kind, self.codec.set_identifier(record))):
-                return found
-        return frozenset()
+        """Return the owner IDs in the entries for a record's type or, without any, in its legacy entry."""
 
-    def _entry_types(self, record: RemoteRecord) -> Iterator[str | None]:
-        """Yield the types under which external-dns may have registered a record. None is the legacy format."""
-        yield record.type
+        def registered(kind: str | None) -> Set[str]:
+            return self._owners.get((record.name, kind, self.codec.set_identifier(record)), frozenset())
+
+        owners = registered(record.type)
         if record.type not in HOST_TYPES:
-            return
-        # An alias is registered as a CNAME. The legacy format is older than support for plain AAAA records.
-        points_to_name = any(each and each.type is MemberType.CNAME for each in self.codec.members(record, ()))
-        if points_to_name:
-            yield RecordType.CNAME
-        if points_to_name or record.type != RecordType.AAAA:
-            yield None
+            return owners
+        if any(each and each.type is MemberType.CNAME for each in self.codec.members(record, ())):
+            # An alias is registered as a CNAME or under its own type. If the two disagree, either can be a leftover.
+            owners = owners | registered(RecordType.CNAME)
+        elif record.type == RecordType.AAAA:
+            return owners  # The legacy format is older than support for plain AAAA records.
+        return owners or registered(None)
 
     def _listed_owners(self, record: RemoteRecord) -> list[str]:
         values = self.codec.txt_values(record) if record.type == RecordType.TXT else ()

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import Final
 
+import re2
+
 from controllers.apps.registry import AppsConfig
 from controllers.apps.shared.filters import SourceFilter, parse_selector
 from controllers.providers.shared.account import AccountZone, ExternalDnsFlags, SettingError
@@ -15,13 +17,14 @@ from controllers.providers.webhook.codec import DomainFilter
 from kube.client import Client
 from kube.errors import ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
-from operations.imports.external_dns.registry import Affix
+from operations.imports.external_dns.registry import HOST_TYPES, Affix
 from operations.read.manifests import Manifest
 from zonemodel.name import is_at_or_below
 
 DEPLOYMENTS: Final = ResourceRef("apps", "v1", "deployments", "Deployment")
 DEFAULT_OWNER_ID: Final = "default"
 _ENV_PREFIX: Final = "EXTERNAL_DNS_"
+_FLAG: Final = re.compile(r"--[\w-]+(=|$)")
 _REFERENCE: Final = re.compile(r"\$\((\w+)\)")
 _PROVIDERS: Final = {"aws": "route53", "cloudflare": "cloudflare", "rfc2136": "rfc2136", "webhook": "webhook"}
 _SOURCES: Final = {
@@ -56,6 +59,7 @@ class Settings:
     Attributes:
         provider: The name of a provider's registration.
         namespace: The only namespace whose objects are published, or empty for all.
+        other_types: The types besides A, AAAA and CNAME that external-dns publishes.
         warnings: The settings that have no equivalent.
     """
 
@@ -67,6 +71,7 @@ class Settings:
     zone_ids: Sequence[str]
     namespace: str
     excluded_networks: Sequence[str]
+    other_types: Collection[str]
     retains_records: bool
     warnings: Sequence[str]
 
@@ -90,6 +95,14 @@ class Settings:
             return False
         return self.domains.matches(domain) and not _has_name_in(self.domains.exclude, domain)
 
+    def find_unmatched(self, zones: Collection[AccountZone]) -> Iterator[str]:
+        """Yield the filters that match none of an account's zones."""
+        for zone_id in sorted(set(self.zone_ids) - {each.id for each in zones}):
+            yield f"--zone-id-filter={zone_id}"
+        for domain in self.domains.include:
+            if not any(DomainFilter(include=(domain,)).overlaps(each.domain) for each in zones):
+                yield f"--domain-filter={domain}"
+
     def allows(self, namespace: str, name: str) -> bool:
         return self.namespace in ("", namespace) and self.domains.matches(name)
 
@@ -112,7 +125,19 @@ async def read_flags(
     warnings = []
     if container.get("envFrom"):
         warnings.append(f"the Deployment's envFrom is not read; export any {_ENV_PREFIX}* variables that it sets")
-    values = container_flags(container) | _parse_variables(environment) | _parse_arguments(arguments)
+    values = _parse_variables(environment) | _parse_arguments(arguments)
+    try:
+        values = container_flags(container) | values
+    except SettingError as error:
+        if not arguments:
+            raise SettingError("the Deployment's arguments are not plain flags; append `--` and all flags") from error
+        warnings.append("the Deployment's arguments are not plain flags, so only your flags are used")
+    # Guessing the default would take over the records of any other cluster that really has it.
+    if warnings and "txt-owner-id" not in values:
+        raise SettingError(
+            "the owner ID may be in the Deployment's envFrom or script; "
+            f"append `-- --txt-owner-id=ID`, with `{DEFAULT_OWNER_ID}` if it sets none"
+        )
     return ExternalDnsFlags(values), warnings
 
 
@@ -171,7 +196,7 @@ def _parse_arguments(arguments: Sequence[str]) -> FlagValues:
     flags: FlagValues = {}
     awaiting_value = None
     for position, argument in enumerate(arguments, 1):
-        if argument.startswith("--"):
+        if _FLAG.match(argument):
             name, has_value, value = argument.removeprefix("--").partition("=")
             if not has_value:
                 value = "false" if name.startswith("no-") else "true"
@@ -195,10 +220,10 @@ def parse_settings(flags: ExternalDnsFlags) -> Settings:
             "and append `-- --provider=webhook` to this command"
         )
     domains = DomainFilter(
-        include=tuple(flags.get_all("domain-filter")),
-        exclude=tuple(flags.get_all("exclude-domains")),
-        regex_include=flags.get("regex-domain-filter"),
-        regex_exclude=flags.get("regex-domain-exclusion"),
+        include=_parse_domains(flags, "domain-filter"),
+        exclude=_parse_domains(flags, "exclude-domains"),
+        regex_include=_parse_expression(flags, "regex-domain-filter"),
+        regex_exclude=_parse_expression(flags, "regex-domain-exclusion"),
     )
     return Settings(
         provider=_PROVIDERS[provider],
@@ -209,9 +234,30 @@ def parse_settings(flags: ExternalDnsFlags) -> Settings:
         zone_ids=[each.rpartition("/")[2] for each in flags.get_all("zone-id-filter")],
         namespace=flags.get("namespace"),
         excluded_networks=flags.get_all("exclude-target-net"),
+        other_types=_managed_types(flags) - HOST_TYPES,
         retains_records=flags.get("policy", "sync") != "sync",
-        warnings=list(_find_unsupported_values(flags)),
+        warnings=list(_find_unsupported_values(flags, domains)),
     )
+
+
+def _parse_domains(flags: ExternalDnsFlags, name: str) -> tuple[str, ...]:
+    domains = tuple(filter(None, map(str.strip, flags.get_all(name))))
+    if not all(map(str.isascii, domains)):
+        raise SettingError(f"--{name} is not ASCII; append `--` and the flag with its domains in the xn-- form")
+    return domains
+
+
+def _parse_expression(flags: ExternalDnsFlags, name: str) -> str:
+    text = flags.get(name)
+    try:
+        re2.compile(text)
+    except re2.error as error:
+        raise SettingError(f"--{name} must be a valid RE2 pattern, got {text!r}") from error
+    return text
+
+
+def _managed_types(flags: ExternalDnsFlags) -> set[str]:
+    return set(flags.get_all("managed-record-types") or HOST_TYPES).difference(flags.get_all("exclude-record-types"))
 
 
 def _parse_apps(flags: ExternalDnsFlags) -> AppsConfig:
@@ -233,7 +279,13 @@ def _parse_apps(flags: ExternalDnsFlags) -> AppsConfig:
     )
 
 
-def _find_unsupported_values(flags: ExternalDnsFlags) -> Iterator[str]:
+def _find_unsupported_values(flags: ExternalDnsFlags, domains: DomainFilter) -> Iterator[str]:
+    if (domains.regex_include or domains.regex_exclude) and (domains.include or domains.exclude):
+        yield "--domain-filter and --exclude-domains do not limit the names beside a --regex-domain-* flag; change that instead"
+    for kind in sorted(HOST_TYPES - _managed_types(flags)):
+        yield f"--managed-record-types or --exclude-record-types leaves out {kind}, but dns-api publishes it"
+    if len(flags.get_all("rfc2136-host")) > 1:
+        yield "--rfc2136-host is repeated; dns-api updates only the first server"
     for name in sorted(set(flags.get_all("source")) - {"service", *_SOURCES}):
         yield f"--source={name} has no equivalent; keep external-dns for it, under another owner ID"
     if flags.get("policy") == "create-only":

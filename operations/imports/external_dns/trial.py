@@ -17,6 +17,7 @@ from controllers.api.group import NAMESPACES, PROVIDERS, ZONE_CLASSES, ZONES
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.apps.endpoint.selection import domain_suffixes
+from controllers.apps.source.traefik import INGRESS_ROUTES, TRAEFIK_SOURCE
 from controllers.core.zoneunit.dry_run import ClusterState, ZoneDiff, make_plan
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, ListedZone, SettingError
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
@@ -26,6 +27,7 @@ from controllers.providers.shared.lifecycle.record_set import plan_and_review
 from controllers.providers.shared.lifecycle.state import RecordSetState
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
+from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey
 from kube.text import format_list
 from kube.timestamp import format_now
@@ -49,6 +51,7 @@ from zonemodel.name import OwnerName, owner_fqdn
 from zonemodel.records import RecordType
 
 MAX_LISTED_HOSTNAMES: Final = 10
+_LEGACY_TRAEFIK_GROUP: Final = "traefik.containo.us"
 _GRANT_EVERYTHING: Final = {
     "namespaces": {"from": "All"},
     "records": [{"name": {"pattern": ".*"}, "types": [each.value for each in RecordType]}],
@@ -75,6 +78,23 @@ async def run_trial(client: Client, flags: ExternalDnsFlags, namespace: str, ado
     async with module.open_account(flags, namespace) as account:
         report = await Trial(client, settings, account, namespace, adopted).run()
     return replace(report, warnings=[*settings.warnings, *describe_unread(flags), *report.warnings])
+
+
+async def describe_legacy_routes(client: Client) -> list[str]:
+    """Return warnings for the routes in Traefik's former API group, which no source reads. Raises KubeError."""
+    warnings = []
+    for ref in INGRESS_ROUTES:
+        problem = f"dns-api does not read {ref.kind}s of {_LEGACY_TRAEFIK_GROUP}"
+        try:
+            routes = (await client.list(replace(ref, group=_LEGACY_TRAEFIK_GROUP))).items
+        except (NotFound, ResourceNotServed):
+            continue
+        except Forbidden:
+            warnings.append(f"{problem}, and you may not list them; move any to {ref.group}")
+            continue
+        if names := sorted(str(ObjectKey.parse(each)) for each in routes):
+            warnings.append(f"{problem}; move {format_list(names, MAX_LISTED_HOSTNAMES)} to {ref.group}")
+    return warnings
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,6 +138,8 @@ class Trial:
         for each in unsupported:
             results += await self._describe_unsupported(each)
         warnings = [*map(_describe_exclusion, unsupported), *self._find_unused_patterns(results)]
+        if TRAEFIK_SOURCE.name in self.settings.apps.sources:
+            warnings += await describe_legacy_routes(self.client)
         return TrialReport(results, values, warnings, list(self._notes(supported, generated)))
 
     def _select_zones(self) -> tuple[list[AccountZone], list[AccountZone]]:
@@ -189,6 +211,10 @@ class Trial:
         """Return why the RecordSets of one hostname must not adopt its records, or an empty string."""
         if not record_sets:
             return "The namespace or domain filter of external-dns excludes it."
+        # Any tenant can leave a DNSEndpoint for NS or MX records that external-dns ignores. That must not earn a grant.
+        types = {str(each.spec.type) for each in record_sets}
+        if unmanaged := sorted(types.difference(HOST_TYPES, self.settings.other_types)):
+            return f"external-dns does not manage {', '.join(unmanaged)} records. To grant them, extend --managed-record-types."
         codec = self.account.provider.codec
         for record_set in record_sets:
             item = self._convert(zone, record_set)
@@ -245,6 +271,8 @@ class Trial:
         return [replace(each, zone=f"{zone.domain} ({zone.id})") for each in results.classify(records)]
 
     def _find_unused_patterns(self, results: Sequence[Result]) -> Iterator[str]:
+        for flag in self.settings.find_unmatched(self.account.zones):
+            yield f"{flag} matches no zone; check that your credentials can read all zones of external-dns"
         for pattern in self.adopted:
             if not any(fnmatchcase(each.name, pattern) for each in results):
                 yield f"--adopt {pattern} matches no name"
