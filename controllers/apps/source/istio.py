@@ -170,6 +170,18 @@ def _count(groups: Iterable[Targets]) -> int:
     return sum(len(each.valid) + len(each.errors) for each in groups)
 
 
+def _merge_by_name(
+    admitted: Mapping[str, tuple[ObjectKey, ...]], targets: Mapping[ObjectKey, Targets]
+) -> dict[str, Targets]:
+    """Merge the targets of each name's Gateways."""
+    # A tenant can give each of thousands of hosts its own combination of Gateways, which would stall the manager.
+    combinations = set(admitted.values())
+    if _count(targets[key] for keys in combinations for key in keys) > MAX_LIST_ITEMS:
+        return dict.fromkeys(admitted, _TOO_MANY)
+    merged = {keys: merge_targets([targets[key] for key in keys]) for keys in combinations}
+    return {name: merged[keys] for name, keys in admitted.items()}
+
+
 class IstioPlanner:
     """The mappings from Gateways and VirtualServices to endpoints, and the informers that they read."""
 
@@ -241,13 +253,7 @@ class IstioPlanner:
             entries = _admitting_entries(route.meta.namespace, name)
             if admitting := tuple(key for key, gateway in gateways.items() if not gateway.hosts.isdisjoint(entries)):
                 admitted[name] = admitting
-
-        # A tenant can give each of thousands of hosts its own combination of Gateways, which would stall the manager.
-        combinations = set(admitted.values())
-        if _count(targets[key] for keys in combinations for key in keys) > MAX_LIST_ITEMS:
-            return dict.fromkeys(admitted, _TOO_MANY)
-        merged = {keys: merge_targets([targets[key] for key in keys]) for keys in combinations}
-        return {name: merged[keys] for name, keys in admitted.items()}
+        return _merge_by_name(admitted, targets)
 
     def _find_targets(self, gateway: IstioGateway) -> Targets:
         if gateway.annotations.targets:

@@ -8,9 +8,9 @@ from dataclasses import replace
 from typing import Annotated, Any, Final
 
 import dns.name
-import re2
 from pydantic import BeforeValidator, Field
 
+from controllers.api.pattern import Pattern, PatternError
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.api import parse_payload
 from controllers.providers.shared.lifecycle.rrset import Edit, RRset, RRsetCodec
@@ -77,10 +77,10 @@ class DomainFilter(Model):
     def _matches_expressions(self, name: str) -> bool:
         """Match with RE2, which has the syntax of Go."""
         try:
-            is_excluded = bool(self.regex_exclude and re2.search(self.regex_exclude, name))
-            return not is_excluded and re2.search(self.regex_include, name) is not None
-        except re2.error:
-            return True  # Reading back still shows what the webhook ignored.
+            is_excluded = bool(self.regex_exclude and Pattern(self.regex_exclude).search(name))
+            return not is_excluded and Pattern(self.regex_include).search(name)
+        except PatternError:
+            return True  # It exceeds our limits. Reading back still shows what the webhook ignored.
 
 
 def _is_covered(name: str, entry: str) -> bool:

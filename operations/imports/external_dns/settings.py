@@ -8,8 +8,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import Final
 
-import re2
-
+from controllers.api.pattern import Pattern, PatternError
 from controllers.apps.registry import AppsConfig
 from controllers.apps.shared.filters import SourceFilter, parse_selector
 from controllers.providers.shared.account import AccountZone, ExternalDnsFlags, SettingError
@@ -250,9 +249,9 @@ def _parse_domains(flags: ExternalDnsFlags, name: str) -> tuple[str, ...]:
 def _parse_expression(flags: ExternalDnsFlags, name: str) -> str:
     text = flags.get(name)
     try:
-        re2.compile(text)
-    except re2.error as error:
-        raise SettingError(f"--{name} must be a valid RE2 pattern, got {text!r}") from error
+        Pattern(text)
+    except PatternError as error:
+        raise SettingError(f"--{name} is not supported: {error}; append `--` and a simpler one") from error
     return text
 
 
