@@ -78,6 +78,11 @@ async def _await_sources(client: Client, zone: StoredZone, holders: Collection[s
         if not missing or idle_polls >= _SOURCE_POLLS:
             break
         await asyncio.sleep(1)
+    return select_returning(records, zone, holders)
+
+
+def select_returning(records: Iterable[Record], zone: StoredZone, holders: Collection[str]) -> list[Record]:
+    """Return the RecordSets of the Zone's owner, and those of others that had their name before the deletion."""
     return [each for each in records if _digest(each) in holders or not must_be_listed(each.meta, zone.key.namespace)]
 
 

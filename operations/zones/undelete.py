@@ -27,7 +27,7 @@ from operations.read.reader import fetch_zone, is_partial
 from operations.read.store import Record, get_zone, list_records, short_name
 from operations.read.values import InputError, parse_domain
 from operations.read.waiting import wait_for
-from operations.zones.holders import end_undeletion, is_being_undeleted, with_holders
+from operations.zones.holders import end_undeletion, is_being_undeleted, select_returning, with_holders
 from operations.zones.lifecycle import read_future_group
 from operations.zones.saved import (
     RETENTION,
@@ -355,5 +355,7 @@ async def _wait_until_restored(client: Client, zone: StoredZone, objects: SavedO
         return problems
     keys = set(map(ObjectKey.parse, objects.record_sets))
     records = await list_records(client, [zone], zone.meta.namespace)
-    restored = [each.manifest for each in records if each.key in keys and not is_partial(each.manifest)]
+    # A tenant's request that was already refused before the deletion must not make the command fail.
+    returning = select_returning(records, zone, set(objects.holders))
+    restored = [each.manifest for each in returning if each.key in keys and not is_partial(each.manifest)]
     return await wait_for(client, RECORD_SETS, restored, is_served, timeout_s)

@@ -20,6 +20,7 @@ from tests.simulation.site import (
     ANCHOR_ADDRESS,
     FOREIGN,
     FOREIGN_ADDRESS,
+    OUTSIDER,
     PLATFORM,
     RIVAL,
     SHOP,
@@ -48,6 +49,8 @@ def test_names_return_to_their_holders_although_rivals_are_older() -> None:
         ingress.publish(site, held[2])
         cluster.world.sleep(5.0)
         cluster.apply(public.record_set(site.change(PLATFORM, "cart", "AAAA")))
+        cluster.apply(public.record_set(site.change(OUTSIDER, "out")))  # It is refused, but saved with the others.
+        cluster.world.sleep(2.0)
         cluster.cli.ok("zone", "delete", ZONE, "--with-records", "--force")
         free = site.change(RIVAL, "free")
         cluster.apply(public.record_set(free), *(public.record_set(site.change(RIVAL, each.label)) for each in held))
