@@ -19,6 +19,8 @@ from tests.simulation.generated.steps import edits, zones
 
 DAY_S: Final = 86400.0
 PHASE_TIMEOUT_S: Final = 3600.0
+_HIGHEST_TTL_S: Final = 300.0
+"""That of a source's records. No step sets a higher one."""
 _STALE_DS: Final = f"1 13 2 {'ab' * 32}"
 
 
@@ -125,6 +127,8 @@ def _has_all_delegations(run: Run, zone: Zone) -> bool:
 @step(2.5, "dnssec enable", "dnssec generate")
 def enable_signing(run: Run, dice: Dice) -> None:
     zone = dice.pick("zone", _unsigned_zones(run))
+    if "deleted" in zone.events:  # docs/guides/dnssec.md tells the user to wait for a recreated Zone's former TTLs.
+        run.world.sleep(_HIGHEST_TTL_S)
     has_stale_ds = zone.parent is None and not status_of(run, zone) and dice.chance("stale DS", 0.4)
     zone.features.add("signed")
     if not has_stale_ds:
