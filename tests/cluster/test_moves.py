@@ -1,0 +1,98 @@
+"""Moves and undeletion with the chart's RBAC, admission webhook and a real garbage collector."""
+
+from __future__ import annotations
+
+import gzip
+import json
+from base64 import b64decode, b64encode
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.cli.command import Cli
+from tests.cluster.harness import ClusterHarness, run_cluster
+from tests.cluster.site import Api, ApiError, Site, grant, new_object, object_path
+from tests.controllers.providers.route53 import harness as route53
+from tests.product import claim
+
+pytestmark = pytest.mark.real_process
+
+
+@pytest.fixture(scope="module")
+def cluster(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterHarness]:
+    with run_cluster(tmp_path_factory.mktemp("moves"), programs) as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def site(cluster: ClusterHarness) -> Site:
+    return Site(Api.as_administrator(cluster.kubectl), "127.0.0.1", cluster.dns_port)
+
+
+@pytest.fixture
+def cli(cluster: ClusterHarness, tmp_path: Path) -> Cli:
+    return Cli({"KUBECONFIG": str(cluster.product.plane.kubeconfig), "HOME": str(tmp_path)})
+
+
+def add_route53_class(cluster: ClusterHarness, namespace: str) -> None:
+    spec = {
+        "provider": {"name": "route53.dns.appthrust.io", "version": "v1alpha1"},
+        "controllerName": "route53.dns.appthrust.io/controller",
+        "allowedZones": {"namespaces": {"from": "Same"}},
+        "identityRef": {"name": "aws"},
+        "parameters": {},
+    }
+    cluster.apply(route53.identity() | {"metadata": {"namespace": namespace, "name": "aws"}})
+    cluster.apply(new_object("dns.appthrust.io/v1alpha1", "ZoneClass", namespace, "aws", spec=spec))
+
+
+def test_a_shared_zone_moves_away_and_back(cluster: ClusterHarness, site: Site, cli: Cli) -> None:
+    shop, outsider = site.new_namespace("shop"), site.new_namespace("outsider")
+    domain = site.new_domain(grant(shop, "[a-z]+"))
+    add_route53_class(cluster, domain.namespace)
+    site.publish(domain.record("www", "A", "192.0.2.1"))
+    site.api.create(domain.record("www", "A", "203.0.113.66", namespace=shop))
+    refused = domain.record("pay", "A", "203.0.113.66", namespace=outsider)
+    refused["metadata"]["finalizers"] = ["example.com/keep"]
+    site.api.create(refused)
+    move = ("zone", "move", domain.name, "-n", domain.namespace, "--yes")
+    home = claim.zone_class()["metadata"]["name"]
+
+    for destination, answer in [("aws", "REFUSED"), (home, ["192.0.2.1"])]:
+        cli.ok(*move, "--zone-class", destination)
+        site.publish(domain.record("cart", "A", "192.0.2.2", namespace=shop))
+        assert site.query(f"cart.{domain.name}") == ["192.0.2.2"]
+        cli.ok(*move, "--finish")
+        site.publish(domain.record("cart", "A", "192.0.2.3", namespace=shop))
+        site.wait_for_answer(f"www.{domain.name}", answer, 30)
+
+    cli.ok(*move, "--name-server", "ns9.example.net")
+    cli.ok(*move, "--finish")
+    site.wait_for_answer(f"cart.{domain.name}", ["192.0.2.3"], 30)
+    with pytest.raises(ApiError, match="to move back"):
+        site.api.patch(object_path(domain.zone), {"spec": {"moves": None}})
+
+
+def test_an_editor_cannot_choose_the_class_of_an_undeleted_zone(site: Site, cli: Cli) -> None:
+    namespace = site.new_namespace("team")
+    editor = site.api.with_role(namespace, "edit")
+    cli.ok("zone", "create", "f.test", "-n", namespace, "--provider", "hosted", "--name-server", "ns.example.net")
+    cli.ok("record", "add", "www.f.test", "A", "192.0.2.1", "-n", namespace)
+    cli.ok("zone", "delete", "f.test", "-n", namespace, "--with-records", "--yes")
+    secrets = f"/api/v1/namespaces/{namespace}/secrets"
+    (secret,) = editor.get(secrets)["items"]
+    path = f"{secrets}/{secret['metadata']['name']}"
+    copy = json.loads(gzip.decompress(b64decode(secret["data"]["objects.json.gz"])))
+    copy["zoneClass"]["spec"]["parameters"]["allowedPrimaries"] = ["10.0.0.0/8"]
+    editor.patch(path, {"data": {"objects.json.gz": b64encode(gzip.compress(json.dumps(copy).encode())).decode()}})
+    undelete = ("zone", "undelete", f"{namespace}/f.test")
+
+    with pytest.raises(ApiError, match="403"):
+        editor.patch(f"/api/v1/namespaces/{namespace}", {"metadata": {"annotations": None}})
+    assert "was changed" in cli.fails(*undelete, "--dry-run")
+    assert "was changed" in cli.fails(*undelete, "--yes")
+
+    editor.patch(path, {"data": secret["data"]})
+    cli.ok(*undelete, "--yes")
+    assert site.query("www.f.test") == ["192.0.2.1"]
