@@ -24,6 +24,7 @@ from controllers.core.move.copies import (
     plan_parts,
     with_zone_fields,
     without_contested,
+    without_items,
 )
 from controllers.core.move.parents import (
     find_manual_delegations,
@@ -33,7 +34,13 @@ from controllers.core.move.parents import (
     name_servers_of,
 )
 from controllers.core.move.phases import Evidence, next_phase
-from controllers.core.move.progress import Backlog, find_failures, find_stuck_deletions, live_items
+from controllers.core.move.progress import (
+    Backlog,
+    find_failed_deletions,
+    find_failures,
+    find_stuck_deletions,
+    live_items,
+)
 from controllers.core.move.signing import find_key_mismatch
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.zoneunit.cache import ClaimResult
@@ -72,6 +79,7 @@ _MESSAGES: Final[Mapping[MovePhase, str]] = {
     MovePhase.FINISHED: "",
     MovePhase.CANCELLED: "",
 }
+_NO_LONGER_READY: Final = "Fix the problems before you change the delegation or finish the move."
 
 
 @dataclass(frozen=True, slots=True)
@@ -307,6 +315,8 @@ class _Step:
         )
         # A phase is about one destination. The owner may just have named another.
         phase = next_phase(self._phase if has_started or is_in_place else None, evidence)
+        if phase is MovePhase.READY and problems:
+            return self._status(phase, problems + delegations, message=_NO_LONGER_READY)
         if phase is not MovePhase.SWITCHING:
             return self._status(phase, problems + delegations)
         next_place = inputs if is_in_place else destination
@@ -376,6 +386,10 @@ class _Step:
             return await self._write(standby, stored, self._plan_copy(standby, {})) + list(find_stuck_deletions(stored))
         if not erases and not standby.can_keep_records and not _is_released(standby):
             return ["The provider of the place that was given up cannot keep its records. Set deleteRecords."]
+        if not erases and (failed := find_failed_deletions(stored)):
+            # These records stay with all the others. The provider may be gone for good, which is a reason to move.
+            parts = {unit.spec.part: without_items(unit.spec, failed) for unit in standby.units}
+            return await self._write(standby, stored, parts)
         await self.delete_place(standby, keeps_records=not erases)
         return list(find_stuck_deletions(stored))
 
@@ -453,7 +467,9 @@ class _Step:
             empty = with_zone_fields(ZoneUnitSpec(provider=first.provider, zone=first.zone), standby=True)
         # At the switch, every item must come along, because it records who owns its name.
         is_switching = self._phase is MovePhase.SWITCHING
-        allowed = copies if is_switching else without_contested(copies, self.memory.active, stored)
+        move = pending_move(self.zone)
+        can_wait = self._phase is MovePhase.READY and move is not None and move.step is MoveStep.PREPARE
+        allowed = copies if is_switching else without_contested(copies, self.memory.active, stored, can_wait=can_wait)
         items = plan_items(allowed, stored, adoption, replaces_atomically=place.has_atomic_replacement)
         return plan_parts(empty, items, stored, supports_parts=place.supports_parts or len(place.units) > 1)
 

@@ -5,7 +5,7 @@ Nothing is decided here. Grants, conflicts and the change guard have been applie
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
@@ -23,7 +23,7 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, with_deletion
 from controllers.core.declaration.payload_rule import convert_record_set, resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_at_place, in_terms_of
 from controllers.core.declaration.zone_rule import evaluate_and_convert_payload, validate_references
-from controllers.core.move.progress import is_in_conflict
+from controllers.core.move.progress import find_failure, is_in_conflict
 from controllers.core.zoneunit.cache import CacheKey, ClaimResult, place_revision
 from controllers.core.zoneunit.compose import build_empty_part
 from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
@@ -60,6 +60,10 @@ def evaluate_place(place: ZoneInputs) -> ZoneUnitSpec | ConditionResult:
 
 def with_zone_fields(spec: ZoneUnitSpec, **fields: object) -> ZoneUnitSpec:
     return spec.model_copy(update={"zone": spec.zone.model_copy(update=fields)})
+
+
+def without_items(spec: ZoneUnitSpec, keys: Container[ObjectKey]) -> ZoneUnitSpec:
+    return spec.model_copy(update={"record_sets": tuple(item for item in spec.record_sets if item.key not in keys)})
 
 
 @dataclass(slots=True)
@@ -113,15 +117,18 @@ def _copy(claim: RecordSet, tenant: str, place: ZoneInputs) -> ClaimResult:
     return with_minimum_ttl(build_item(claim, converted.payloads, tenant), minimum_ttl_s(place.zone_class))
 
 
-def without_contested(copies: Copies, active: MergedZoneUnit, stored: MergedZoneUnit) -> Copies:
+def without_contested(copies: Copies, active: MergedZoneUnit, stored: MergedZoneUnit, *, can_wait: bool) -> Copies:
     """Leave out the new names that the active provider has not given to their RecordSet.
 
     Only it knows its foreign records. A RecordSet that loses to one must not get the name at the other place.
+    A provider that fails has not decided. That counts only if the move `can_wait`, so that a zone can still leave it.
     """
 
     def is_contested(key: ObjectKey) -> bool:
         if key in stored.items:
             return False
+        if can_wait and key in active.results and find_failure(active.results[key].conditions) is not None:
+            return True
         # A first copy that lacked a published name would deny it, so an earlier generation's result is enough.
         return key not in active.results or is_in_conflict(active, active.items[key])
 

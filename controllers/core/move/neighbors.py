@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.delegation import read_dnskeys
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
@@ -29,10 +30,16 @@ def find_missing_cuts(
         if current.key not in (parent.key, child.key) or staying.spec.provider.name != HOSTED:
             continue
         fix = "Turn its delegation on, or add NS records for it to that Zone."
-        if staying.spec.zone.group == old_group:
+        if staying.spec.zone.group == old_group and not is_revoked_tenant(child.zone, current.key.namespace):
             yield f"Zone {child.key} resolves only because it shares the name servers of Zone {parent.key}. {fix}"
         elif staying.spec.zone.group == new_group and _would_be_contradicted(lookups, parent):
             yield f"Zone {child.key} would take over names of Zone {parent.key}, which does not delegate it. {fix}"
+
+
+def is_revoked_tenant(child: Zone, owner: str) -> bool:
+    """Return whether a Zone outside the namespace `owner` has lost its consent, and so must not stall that one's move."""
+    accepted = find_condition(child.status.conditions, ConditionType.ACCEPTED)
+    return child.meta.namespace != owner and accepted is not None and accepted.reason == Reason.DENIED_BY_POLICY
 
 
 def _hosted_group(place: ZoneInputs) -> str | None:

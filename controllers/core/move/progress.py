@@ -63,7 +63,25 @@ def find_failures(zone: Zone, active: MergedZoneUnit, standby: MergedZoneUnit) -
     for item in live_items(active):
         failure = find_failure(conditions_at(standby, item))
         if failure is not None and not _is_refused_at_both(item, active, standby):
-            yield f"The other place does not publish {item.title}: {failure.message}"
+            yield f"The other place does not publish {item.title}: {_explain_copy_failure(failure)}"
+
+
+def _explain_copy_failure(failure: Condition) -> str:
+    """Correct a provider's advice, because a RecordSet's own adoption applies only to the active place."""
+    if "spec.adoption" not in failure.message:
+        return failure.message
+    message = failure.message.replace("spec.adoption", "the Zone's spec.moves[].recordAdoption")
+    return f"{message} A move adopts records only until it is Ready."
+
+
+def find_failed_deletions(standby: MergedZoneUnit) -> dict[ObjectKey, Condition]:
+    """Return why the provider cannot delete each of the items that it has tried to."""
+    failures = {}
+    for key, result in standby.results.items():
+        item = standby.items.get(key)
+        if item is not None and item.deletion_requested and (failure := find_failure(result.conditions)):
+            failures[key] = failure
+    return failures
 
 
 def find_stuck_deletions(standby: MergedZoneUnit) -> Iterator[str]:
@@ -72,10 +90,8 @@ def find_stuck_deletions(standby: MergedZoneUnit) -> Iterator[str]:
     is_deletion_seen = main.deleting and main.status.observed_generation == main.meta.generation
     if is_deletion_seen and main.status.zone is not None and (failure := find_failure(main.status.zone.conditions)):
         yield f"The other place does not release the zone: {failure.message}"
-    for key, result in standby.results.items():
-        item = standby.items.get(key)
-        if item is not None and item.deletion_requested and (failure := find_failure(result.conditions)):
-            yield f"The other place does not delete {item.title}: {failure.message}"
+    for key, failure in find_failed_deletions(standby).items():
+        yield f"The other place does not delete {standby.items[key].title}: {failure.message}"
 
 
 def _is_refused_at_both(item: UnitRecordSet, active: MergedZoneUnit, standby: MergedZoneUnit) -> bool:
@@ -148,7 +164,7 @@ def combine_results(
     waiting = condition_false(Reason.PROVIDER_CHANGE_PENDING, message)
     if (failure := find_failure(copied)) is not None:
         # Its own reason may be one that only the other provider declares.
-        waiting = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, f"{message} {failure.message}")
+        waiting = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, f"{message} {_explain_copy_failure(failure)}")
     others = (each for each in result.conditions if each.type != ConditionType.PROGRAMMED)
     programmed = build_condition(ConditionType.PROGRAMMED, waiting, item.observed_generation)
     return result.model_copy(update={"conditions": (*others, programmed)})

@@ -10,6 +10,7 @@ from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.delegation.family import Lookups, read_family
 from controllers.core.move.copies import evaluate_place, with_zone_fields
+from controllers.core.move.neighbors import is_revoked_tenant
 from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.generated.forward_zones import Origins, select_forward_zones
 from kube.objects import ObjectKey
@@ -40,7 +41,8 @@ def find_view_changes(
     zones = sorted(zones, key=lambda each: each.key)
     neighbors = [each for each in zones if each.meta.namespace == own.ref.namespace]
     for zone in zones:
-        if zone.spec.delegation is not None and is_at_or_below(zone.spec.domain_name, own.domain_name):
+        wants_delegation = zone.spec.delegation is not None and not is_revoked_tenant(zone, own.ref.namespace)
+        if wants_delegation and is_at_or_below(zone.spec.domain_name, own.domain_name):
             yield from _find_changed_parents(zone, lookups, moved, own.ref.namespace)
     for reverse in (each for each in neighbors if each.spec.reverse is not None):
         for key in sorted(_forward_zones(reverse, neighbors, lookups) - _forward_zones(reverse, neighbors, moved)):
