@@ -11,7 +11,7 @@ zones:
   # Who may publish, as in a Zone's spec. [{namespaces: {from: All}}] allows every namespace, and [] only that of the release.
   # Required unless each domain has its own.
   allowedRecordSets: null
-  # Each has a name, and optionally the zoneID of an existing cloud zone, adoptRecords, allowedRecordSets, sources and annotations.
+  # Each has a name, and optionally the zoneID of an existing cloud zone, adoptRecords, allowedRecordSets, sources, moves and annotations.
   domains: []
 
 # DNS providers. A disabled provider has no controllers, webhooks or RBAC permissions. Its CRDs are still installed.

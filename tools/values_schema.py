@@ -37,6 +37,7 @@ def _zones_schema() -> Schema:
         adoptRecords={"type": "boolean"},
         allowedRecordSets={"allOf": [{"type": "array"}, {"$ref": "#/properties/zones/properties/allowedRecordSets"}]},
         sources=zone["sources"],
+        moves=zone["moves"],
         annotations={"type": "object", "additionalProperties": {"type": "string"}},
     )
     zones = _closed_object(

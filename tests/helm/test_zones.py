@@ -73,15 +73,17 @@ async def test_declared_objects_are_valid_and_kept(tmp_path: Path, preset: str, 
 
 def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
     own = "zoneID: Z1, adoptRecords: true, allowedRecordSets: [], sources: {excludeNetworks: [private]}"
+    own += ", moves: [{zoneClassRef: {name: next}, provider: {name: hosted.dns.appthrust.io, version: v1alpha1}}]"
     manifests = parse(template(tmp_path, "route53", f"domains: [{{name: a.test, {own}}}, {{name: b.test}}]"))
     first, second = (find_object(manifests, "Zone", name) for name in ("a.test", "b.test"))
     assert first["metadata"]["annotations"][ADOPTION_ANNOTATION] == "enabled"
     assert first["spec"]["adoption"] == {"hostedZoneId": "Z1"}
     assert first["spec"]["allowedRecordSets"] == []
     assert first["spec"]["sources"] == {"excludeNetworks": ["private"]}
+    assert first["spec"]["moves"][0]["zoneClassRef"] == {"name": "next"}
     assert ADOPTION_ANNOTATION not in second["metadata"]["annotations"]
     assert second["spec"]["allowedRecordSets"] == [{"namespaces": {"from": "All"}}]
-    assert second["spec"].keys().isdisjoint({"adoption", "sources"})
+    assert second["spec"].keys().isdisjoint({"adoption", "sources", "moves"})
 
 
 @pytest.mark.slow

@@ -60,6 +60,10 @@ spec:
   {{- end }}
   allowedRecordSets:
     {{- dig "allowedRecordSets" $zones.allowedRecordSets $domain | toYaml | nindent 4 }}
+  {{- with $domain.moves }}
+  moves:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
   {{- with $domain.sources }}
   sources:
     {{- toYaml . | nindent 4 }}
