@@ -55,7 +55,11 @@ class ZoneOutcome:
         return self.zone if self.programmed.accepted else None
 
 
-OWNED_ELSEWHERE: Final = ZoneOutcome(OWNED_BY_ANOTHER_ZONE, is_gone=True)
+_DESTINATION_IN_USE: Final = condition_false(
+    Reason.PROVIDER_CONFLICT,
+    "This or another Zone already manages that zone at the provider. Cancel the move. "
+    "To change only the credentials, edit the identity.",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +73,11 @@ class ZoneManager:
     store: StatusStore
     events: ZoneEvents
     acquire: Callable[[str], bool]
+
+    @property
+    def _owned_elsewhere(self) -> ZoneOutcome:
+        # The advice to delete the Zone would take a moving zone offline at its active place.
+        return ZoneOutcome(_DESTINATION_IN_USE if self.spec.standby else OWNED_BY_ANOTHER_ZONE, is_gone=True)
 
     async def ensure(self, *, configure: bool) -> ZoneOutcome:
         """Observe the managed zone, or else adopt or create one. `configure` also repairs settings such as its tags."""
@@ -106,7 +115,7 @@ class ZoneManager:
         if zone.mismatch is not None:
             return ZoneOutcome(condition_false(mismatch_reason, zone.mismatch))
         if not self.acquire(zone.id):
-            return OWNED_ELSEWHERE
+            return self._owned_elsewhere
         return ZoneOutcome(zone=zone)
 
     async def delete(self) -> ZoneOutcome:
@@ -183,7 +192,7 @@ class ZoneManager:
         if zone.mismatch is not None:
             return ZoneOutcome(condition_false(Reason.PROVIDER_CONFLICT, zone.mismatch))
         if not self.acquire(zone.id):
-            return OWNED_ELSEWHERE
+            return self._owned_elsewhere
         change = ZoneChange(ZoneOperation.CREATE, change_id) if change_id is not None else None
         await self._save_new_zone(zone, replace(self.store.zone, recreate=True, zone_change=change))
         return await self._maintain(zone)
@@ -212,7 +221,7 @@ class ZoneManager:
         search = await self.backend.find_zone(self.store.zone.creation_token)
         if search.created is not None:
             if not self.acquire(search.created.id):
-                return OWNED_ELSEWHERE
+                return self._owned_elsewhere
             await self._save_new_zone(search.created, self.store.zone)
             return await self.delete()
         if search.may_appear:
