@@ -43,7 +43,7 @@ from controllers.api.move import MoveStep
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.translation import translate_exactly
 from controllers.api.undeletion import FORMER_HOLDERS
-from controllers.api.zone import pending_move
+from controllers.api.zone import count_switched, pending_move
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from controllers.core.providercontract.field import is_subdomain
 from kube.client import Client
@@ -235,7 +235,12 @@ def _find_adoption(zone: StoredZone) -> Manifest | None:
     from operations.read.providers import find_registration  # The registry is slow to import.
 
     provider = find_registration(zone.spec.provider.name)
-    return dict(provider.record_adoption) if provider and provider.record_adoption else None
+    if provider is None:
+        return None
+    if provider.record_adoption:
+        return dict(provider.record_adoption)
+    # Cloudflare takes a rule for matching in place of the records' IDs.
+    return {"enabled": True, "match": "Targets"} if provider.zone_adoption_key else None
 
 
 def _saved_zone(zone: StoredZone, adoption: Manifest | None) -> Manifest:
@@ -245,7 +250,24 @@ def _saved_zone(zone: StoredZone, adoption: Manifest | None) -> Manifest:
         manifest["spec"] = manifest["spec"] | {"moves": [*earlier, last | {"step": MoveStep.PREPARE.value}]}
     if adoption:  # Generated RecordSets are not saved. Their successors will find the records at the provider.
         manifest["metadata"]["annotations"][ADOPTION_ANNOTATION] = "enabled"
+        manifest["spec"] = _with_zone_adoption(zone, manifest["spec"])
     return manifest
+
+
+def _with_zone_adoption(zone: StoredZone, spec: Manifest) -> Manifest:
+    """Return a Zone's spec with the ID of the kept zone at its active place, if the provider has such IDs."""
+    from operations.read.providers import find_registration  # The registry is slow to import.
+
+    provider, reported = find_registration(zone.spec.provider.name), zone.status.provider
+    adoption = provider.adoption_of(reported.data or {}) if provider and reported else None
+    if adoption is None:
+        return spec
+    switched = count_switched(zone.spec, zone.status)
+    if not switched:
+        return {"adoption": adoption} | spec
+    moves = list(spec["moves"])
+    moves[switched - 1] = {"adoption": adoption} | moves[switched - 1]
+    return spec | {"moves": moves}
 
 
 def _saved_record(zone: StoredZone, record: Record, adoption: Manifest | None, keeps_records: bool) -> Manifest:

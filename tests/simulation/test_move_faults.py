@@ -98,3 +98,17 @@ def test_a_reverted_move_can_start_again_as_its_status_advises() -> None:
         assert "spec.moves[].recordAdoption.enabled" in zone.status["problems"][0]
         zone.edit(recordAdoption={"enabled": True})
         zone.wait_for("Finished")
+
+
+@pytest.mark.parametrize(("first", "second"), [("route53", None), ("cloudflare", None), (HOSTED, "route53")])
+def test_an_undeleted_zone_adopts_the_cloud_zone_that_it_kept(first: str, second: str | None) -> None:
+    with run_site(first, second or first) as (site, zone):
+        cli, place = site.cluster.cli, site.public
+        if second is not None:
+            place = zone.destination(second)
+            zone.start(place, step="Finish")
+            zone.wait_for("Finished")
+        cli.ok("zone", "delete", f"{PLATFORM}/example", "--keep-records", "--yes")
+        cli.ok("zone", "undelete", f"{PLATFORM}/example")
+        cli.ok("record", "set", f"{ANCHOR}.{site.domain}", "A", "192.0.2.9", "-n", PLATFORM)
+        assert place.answers(ANCHOR) == only("192.0.2.9")
