@@ -59,7 +59,8 @@ def test_a_shared_zone_moves_away_and_back(cluster: ClusterHarness, site: Site, 
     move = ("zone", "move", domain.name, "-n", domain.namespace, "--yes")
     home = claim.zone_class()["metadata"]["name"]
 
-    for destination, answer in [("aws", "REFUSED"), (home, ["192.0.2.1"])]:
+    legs: list[tuple[str, list[str] | str]] = [("aws", "REFUSED"), (home, ["192.0.2.1"])]
+    for destination, answer in legs:
         cli.ok(*move, "--zone-class", destination)
         site.publish(domain.record("cart", "A", "192.0.2.2", namespace=shop))
         assert site.query(f"cart.{domain.name}") == ["192.0.2.2"]
