@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Final
 
-from kube.errors import KubeError
+from controllers.api.group import ZONES
+from kube.client import Client
+from kube.errors import KubeError, ResourceNotServed
 from operations.diagnose.doctor.audit import check_records
 from operations.diagnose.doctor.features import check_features
 from operations.diagnose.doctor.hostnames import check_hostnames
@@ -19,7 +21,7 @@ from operations.diagnose.doctor.installation import (
 from operations.diagnose.doctor.published import check_zones
 from operations.diagnose.doctor.rbac import check_rbac
 from operations.diagnose.doctor.rebuild import check_rebuild
-from operations.diagnose.doctor.report import from_api_error, skipped
+from operations.diagnose.doctor.report import failed, from_api_error, skipped
 from operations.diagnose.doctor.storage import check_storage
 from operations.diagnose.doctor.zones import check_dnssec, check_moves, check_objects, check_servers
 from operations.diagnose.finding import Finding
@@ -33,10 +35,25 @@ _INSTALLATION_CHECKS: Final = ("definitions", "providers", "admission", "webhook
 async def build_checks(reader: Reader, system: str) -> dict[str, Check]:
     """Return the checks that apply to the user, by name."""
     checks = _build_all_checks(reader, system)
+    if await _is_api_missing(reader.client):  # Every other check would fail for the same reason.
+        return {"installation": _report_missing_api}
     if not await has_role(reader.client):
         return checks
     own = {name: check for name, check in checks.items() if name not in _INSTALLATION_CHECKS}
     return {"installation": _skip_installation} | own
+
+
+async def _is_api_missing(client: Client) -> bool:
+    try:
+        await client.get_raw(f"/apis/{ZONES.api_version}")
+    except KubeError as error:
+        return isinstance(error, ResourceNotServed)
+    return False
+
+
+async def _report_missing_api() -> AsyncIterator[Finding]:
+    fix = "install the chart, or select another cluster with --context"
+    yield failed("installation", "this cluster", "dns-api is not installed", fix)
 
 
 async def _skip_installation() -> AsyncIterator[Finding]:
