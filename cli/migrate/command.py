@@ -112,7 +112,7 @@ def _print_report(report: TrialReport, output: TrialFormat, namespace: str) -> N
         (each.zone, each.name, each.type or "-", each.set_identifier or "-", each.outcome, each.detail)
         for each in report.results
     ]
-    for line in (*TableWriter().format_rows([HEADER, *rows]), report.summary):
+    for line in (*TableWriter().format_rows([HEADER, *rows]), escape_line(report.summary)):
         typer.echo(line, err=output is not TrialFormat.TABLE)
     for label, texts in (("warning", report.warnings), ("note", report.notes)):
         for text in texts:

@@ -174,6 +174,20 @@ def test_names_that_external_dns_filters_out_stay_unpublished(flag: str) -> None
         assert (zone.addresses("shown"), zone.addresses("hidden")) == ({OLD}, set())
 
 
+def test_trial_announces_the_later_sources_that_will_be_refused() -> None:
+    with migrating() as zone:
+        zone.add("left", OLD, "blue")
+        zone.add("manual", THEIRS)
+        zone.apply(ingress("first", OLD, hostname=f"*.first.{DOMAIN}"))
+        result = zone.run()
+        assert f"review left.{DOMAIN}." in result.stdout
+        assert "only the present wildcards" in result.stderr
+
+        zone.switch()
+        zone.apply(ingress("left", NEW), ingress("second", NEW, hostname=f"*.second.{DOMAIN}"))
+        assert list(map(zone.addresses, ("left", "*.first", "second", "*.second"))) == [{OLD}, {OLD}, {NEW}, set()]
+
+
 def test_new_type_at_the_name_of_another_owner_needs_review() -> None:
     with migrating() as zone:
         zone.add("www", THEIRS, "green")

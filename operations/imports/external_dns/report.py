@@ -10,13 +10,18 @@ from typing import Final
 
 from controllers.providers.shared.lifecycle.model import RemoteRecord
 from controllers.providers.shared.lifecycle.plan import Plan
+from kube.text import format_list
 from operations.imports.external_dns.registry import HOST_TYPES, Registry
 from operations.read.manifests import Manifest
 from operations.read.store import Record
 from ownership.naming import is_ownership_name
 from zonemodel.name import Fqdn
 
-_NOT_REQUESTED: Final = "No supported source requests it. To manage it, use `dns-api zone import`."
+MAX_LISTED_HOSTNAMES: Final = 10
+_NOT_REQUESTED: Final = (
+    "No supported source requests it, and a later one would be refused. "
+    "Delete it at the provider, or manage it with `dns-api zone import`."
+)
 
 
 class Outcome(StrEnum):
@@ -71,7 +76,11 @@ class TrialReport:
     @property
     def summary(self) -> str:
         counts = Counter(each.outcome for each in self.results)
-        return f"Trial: {', '.join(f'{counts[each]:,} {each}' for each in Outcome)}. Nothing was written."
+        summary = f"Trial: {', '.join(f'{counts[each]:,} {each}' for each in Outcome)}. Nothing was written."
+        # The counts alone would hide a requested apex among the records that really are someone else's.
+        if names := sorted({each.name for each in self.results if each.needs_review}):
+            summary += f" Before the switch, review {format_list(names, MAX_LISTED_HOSTNAMES)}."
+        return summary
 
     def to_json(self) -> Manifest:
         results = [each.to_json() for each in self.results]

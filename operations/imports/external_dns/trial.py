@@ -34,7 +34,7 @@ from kube.timestamp import format_now
 from operations.change.predict.dry_run import parse_state
 from operations.change.predict.sources import SourcePrediction, predict_endpoints, predict_record_sets
 from operations.imports.external_dns.registry import HOST_TYPES, Registry
-from operations.imports.external_dns.report import Result, TrialReport, ZoneResults
+from operations.imports.external_dns.report import MAX_LISTED_HOSTNAMES, Result, TrialReport, ZoneResults
 from operations.imports.external_dns.settings import DEFAULT_OWNER_ID, Settings, describe_unread, parse_settings
 from operations.imports.external_dns.values import (
     GrantedName,
@@ -50,7 +50,6 @@ from zonemodel.extras import missing_extra_message
 from zonemodel.name import OwnerName, owner_fqdn
 from zonemodel.records import RecordType
 
-MAX_LISTED_HOSTNAMES: Final = 10
 _LEGACY_TRAEFIK_GROUP: Final = "traefik.containo.us"
 _GRANT_EVERYTHING: Final = {
     "namespaces": {"from": "All"},
@@ -282,6 +281,8 @@ class Trial:
             yield f"no migrated zone contains {format_list(sorted(generated.outside), MAX_LISTED_HOSTNAMES)}"
         if closed := [each.domain for each in zones if not self.settings.is_open(each.domain)]:
             yield f"external-dns has filters within {', '.join(closed)}, so new names there need a grant in allowedRecordSets"
+        if any(each.spec.name.startswith("*") for each in generated.record_sets.values()):
+            yield "the values grant only the present wildcards, so new ones need a pattern in allowedRecordSets"
         if self.settings.owner_id == DEFAULT_OWNER_ID:
             yield f"the owner ID is `{DEFAULT_OWNER_ID}`; if another cluster uses it in these zones, give each its own ownerID"
         yield f"before the switch, {self.account.preparation}"
