@@ -42,7 +42,8 @@ class KindDefinition:
     """The inputs needed to generate the CRD of one kind.
 
     A `strict` kind enforces all constraints in its schema. Other kinds leave them to the admission webhook, which
-    reports all errors at once. `immutable` lists spec fields by dotted path.
+    reports all errors at once. `immutable` lists spec fields by dotted path, and `movable` those of them that
+    `spec.moves` overrides.
 
     `atomic` names `spec` or `status` if only one controller writes it. `metadata.managedFields` then has one entry for it,
     instead of one for every field and list item.
@@ -57,6 +58,7 @@ class KindDefinition:
     categories: tuple[str, ...] = ("dns",)
     strict: bool = True
     immutable: tuple[str, ...] = ()
+    movable: tuple[str, ...] = ()
     atomic: tuple[str, ...] = ()
 
 
@@ -75,6 +77,7 @@ STATUS_COLUMNS = (
     PrinterColumn("Message", f"{NOT_TRUE}.message", wide=True),
 )
 PROVIDER = PrinterColumn("Provider", ".spec.provider.name")
+_MOVE_MESSAGE = "is immutable; to move the zone, add an entry to spec.moves or run `dns-api zone move`"
 
 KINDS = (
     KindDefinition(
@@ -108,6 +111,7 @@ KINDS = (
         ),
         strict=False,
         immutable=("domainName", "zoneClassRef", "provider"),
+        movable=("zoneClassRef", "provider"),
     ),
     KindDefinition(
         RECORD_SETS,
@@ -237,7 +241,7 @@ def _root_schema(kind: KindDefinition) -> dict[str, Any]:
     spec = structural_schema(kind.spec, strict=kind.strict)
     spec["description"] = f"Desired state of the {kind.ref.kind}."
     for path in kind.immutable:
-        _make_immutable(spec, path.split("."))
+        _make_immutable(spec, path.split("."), _MOVE_MESSAGE if path in kind.movable else IMMUTABLE_MESSAGE)
     properties: dict[str, Any] = {
         "apiVersion": {"type": "string", "description": "Group and version of the object."},
         "kind": {"type": "string", "description": "Kind of the object."},
@@ -255,15 +259,15 @@ def _root_schema(kind: KindDefinition) -> dict[str, Any]:
     return {"type": "object", "description": kind.description, "required": ["spec"], "properties": properties}
 
 
-def _make_immutable(schema: dict[str, Any], path: list[str]) -> None:
+def _make_immutable(schema: dict[str, Any], path: list[str], message: str) -> None:
     *parents, name = path
     for parent in parents:
         schema = schema["properties"][parent]
     field = schema["properties"][name]
-    field.setdefault("x-kubernetes-validations", []).append({"rule": "self == oldSelf", "message": IMMUTABLE_MESSAGE})
+    field.setdefault("x-kubernetes-validations", []).append({"rule": "self == oldSelf", "message": message})
     if name not in schema.get("required", ()):
         schema.setdefault("x-kubernetes-validations", []).append(
-            {"rule": f"has(self.{name}) == has(oldSelf.{name})", "message": f"{name} {IMMUTABLE_MESSAGE}"}
+            {"rule": f"has(self.{name}) == has(oldSelf.{name})", "message": f"{name} {message}"}
         )
 
 

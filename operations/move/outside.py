@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
@@ -26,6 +26,7 @@ from operations.read.store import Record, list_records
 from operations.zones.settings import SYSTEM_NAMESPACE
 from ownership.naming import is_ownership_name
 from zonemodel.name import Fqdn, is_at_or_below
+from zonemodel.records import RecordType
 from zonemodel.records.address import format_address
 
 MAX_LISTED: Final = 10
@@ -58,8 +59,8 @@ class Outside:
         # The zone can be edited meanwhile, so the RecordSets from before and after the transfer both count.
         later = await list_records(self.reader.client, [self.zone], self.reader.namespace)
         declared = {(each.fqdn, each.type) for each in (*self.records, *later) if not each.disabled}
-        undeclared = [each for each in listing if (each.name, each.type) not in declared]
-        return [f"{each.name} {each.type}" for each in undeclared if not _describes_server(each, side)]
+        content = select_content(listing, self.zone.domain)
+        return [f"{each.name} {each.type}" for each in content if (each.name, each.type) not in declared]
 
     async def read_delegation(self, side: Side) -> Delegation | None:
         """Return what the registrar needs in order to delegate to a place."""
@@ -68,7 +69,7 @@ class Outside:
         listing = await self._transfer(side)
         if delegation is None or listing is None:
             return delegation
-        glue = [each for each in listing if _is_glue(each, side)]
+        glue = [each for each in listing if _is_glue(each, side.name_servers)]
         return replace(
             delegation, glue=sorted((each.name, format_address(rdata)) for each in glue for rdata in each.rdatas)
         )
@@ -106,14 +107,21 @@ class Outside:
         return None
 
 
-def _is_glue(rrset: RRset, side: Side) -> bool:
-    return rrset.name in side.name_servers and rrset.type in ADDRESSES
+def select_content(listing: Sequence[RRset], domain: str) -> list[RRset]:
+    """Return the record sets of a transfer, without those that belong to its server and therefore do not move."""
+    # The transfer names the servers even before a move has started, when no status does.
+    apex = [each for each in listing if each.name_and_type == (domain, RecordType.NS)]
+    name_servers = {RecordType.NS.model.from_rdata(rdata) for each in apex for rdata in each.values}
+    return [each for each in listing if not _is_glue(each, name_servers) and not _is_maintained(each, domain)]
 
 
-def _describes_server(rrset: RRset, side: Side) -> bool:
-    domain = side.zone.domain
-    is_maintained = rrset.name == domain and rrset.type in _MAINTAINED_APEX_TYPES
-    return is_maintained or _is_glue(rrset, side) or is_ownership_name(Fqdn(rrset.name), domain)
+def _is_glue(rrset: RRset, name_servers: Collection[str]) -> bool:
+    return rrset.name in name_servers and rrset.type in ADDRESSES
+
+
+def _is_maintained(rrset: RRset, domain: str) -> bool:
+    is_apex_data = rrset.name == domain and rrset.type in _MAINTAINED_APEX_TYPES
+    return is_apex_data or is_ownership_name(Fqdn(rrset.name), domain)
 
 
 def describe_unimported(old: Side, names: Sequence[str]) -> str:

@@ -123,6 +123,8 @@ def test_refusals_come_before_any_write_and_git_gets_its_lines() -> None:
         owner.run("record add app.example.test ALIAS www.example.test")
         assert "at app) cannot move" in owner.move("--zone-class next", 1)
         assert "moves" not in owner.zone["spec"]
+        edited = manifest | {"spec": manifest["spec"] | {"zoneClassRef": {"name": "next"}}}
+        assert "spec.moves" in owner.run("apply --force -f -", 1, to_yaml(edited))
         manifest["spec"]["moves"] = [{"zoneClassRef": {"name": "next"}, "provider": provider_ref("rfc2136")}]
         assert "move refused" in owner.run("plan -f -", 1, to_yaml(manifest))
         manifest["metadata"]["labels"] = {"kustomize.toolkit.fluxcd.io/name": "dns"}
