@@ -121,7 +121,7 @@ def _is_glue(rrset: RRset, name_servers: Collection[str]) -> bool:
 
 def _is_maintained(rrset: RRset, domain: str) -> bool:
     is_apex_data = rrset.name == domain and rrset.type in _MAINTAINED_APEX_TYPES
-    return is_apex_data or is_ownership_name(Fqdn(rrset.name), domain)
+    return is_apex_data or is_ownership_name(Fqdn(rrset.name), Fqdn(domain))
 
 
 def describe_unimported(old: Side, names: Sequence[str]) -> str:
