@@ -21,6 +21,9 @@ RECONCILING: Final = "Reconciling"
 HEALTH_TYPES: Final = (STALLED, RECONCILING)
 """The condition types that kstatus reads. They summarize the other conditions and are present only while true."""
 
+QUEUED_MESSAGE: Final = "Waiting for earlier changes to the zone."
+"""Marks a ProviderChangeDeferred that ends by itself. With other messages, that reason can need someone to act."""
+
 
 class ConditionStatus(StrEnum):
     """The status of a condition."""

@@ -12,6 +12,7 @@ from unittest.mock import patch
 import pytest
 import yaml
 
+from controllers.api.condition import QUEUED_MESSAGE
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from tests.cli.manifest import to_yaml
 from tests.simulation.cluster import Cluster, Features, Object, run_cluster
@@ -70,6 +71,21 @@ def run_owner(first: str, second: str, *, signed: bool = False) -> Iterator[Owne
         owner.run("record add www.example.test A 192.0.2.1")
         yield owner
         assert cluster.world.logged_errors() == ""
+
+
+def test_move_finishes_while_an_edit_waits_for_the_next_batch() -> None:
+    with run_owner(HOSTED, "route53") as owner:
+        owner.move("--zone-class next")
+        changes = [owner.site.change(SHOP, label) for label in ("sent", "queued")]
+        for each in changes:
+            owner.cluster.apply(owner.site.public.record_set(each))
+            owner.cluster.world.sleep(2.0)
+        assert QUEUED_MESSAGE in json.dumps(owner.cluster.list(ZONE_UNITS))
+
+        owner.move("--finish")
+
+        for each in changes:
+            assert owner.away.answers(each.label) == only(each.value)
 
 
 def identify(data: Object) -> str:

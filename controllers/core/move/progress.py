@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from controllers.api.condition import (
+    QUEUED_MESSAGE,
     Condition,
     ConditionStatus,
     ConditionType,
@@ -62,7 +63,10 @@ def find_failures(zone: Zone, active: MergedZoneUnit, standby: MergedZoneUnit) -
         return
     for item in live_items(active):
         failure = find_failure(conditions_at(standby, item))
-        if failure is not None and not _is_refused_at_both(item, active, standby):
+        # In a busy zone, some edit always waits for the next batch. The Backlog decides whether the move needs it.
+        if failure is None or failure.message == QUEUED_MESSAGE:
+            continue
+        if not _is_refused_at_both(item, active, standby):
             yield f"The other place does not publish {item.title}: {_explain_copy_failure(failure)}"
 
 

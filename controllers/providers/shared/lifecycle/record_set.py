@@ -11,6 +11,7 @@ from typing import Final
 
 from controllers.api.condition import (
     PROGRAMMED,
+    QUEUED_MESSAGE,
     ConditionResult,
     ConditionStatus,
     Reason,
@@ -40,7 +41,7 @@ SUBMITTED: Final = condition_false(
 NOT_VISIBLE: Final = condition_false(
     Reason.PROVIDER_CHANGE_PENDING, "The change was accepted, but the records still differ; retrying later."
 )
-DEFERRED: Final = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, "Waiting for earlier changes to the zone.")
+DEFERRED: Final = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, QUEUED_MESSAGE)
 
 
 @dataclass(frozen=True, slots=True)
