@@ -409,7 +409,9 @@ class Model:
             layer = Layer(_ALWAYS_DELEGATED, (parent.exists, child.exists, child.is_delegated))
             for place in parent.places:
                 # A name server that has both zones answers from the child, so its delegation cannot be seen.
-                if place.group is None or not child.may_be_at(place):
+                # A webhook lists all zones as one, so the child's own NS records would pass for a delegation.
+                keeps_zones_apart = place.group is None and place.provider != "webhook"
+                if keeps_zones_apart or not child.may_be_at(place):
                     yield Probe("delegation", place, parent.domain, child.domain, "NS", (layer,), (child, parent))
 
 
