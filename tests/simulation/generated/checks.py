@@ -298,9 +298,19 @@ class Checker:
             if self._replies.get((server, name, rdtype)) is reply:
                 continue
             self._replies[server, name, rdtype] = reply
+            is_from_parent = _is_signed_by_parent(reply, zone) and not self._name_servers_of(server, zone)
+            if is_from_parent or self._is_answered_by_child(server, zone, name):
+                reply = dns.message.make_response(dns.message.make_query(name, rdtype))  # Nothing of it is this zone's.
             caches.see(server, reply, self._cluster.world.time())
             if caches.is_secure and _is_denial_by(reply, zone) and not proves_absence(reply):
                 self._report_bogus(zone, f"{server} does not prove that {name} has no {rdtype} record")
+
+    def _is_answered_by_child(self, server: str, zone: Zone, name: str) -> bool:
+        """Return whether a child has taken over a name. Until the cut is proven, resolvers use the parent's keys."""
+        for child in self._model.children_of(zone):
+            if _is_within(name, child.domain) and self._name_servers_of(server, child):
+                return proves_zone_cut(self._query(server, child.domain, "DS"))
+        return False
 
     def _validate(self) -> None:
         now = self._cluster.world.time()
@@ -357,6 +367,12 @@ def _finding_of(probe: Probe, promise: str, message: str) -> Finding:
 def _is_denial_by(reply: dns.message.Message, zone: Zone) -> bool:
     origins = [each.name.to_text(omit_final_dot=True) for each in reply.authority if each.rdtype == RdataType.SOA]
     return not reply.answer and origins == [zone.domain]
+
+
+def _is_signed_by_parent(reply: dns.message.Message, zone: Zone) -> bool:
+    """Resolvers validate an answer with the keys of its signer (RFC 4035 section 5.3.1)."""
+    signers = {str(rdata.signer) for each in reply.answer if each.rdtype == RdataType.RRSIG for rdata in each}
+    return zone.parent is not None and signers == {f"{zone.parent.domain}."}
 
 
 def _is_within(name: str, domain: str | None) -> bool:
