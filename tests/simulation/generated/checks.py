@@ -223,7 +223,8 @@ class Checker:
             found = [each for each in rrsets if each.rdtype.name == rdtype and each.name == reply.question[0].name]
             return frozenset(str(rdata).strip('"') for each in found for rdata in each)
         records = self._contents[server].get(domain, set())
-        cuts = [owner for owner, kind, _, _ in records if kind == "NS" and owner != domain]
+        apexes = set(self._contents[server]) if server == "webhook" else {domain}  # It lists all zones as one.
+        cuts = [owner for owner, kind, _, _ in records if kind == "NS" and owner not in apexes]
         if rdtype not in ("NS", "DS") and any(_is_within(name, each) for each in cuts):
             return ABSENT
         return frozenset(text.strip('"') for owner, kind, _, text in records if (owner, kind) == (name, rdtype))
