@@ -17,6 +17,7 @@ MAX_OWNER_OCTETS: Final = 63
 COMMON_PREFIX: Final = "_d"
 """What the names of all manifests, pages and markers start with."""
 MARKER_LABEL: Final = "_dnsweaver"
+CATALOG_PREFIX: Final = "_dnsweaver-catalog-"
 OWNER_HASH_DIGITS: Final = 16
 PAGE_HASH_DIGITS: Final = 32
 
@@ -101,8 +102,13 @@ def state_hash(name: Fqdn, zone: Fqdn) -> str | None:
 
 
 def is_ownership_name(name: Fqdn, zone: Fqdn) -> bool:
-    """Return whether `name` is reserved for a manifest, page or marker."""
-    return is_snapshot_name(name, zone) or is_marker_name(name, zone)
+    """Return whether `name` is reserved for a manifest, page, marker or the catalog of markers."""
+    return is_snapshot_name(name, zone) or is_marker_name(name, zone) or _is_catalog_name(name, zone)
+
+
+def _is_catalog_name(name: Fqdn, zone: Fqdn) -> bool:
+    label, _, parent = name.partition(".")
+    return parent == zone and label.startswith(CATALOG_PREFIX) and label.removeprefix(CATALOG_PREFIX).isdecimal()
 
 
 def is_snapshot_name(name: Fqdn, zone: Fqdn) -> bool:

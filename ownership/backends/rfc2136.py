@@ -29,7 +29,7 @@ from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.codec.snapshot import MANIFEST_PREFIX, PAGE_PREFIX
 from ownership.entry import Entry
 from ownership.errors import ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
-from ownership.naming import OwnerID, is_marker_name, state_names
+from ownership.naming import CATALOG_PREFIX, OwnerID, is_marker_name, state_names
 from zonemodel.name import Fqdn
 from zonemodel.records.txt import split_strings
 
@@ -155,7 +155,7 @@ class Rfc2136Backend:
     def _catalog_name(self, index: int) -> Fqdn:
         if index >= _MAX_CATALOG_CHUNKS:
             raise RejectedError(f"{self.zone}: the dnsweaver catalog has more than {_MAX_CATALOG_CHUNKS} chunks")
-        return Fqdn(f"_dnsweaver-catalog-{index}.{self.zone}")
+        return Fqdn(f"{CATALOG_PREFIX}{index}.{self.zone}")
 
     async def _write(self, name: Fqdn, existing: _TxtSet, strings: Sequence[bytes], *, replace: bool = False) -> None:
         """Add a TXT record, or replace the RRset with it, provided that the RRset still equals `existing`."""

@@ -21,3 +21,10 @@ def test_only_the_addresses_of_the_apex_name_servers_belong_to_the_server() -> N
         rrset("ns.lab.a.test", "A", "192.0.2.54"),
     ]
     assert select_content([*own, *content], "a.test") == content
+
+
+def test_catalog_of_ownership_markers_does_not_move() -> None:
+    catalog = rrset("_dnsweaver-catalog-0.a.test", "TXT", "www.a.test")
+    labels = ("0", "_dnsweaver-catalog-x", "_dnsweaver-catalog-0.lab")
+    content = [rrset(f"{each}.a.test", "TXT", "text") for each in labels]
+    assert select_content([catalog, *content], "a.test") == content
