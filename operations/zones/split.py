@@ -5,7 +5,7 @@ The manager holds the child back until it has them all, so they are copied first
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
@@ -99,11 +99,19 @@ async def _plan(reader: Reader, step: CreateZone | AwaitZone) -> TakeRecords | N
     existing = {str(each): each for each in await _read(reader.client, child)}
     # A record that has been hidden for long must not come back because a script repeats the command.
     may_copy = isinstance(step, CreateZone) or lacks_names(child)
+    originals = find_answered_below(await _read(reader.client, parent), child.domain)
+    return _plan_changes(child, parent, originals, existing, may_copy=may_copy)
+
+
+def _plan_changes(
+    child: StoredZone, parent: StoredZone, originals: Iterable[Record], existing: dict[str, Record], *, may_copy: bool
+) -> TakeRecords | None:
+    """Copy the `originals` that the child lacks, and delete those that it then has with the same values."""
     takes_over = child.spec.delegation is not None or (is_hosted(child) and is_hosted(parent))
 
     copies, deletions = [], []
-    for original in find_answered_below(await _read(reader.client, parent), child.domain):
-        copy = _build_copy(original, parent, child)
+    for original in originals:
+        copy = _build_copy(original, child)
         if copy is None:
             continue
         if may_copy and str(copy) not in existing:
@@ -120,12 +128,13 @@ async def _read(client: Client, zone: StoredZone) -> list[Record]:
     return [each for each in published if not is_for_child_zone(each.manifest)]
 
 
-def _build_copy(original: Record, parent: StoredZone, child: StoredZone) -> Record | None:
+def _build_copy(original: Record, child: StoredZone) -> Record | None:
     """Return None if the record is not the user's to move, or cannot be the same in the child."""
     name = relative_to(original.fqdn, child.domain)
     if name is None or original.owner is not None or original.key.namespace != child.key.namespace:
         return None
-    has_foreign_options = bool(original.options) and parent.spec.provider != child.spec.provider
+    # If the parent has moved, the RecordSet may name another provider than its Zone.
+    has_foreign_options = bool(original.options) and original.manifest["spec"]["provider"] != child.spec.provider.dump()
     if has_foreign_options or (name, original.type) == (APEX, RecordType.CNAME):
         return None
     metadata = {
