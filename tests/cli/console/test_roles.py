@@ -76,7 +76,8 @@ TABLE: Final = {
     "ZONE/keys": Row(changes="owner", form={"name": "router", "client": "nsupdate"}),
     "ZONE/dnssec": Row(changes="owner", form={"dnssec": "on"}),
     # They act only on a zone that is secondary, blocked, moving or being deleted.
-    **{f"ZONE/{each}": Row() for each in ("approve", "primaries", "retransfer", "undelete", "move")},
+    **{f"ZONE/{each}": Row() for each in ("approve", "primaries", "retransfer", "undelete")},
+    "ZONE/move": Row(changes="namespace"),
     "ZONE/convert": Row(None),
     "ZONE/release": Row("namespace", "namespace"),
     "ZONE/delete": Row("namespace", "namespace"),

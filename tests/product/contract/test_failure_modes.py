@@ -168,11 +168,11 @@ async def test_zone_class_status_change_triggers_zone_reconcile(instance: InProc
 
 
 @pytest.mark.real_process  # The simulator has no threads.
-async def test_zone_unit_domain_and_class_are_immutable(instance: InProcessProduct) -> None:
+async def test_zone_unit_domain_and_zone_are_immutable(instance: InProcessProduct) -> None:
     harness = await harness_for(instance)
     await harness.set_up(WWW)
     elsewhere = {"namespace": harness.namespace, "name": "elsewhere"}
-    for spec in ({"zone": {"domainName": "elsewhere.test"}}, {"zone": {"zoneClassRef": elsewhere}}):
+    for spec in ({"zone": {"domainName": "elsewhere.test"}}, {"zone": {"ref": elsewhere}}):
         with pytest.raises(Invalid, match="immutable"):
             await instance.client.patch_merge(ZONE_UNITS, {"spec": spec}, name=ZONE, namespace=harness.namespace)
     assert await asyncio.to_thread(harness.answer, "www", "A") == WWW.records(harness.domain)

@@ -19,10 +19,13 @@ def declared_fields(obj: Object) -> Object:
 
 
 def moved(obj: Object, namespace: str) -> Object:
-    """Return the copy of a ZoneClass, Zone or RecordSet for a zone that moves. The copy has no tenants."""
+    """Return the copy of a ZoneClass, Zone or RecordSet for a zone that moves. Tenants keep their names."""
     name, spec = obj["metadata"]["name"], dict(obj["spec"])
     if obj["kind"] == "RecordSet":
         name, spec["zoneRef"] = object_name(Key(spec["name"], spec["type"])), {"name": DOMAIN}
+        if (tenant := obj["metadata"]["namespace"]) in TENANTS:
+            spec["zoneRef"]["namespace"] = namespace
+            return manifest(obj["kind"], f"moved-{name}", spec, namespace=tenant)
     return manifest(obj["kind"], name, spec, namespace=namespace)
 
 
