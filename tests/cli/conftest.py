@@ -9,9 +9,9 @@ import pytest
 from kube import system
 from tests.cli.api import ApiClient
 from tests.cli.command import Cli
-from tests.cli.manifest import to_yaml, zone, zone_class
 from tests.product.product import Up
 from tests.product.run import SharedProducts
+from tests.support.objects import to_yaml, zone, zone_class
 
 
 @pytest.fixture(scope="session")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from tests.cli.command import Cli
-from tests.cli.manifest import to_yaml
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
+from tests.support.objects import to_yaml
 
 DOMAIN = "moving.test"
 ZONE_TEXT = """$TTL 5

@@ -11,7 +11,7 @@ import pytest
 from kube.discovery import Discovery
 from tests.cli.api import CONFIG_MAPS, ApiClient
 from tests.cli.command import Cli
-from tests.cli.manifest import config_map, record_set, to_yaml, zone, zone_class
+from tests.support.objects import config_map, record_set, to_yaml, zone, zone_class
 
 
 def test_apply_reports_created_configured_and_unchanged(cli: Cli, served_zone: str) -> None:

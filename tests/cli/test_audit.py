@@ -36,10 +36,10 @@ from operations.diagnose.audit import audit_zones
 from operations.read.reader import Reader
 from operations.read.store import Record
 from tests.cli.command import Cli
-from tests.cli.manifest import to_yaml, zone, zone_class
 from tests.product.claim import claim
 from tests.product.product import Up
 from tests.product.run import Products
+from tests.support.objects import to_yaml, zone, zone_class
 from zonemodel.audit import Cause
 from zonemodel.name import Fqdn
 

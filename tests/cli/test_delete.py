@@ -9,7 +9,7 @@ import pytest
 
 from tests.cli.api import CONFIG_MAPS, ApiClient
 from tests.cli.command import Cli
-from tests.cli.manifest import config_map, record_set, to_yaml, zone, zone_class
+from tests.support.objects import config_map, record_set, to_yaml, zone, zone_class
 
 
 def test_delete_removes_the_object(cli: Cli, served_zone: str) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from tests.cli.api import EVENTS, ApiClient
 from tests.cli.command import Cli
-from tests.cli.manifest import config_map, record_set, to_yaml, zone
+from tests.support.objects import config_map, record_set, to_yaml, zone
 
 
 def section(description: str, title: str) -> list[str]:

@@ -17,8 +17,8 @@ from kube.timestamp import format_micro_time
 from operations.diagnose.doctor.installation import check_lease
 from operations.diagnose.doctor.report import failed, format_findings, ok, skipped, warning
 from tests.cli.command import Cli
-from tests.cli.manifest import to_yaml, zone, zone_class
 from tests.product.product import Up
+from tests.support.objects import to_yaml, zone, zone_class
 from tools.polling import poll_until
 
 

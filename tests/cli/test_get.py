@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from tests.cli.command import Cli
-from tests.cli.manifest import config_map, record_set, to_yaml
+from tests.support.objects import config_map, record_set, to_yaml
 
 
 @pytest.fixture

@@ -7,19 +7,15 @@ import json
 import pytest
 import structlog
 import yaml
-from hypothesis import given
-from hypothesis import strategies as st
 
 from cli.run.logs import _escape_fields
 from controllers.api.group import SERVICES
 from kube import system
 from kube.config import connect
-from operations.output.escaping import escape_line, escape_text
-from operations.output.table import TableWriter
 from operations.read.conditions import ConditionGoal
 from tests.cli.command import Cli
-from tests.cli.manifest import config_map, record_set, to_yaml
 from tests.product.product import Up
+from tests.support.objects import config_map, record_set, to_yaml
 
 # Clear the screen, set the clipboard, overwrite the line, an 8-bit CSI, DEL, reverse the text, and an invisible tag.
 HOSTILE = "a\x1b[2J\x1b]52;c;eA==\x07\r\x08\x9b2J\x7f\u202e\U000e0041z"
@@ -29,17 +25,6 @@ FORGED = "\nforged line"
 def assert_harmless(output: str) -> None:
     assert output.replace("\n", "").isprintable(), ascii(output)
     assert FORGED not in output
-
-
-@given(st.text())
-def test_escaped_text_is_printable_and_keeps_json_valid(text: str) -> None:
-    assert escape_line(text).isprintable()
-    assert json.loads(escape_text(json.dumps(text, ensure_ascii=False))) == text
-
-
-def test_layout_and_letters_are_kept() -> None:
-    assert escape_text("Büro…\n\t日本\x1b") == "Büro…\n\t日本\\u001b"
-    assert TableWriter().format_rows([("a\nb\t", "1"), ("c", "2")]) == ["a\\nb\\t   1", "c        2"]
 
 
 def test_text_logs_are_escaped() -> None:

@@ -17,7 +17,7 @@ from kube.watch import ObjectChange
 from operations.read.conditions import DeletionGoal
 from tests.cli.api import CONFIG_MAPS, ApiClient
 from tests.cli.command import Cli
-from tests.cli.manifest import config_map, record_set, to_yaml
+from tests.support.objects import config_map, record_set, to_yaml
 
 
 def reverse_responses(monkeypatch: pytest.MonkeyPatch, method: str, names: list[str]) -> None:

@@ -19,9 +19,9 @@ from standalone.up.install import install
 from standalone.up.kubeconfig import write_kubeconfig
 from tests.cli.api import ApiClient
 from tests.cli.command import Cli, run_process
-from tests.cli.manifest import config_map, record_set, to_yaml, zone, zone_class
 from tests.effort import effort
 from tests.standalone.insecure import InsecureApiServer
+from tests.support.objects import config_map, record_set, to_yaml, zone, zone_class
 
 NO_CHANGE, REJECTED, CHANGED = 0, 1, 2
 

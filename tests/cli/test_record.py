@@ -14,7 +14,7 @@ import pytest
 import yaml
 
 from cli.record.command import group_values
-from controllers.api.endpoint_group import ENDPOINT_GROUP, ENDPOINT_MANAGER, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION
+from controllers.api.endpoint_group import ENDPOINT_GROUP, RETIREMENT_ANNOTATION
 from controllers.api.group import RECORD_SETS
 from kube import system
 from kube.client import Client
@@ -22,19 +22,16 @@ from kube.config import connect
 from kube.errors import Forbidden, KubeError, Unavailable
 from operations.change.predict.dry_run import PARSERS
 from operations.change.records import ZoneEditor, apply_changes, wait_for_changes
-from operations.output.errors import CommandError, StalePlanError
-from operations.read.store import Record, find_owner, get_zone, infer_zone, list_records
-from operations.read.values import InputError, parse_domain, parse_value
+from operations.output.errors import StalePlanError
+from operations.read.store import get_zone, list_records
+from operations.read.values import parse_value
 from tests.cli.command import TIMEOUT_S, Cli
-from tests.cli.manifest import manifest, record_set, to_yaml, zone_class
-from tests.operations.zone.objects import parsed_zone
+from tests.operations.test_record_editor import WWW
 from tests.product.product import Up
+from tests.support.objects import manifest, record_set, to_yaml, zone_class
 from tools.polling import poll_until
-from zonemodel.name import Fqdn, OwnerName
-from zonemodel.records import RecordType, decode_rrset
-from zonemodel.records.rdata import format_rdata, parse_rdata
-
-WWW = OwnerName("www")
+from zonemodel.records import RecordType
+from zonemodel.records.rdata import format_rdata
 
 
 def resolve(up: Up, name: str, kind: str) -> list[str]:
@@ -63,24 +60,6 @@ def test_values_are_read_as_typed_in_a_shell(line: str, expected: list[str]) -> 
     name, *args = shlex.split(line)
     kind = RecordType(name)
     assert [format_rdata(kind.code, parse_value(kind, each, "z.test")) for each in group_values(kind, args)] == expected
-
-
-def test_existing_values_keep_their_case() -> None:
-    kind, value = RecordType.PTR, r"My\032Printer._ipp._tcp.z.test."
-    spec = {"name": WWW, "type": kind, **decode_rrset(kind, [parse_rdata(kind.code, value)])}
-    old = Record({"metadata": {"namespace": "n", "name": "r"}, "spec": spec}, Fqdn("z.test"))
-    (change,) = ZoneEditor(parsed_zone(domainName="z.test"), [old], "n").add(WWW, kind, ["other"])
-    assert set(change.record.values) == {value, "other.z.test."}
-
-
-def test_networks_become_reverse_zones() -> None:
-    assert parse_domain("192.0.2.0/24") == "2.0.192.in-addr.arpa"
-    assert parse_domain("2001:db8::/32") == "8.b.d.0.1.0.0.2.ip6.arpa"
-    assert parse_domain("192.0.2.128/25") == "128/25.2.0.192.in-addr.arpa"
-    with pytest.raises(InputError, match="4 reverse zones"):
-        parse_domain("10.0.0.0/22")
-    with pytest.raises(InputError, match="is an address"):
-        parse_domain("192.0.2.1")
 
 
 def test_each_command_returns_when_its_change_is_served(cli: Cli, up: Up, domain: str) -> None:
@@ -209,20 +188,6 @@ def test_preview_evaluates_only_related_records(cli: Cli, served_zone: str, monk
     assert [call.args[0]["spec"]["name"] for call in parse.call_args_list] == ["www", "www"]
 
 
-async def test_refused_zone_of_another_tenant_is_not_inferred() -> None:
-    client = AsyncMock()
-    client.list.return_value.items = parent, child = [
-        {
-            "metadata": {"namespace": namespace, "name": "zone"},
-            "spec": {"domainName": domain, "zoneClassRef": {"name": "c"}, "provider": {"name": "p", "version": "v1"}},
-            "status": {"conditions": [{"type": "Accepted", "status": accepted, "reason": "Decided"}]},
-        }
-        for namespace, domain, accepted in (("platform", "z.test", "True"), ("tenant", "www.z.test", "False"))
-    ]
-    assert (await infer_zone(client, "www.z.test", "default")).manifest == parent
-    assert (await infer_zone(client, "www.z.test", "tenant")).manifest == child
-
-
 @pytest.mark.slow
 def test_dry_run_prints_the_manifest_of_a_gitops_record(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("git", labels={"kustomize.toolkit.fluxcd.io/name": "dns"})))
@@ -265,20 +230,3 @@ def test_only_a_concurrent_spec_change_is_a_conflict(up: Up, namespace: str, ser
             assert [each.values for each in await list_records(client, [zone], namespace)] == [("192.0.2.2",)]
 
     system.run(run())
-
-
-@pytest.mark.parametrize(
-    ("marks", "owner", "can_force"),
-    [
-        ({"labels": {MANAGED_BY_LABEL: ENDPOINT_MANAGER}}, "EndpointRecordSet", False),
-        ({"annotations": {"argocd.argoproj.io/tracking-id": "a"}}, "Argo CD", True),
-        ({"managedFields": [{"manager": "dns-api-up"}]}, "dns-api up -f", True),
-    ],
-)
-def test_managed_records_are_refused(marks: dict[str, Any], owner: str, can_force: bool) -> None:
-    manifest = {"metadata": {"namespace": "n", "name": "r", **marks}, "spec": {"name": WWW, "type": "A"}}
-    zone, records = parsed_zone(domainName="z.test"), [Record(manifest, Fqdn("z.test"), find_owner(manifest))]
-    with pytest.raises(CommandError, match=f"managed by {owner}"):
-        ZoneEditor(zone, records, "n", force=not can_force).delete(WWW, RecordType.A)
-    if can_force:
-        assert ZoneEditor(zone, records, "n", force=True).delete(WWW, RecordType.A)

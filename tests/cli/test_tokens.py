@@ -10,7 +10,7 @@ import pytest
 
 from controllers.api.group import DELETED_BY_ANNOTATION
 from tests.cli.command import Cli
-from tests.cli.manifest import record_set, to_yaml, zone
+from tests.support.objects import record_set, to_yaml, zone
 
 
 def sign_in(owner: Cli, folder: Path, name: str, *options: str) -> Cli:

@@ -25,8 +25,8 @@ import yaml
 from server.config import Address
 from standalone.up.install import query_address
 from tests.cli.command import ROOT, TIMEOUT_S, Cli, Process, run_process, spawn, with_defaults
-from tests.cli.manifest import config_map, to_yaml
 from tests.product.product import Product
+from tests.support.objects import config_map, to_yaml
 from tools.polling import poll_until
 from tools.ports import free_port
 

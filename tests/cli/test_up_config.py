@@ -16,9 +16,9 @@ from controllers.apps.registry import SOURCES
 from controllers.registry import REGISTRATIONS
 from operations.read.switches import find_off_in_chart
 from tests.cli.command import ROOT, Cli, load_command
-from tests.cli.manifest import manifest, to_yaml
 from tests.product.run import Products
 from tests.simulation.up import SimulatedUp
+from tests.support.objects import manifest, to_yaml
 from tools.polling import poll_until
 
 CHECKED = ("record", "set", "www.home.example", "A", "10.0.0.71", "--health-check", "tcp://:8080", "--backup=10.0.0.73")

@@ -23,9 +23,9 @@ from playwright.async_api import Page, async_playwright
 from controllers.api.group import NAMESPACES
 from kube.config import connect
 from tests.cli.command import ROOT, TIMEOUT_S, Cli
-from tests.cli.manifest import config_map, to_yaml, zone
 from tests.product.product import Product, Up
 from tests.standalone.rest_client import RestClient, authenticated_session
+from tests.support.objects import config_map, to_yaml, zone
 from tools.ports import free_port
 
 pytestmark = pytest.mark.real_process

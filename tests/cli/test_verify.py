@@ -10,9 +10,9 @@ from cli.main import COMMANDS
 from controllers.providers.route53.contract import provider_manifest
 from operations.diagnose.comparison import strip_final_dots
 from tests.cli.command import Cli
-from tests.cli.manifest import manifest, record_set, to_yaml
 from tests.controllers.probe.reference_servers import blackhole_server
 from tests.product.product import Up
+from tests.support.objects import manifest, record_set, to_yaml
 from zonemodel.records import RecordType
 
 

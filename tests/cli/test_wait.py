@@ -10,8 +10,8 @@ import pytest
 from kube.objects import ResourceRef
 from tests.cli.api import CONFIG_MAPS, ApiClient
 from tests.cli.command import Cli
-from tests.cli.manifest import config_map, record_set, to_yaml, zone, zone_class
 from tests.product.product import Up
+from tests.support.objects import config_map, record_set, to_yaml, zone, zone_class
 
 THINGS = ResourceRef("dns.appthrust.io", "v1alpha1", "recordsets", "RecordSet")
 

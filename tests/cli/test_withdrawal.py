@@ -9,7 +9,7 @@ import yaml
 
 from controllers.api.record_withdrawal import address_label
 from tests.cli.command import Cli
-from tests.cli.manifest import PROVIDER, manifest, record_set, to_yaml
+from tests.support.objects import PROVIDER, manifest, record_set, to_yaml
 from tools.polling import poll_until
 
 WAIVE = (

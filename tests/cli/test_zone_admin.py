@@ -10,9 +10,9 @@ import dns.xfr
 import pytest
 
 from tests.cli.command import TIMEOUT_S, Cli
-from tests.cli.manifest import to_yaml, zone
 from tests.cli.test_record import resolve
 from tests.product.product import Up
+from tests.support.objects import to_yaml, zone
 from tools.polling import poll_until
 
 

@@ -12,23 +12,17 @@ from unittest.mock import ANY
 import pytest
 import yaml
 
-from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.api.meta import NamespacedRef
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.zone import ZoneSpec
 from controllers.providers.shared.source_zone import SkipReason
-from operations.change.builder import ImportTarget
-from operations.imports.importer import ZoneImport, import_zone
+from operations.imports.importer import import_zone
 from tests.cli.command import Cli, Result
+from tests.operations.test_zone_import import HEAD, TARGET, ZONES, imported, specs
 from tests.ownership.primary import KINDS, ZONE, ZONE_TEXT, run_primary
 from tests.server.transfer.daemon import ALGORITHM, HOST, KEY_NAME, SECRET
 from zonemodel.records import CORE_TYPES
-from zonemodel.zonefile.codec import parse_zone_text, read_zone_file
-
-ZONES = Path(__file__).parent / "zones"
-HEAD = "$ORIGIN t.example.\n$TTL 300\n@ SOA ns1.example.net. hostmaster 7 7200 900 1209600 60\n@ NS ns1.example.net.\n"
-TARGET = ImportTarget(
-    "t.example", None, NamespacedRef(name="hosted"), ProviderRef(name="hosted.dns.appthrust.io", version="v1alpha1")
-)
+from zonemodel.zonefile.codec import read_zone_file
 
 
 def run(*arguments: str | Path) -> Result:
@@ -37,18 +31,6 @@ def run(*arguments: str | Path) -> Result:
 
 def documents(result: Result) -> list[dict[str, Any]]:
     return list(yaml.safe_load_all(result.stdout))
-
-
-def imported(body: str, limit: int | None = None) -> ZoneImport:
-    return import_zone(parse_zone_text(HEAD + body, None, "t.zone"), TARGET, limit)
-
-
-def specs(found: ZoneImport) -> list[dict[str, Any]]:
-    return [each["spec"] for each in found.record_sets]
-
-
-def reasons(found: ZoneImport) -> dict[tuple[str, str], SkipReason]:
-    return {(each.name, each.type): each.reason for each in found.skipped}
 
 
 def test_import_supports_all_record_types() -> None:
@@ -167,26 +149,6 @@ def test_flags_set_names_and_references() -> None:
     assert first["spec"]["provider"] == zone["spec"]["provider"] == {"name": "p.example", "version": "v2"}
 
 
-def test_every_record_set_is_imported_or_skipped_with_a_reason() -> None:
-    zone = read_zone_file(ZONES / "odd.zone", None)
-    found = import_zone(zone, TARGET)
-    assert reasons(found) == {
-        ("child", "TXT"): SkipReason.OCCLUDED,
-        ("hidden.child", "A"): SkipReason.OCCLUDED,
-        ("deeper.hidden.child", "NS"): SkipReason.OCCLUDED,
-        ("under.old", "A"): SkipReason.OCCLUDED,
-        ("host-", "A"): SkipReason.NAME,
-        ("sub.*", "TXT"): SkipReason.NAME,
-        ("dotted\\046label", "TXT"): SkipReason.NAME,
-        ("*.wild", "NS"): SkipReason.WILDCARD_DELEGATION,
-        ("both", "CNAME"): SkipReason.CONFLICT,
-        ("signed", "CNAME"): SkipReason.CONFLICT,
-        ("zero", "A"): SkipReason.TTL,
-    }
-    apex_sets = 2
-    assert len(zone.rrsets) == len(found.record_sets) + len(found.skipped) + apex_sets
-
-
 def test_skipped_records_are_listed_and_exit_with_code_3() -> None:
     result = run(ZONES / "odd.zone")
     assert result.code == 3
@@ -196,18 +158,6 @@ def test_skipped_records_are_listed_and_exit_with_code_3() -> None:
     assert f"        4  {SkipReason.OCCLUDED}\n" in result.stderr
     assert f"#         4  {SkipReason.OCCLUDED}\n" in result.stdout
     assert len(documents(result)) == 17
-
-
-def test_apex_cname_is_skipped() -> None:
-    assert reasons(import_zone(read_zone_file(ZONES / "apex-cname.zone", None), TARGET)) == {
-        ("@", "CNAME"): SkipReason.APEX_CNAME
-    }
-
-
-def test_txt_string_boundaries_are_kept() -> None:
-    found = imported('a TXT "one" "two"\n')
-    assert specs(found)[0]["rdata"] == ['"one" "two"']
-    assert found.is_exact
 
 
 def import_text(path: Path, text: str, provider: str) -> tuple[dict[str, Any], str]:
@@ -364,17 +314,6 @@ no SRV 1 2 3 a.test.
     assert found == import_text(tmp_path / "z", HEAD + body, "hosted")[0]
     assert "7 record sets imported\nskipped: 3 record sets" in report
     assert "changed: @ A: no longer proxied" in report
-
-
-def test_glue_records_are_imported() -> None:
-    found = imported("a NS ns.b\na NS ns.a\nb NS ns.b\nns.b A 192.0.2.1\nns.a AAAA 2001:db8::1\na A 192.0.2.2\n")
-    assert {(spec["name"], spec["type"]) for spec in specs(found)} == {
-        ("a", "NS"),
-        ("b", "NS"),
-        ("ns.b", "A"),
-        ("ns.a", "AAAA"),
-    }
-    assert reasons(found) == {("a", "A"): SkipReason.OCCLUDED}
 
 
 def test_limit_imports_the_first_record_sets_and_counts_the_rest() -> None:

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from tests.cli.command import Cli, Result, with_defaults
-from tests.cli.manifest import record_set, to_yaml, zone_class
 from tests.cli.test_record import resolve
 from tests.product.product import Up
+from tests.support.objects import record_set, to_yaml, zone_class
 
 Import = Callable[..., Result]
 

@@ -18,7 +18,6 @@ from operations.output.errors import CommandError
 from operations.read.setting import RECORD_DELETION_POLICY, ZONE_DELETION_POLICY
 from tests.cli.command import Cli
 from tests.cli.leaving import DOMAIN, ZONE_TEXT, import_from_server
-from tests.cli.manifest import record_set, to_yaml, zone, zone_class
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
 from tests.operations.zone.objects import parsed_zone
 from tests.product.product import Up
@@ -26,6 +25,7 @@ from tests.product.run import Products
 from tests.server.client import DnsClient
 from tests.simulation.primary import FakePrimary
 from tests.simulation.world import active_world
+from tests.support.objects import record_set, to_yaml, zone, zone_class
 from tools.polling import poll_until
 
 

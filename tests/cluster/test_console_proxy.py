@@ -16,11 +16,11 @@ from operations.read.identity import read_identity
 from tests.cli.command import spawn
 from tests.cli.console.test_roles import SECRET, proxy_headers, submit
 from tests.cli.console.test_server import Session, form_value
-from tests.cli.manifest import to_yaml, zone, zone_class
 from tests.cluster.installation import WITH_UPDATE_GATEWAY, Installation
 from tests.cluster.product import ClusterProduct
 from tests.helm.chart import container
 from tests.standalone.kubectl.command import Command
+from tests.support.objects import to_yaml, zone, zone_class
 from tools.chart import BIN, NAMESPACE, render
 from tools.ports import free_port
 

@@ -19,10 +19,10 @@ from cli.console.command import VIEWS
 from cli.console.server import Console
 from tests.cli.command import TIMEOUT_S, Cli
 from tests.cli.console.test_server import Session, form_value, sign_in
-from tests.cli.manifest import to_yaml, zone, zone_class
 from tests.cluster.installation import DNSSEC, WITH_UPDATE_GATEWAY, Installation
 from tests.cluster.product import ClusterProduct
 from tests.standalone.kubectl.command import Command
+from tests.support.objects import to_yaml, zone, zone_class
 from tools.chart import BIN
 from tools.polling import poll_until
 

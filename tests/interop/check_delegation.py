@@ -21,12 +21,12 @@ import dns.update
 
 from controllers.api.group import RECONCILE_REQUEST
 from tests.cli.command import Cli
-from tests.cli.manifest import to_yaml
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY, KEY_NAME, SECRET
 from tests.interop.check_dnssec import answers, resolve, run
 from tests.interop.check_move import start
 from tests.product.product import ROOT, Product
 from tests.server.client import DnsClient
+from tests.support.objects import to_yaml
 from tools.polling import poll_until
 
 TOP, KNOT, OURS, BIND, RESOLVER, NEW_BIND = (DnsClient(f"127.0.1.{host}", 53) for host in range(1, 7))

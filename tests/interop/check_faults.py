@@ -27,13 +27,13 @@ import pytest
 
 from server.credential import JOIN_VARIABLE
 from tests.cli.command import Cli
-from tests.cli.manifest import PROVIDER, manifest, to_yaml
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY, KEY_NAME, SECRET
 from tests.interop.check_delegation import start_knot
 from tests.interop.check_dnssec import answers, run
 from tests.interop.check_move import start
 from tests.product.product import ENTRY, ROOT, Product
 from tests.server.client import DnsClient
+from tests.support.objects import PROVIDER, manifest, to_yaml
 from tools.polling import poll_until
 
 TOP, KNOT, OURS, SECOND, RESOLVER, OTHER, NOBODY = (DnsClient(f"127.0.1.{host}", 53) for host in range(1, 8))

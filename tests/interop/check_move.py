@@ -31,13 +31,13 @@ from controllers.apps.source.ingress import INGRESSES
 from kube.config import connect
 from tests.cli.command import Cli
 from tests.cli.leaving import DOMAIN, ZONE_TEXT, import_from_server
-from tests.cli.manifest import to_yaml
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
 from tests.interop.check_dnssec import answers, run
 from tests.product.product import ROOT, Product
 from tests.server.client import DnsClient
 from tests.simulation.cluster import Object
 from tests.simulation.site import manifest, provider_ref
+from tests.support.objects import to_yaml
 from tools.polling import poll_until
 
 ROOT_SERVER, BIND, OURS, RESOLVER, INSIDE = (DnsClient(f"127.0.1.{host}", 53) for host in range(1, 6))

@@ -19,8 +19,8 @@ import pytest
 from playwright.sync_api import Page, expect, sync_playwright
 
 from tests.cli.command import Cli
-from tests.cli.manifest import record_set, to_yaml
 from tests.product.product import Product
+from tests.support.objects import record_set, to_yaml
 from tools.chart import BIN
 from tools.conda_tools import download_or_exit
 from tools.polling import poll_until

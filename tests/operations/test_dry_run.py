@@ -12,7 +12,7 @@ from kube.documents import Document, DocumentError
 from kube.objects import ObjectKey
 from operations.change.manifests import ApplyOptions
 from operations.change.predict.dry_run import AdmittedManifest, DryRun, Objects
-from tests.cli.manifest import record_set, zone
+from tests.support.objects import record_set, zone
 
 NOW = "2026-11-30T12:00:00Z"
 

@@ -23,7 +23,7 @@ from operations.read.store import Record, find_owner
 from operations.zones.deletion import Deletion, propose_deletion
 from operations.zones.history import History, _Planner
 from operations.zones.lifecycle import find_zone
-from tests.cli.manifest import record_set, zone
+from tests.support.objects import record_set, zone
 from zonemodel.name import Fqdn, OwnerName
 
 DOMAIN = Fqdn("a.test")

@@ -11,7 +11,7 @@ from cli.console.routing import read_routing_form, routing_form
 from operations.read.routing import NO_EDIT, RoutingEdit, edit_routing, format_health, possible_answers
 from operations.read.values import InputError
 from operations.zones.history import format_content
-from tests.cli.test_record_aliases import WWW, editor, lines
+from tests.operations.test_record_aliases import WWW, editor, lines
 from tests.operations.test_zone_formats import import_files
 from zonemodel.records import RecordType
 

@@ -12,7 +12,7 @@ from kube.objects import ObjectKey
 from operations.backup.archive import RESOURCES, Objects
 from operations.backup.restore_scope import find_saved_zone, select_zone
 from operations.output.errors import CommandError
-from tests.cli.manifest import manifest, record_set, zone, zone_class
+from tests.support.objects import manifest, record_set, zone, zone_class
 
 KEY = ObjectKey("n", "zone")
 

@@ -13,7 +13,7 @@ from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.zones.lifecycle import ZoneRequest, build_zone, parse_provider
-from tests.cli.manifest import zone_class
+from tests.support.objects import zone_class
 from zonemodel.name import Fqdn
 
 SERVER = ["ns.example.net"]

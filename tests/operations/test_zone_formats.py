@@ -15,7 +15,8 @@ from controllers.providers.cloudflare.importer import Settings, parse_comment
 from operations.imports.exporter import ExportOptions, export_zone
 from operations.imports.sources import origin_from_file_name
 from operations.read.store import Record
-from tests.cli.test_zone_import import HEAD, documents, run
+from tests.cli.test_zone_import import documents, run
+from tests.operations.test_zone_import import HEAD
 
 
 @dataclass

@@ -26,9 +26,9 @@ from operations.diagnose.rules import evaluate
 from operations.diagnose.zone_servers import ServerState, Target, ZoneServers
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
-from tests.cli.manifest import zone
 from tests.kube.fake_api import FakeApi
 from tests.kube.fake_api_fixtures import api
+from tests.support.objects import zone
 from tools.chart import NAMESPACE
 
 __all__ = ["api"]

@@ -20,7 +20,7 @@ from operations.read.setting import SETTINGS, ListMode, edit_spec, validate_host
 from operations.read.store import Record, find_owner
 from operations.read.values import InputError
 from operations.zones.settings import HeaderChange, check_snapshot, plan_zone
-from tests.cli.manifest import record_set, zone
+from tests.support.objects import record_set, zone
 from zonemodel.name import Fqdn
 
 DOMAIN = Fqdn("z.test")

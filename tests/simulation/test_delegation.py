@@ -17,7 +17,6 @@ from controllers.api.group import CONFIRM_CHANGE, HOSTED_ZONES, LEASES, RECORD_S
 from kube.errors import KubeError
 from operations.read.store import dnssec_status
 from standalone.store.record import Event
-from tests.cli.manifest import to_yaml
 from tests.product.harness import condition
 from tests.simulation import faults
 from tests.simulation.cluster import API, INTERNAL_GROUP, MANAGERS, Cluster, Features, Object, run_cluster
@@ -34,6 +33,7 @@ from tests.simulation.site import (
     create_namespaces,
     only,
 )
+from tests.support.objects import to_yaml
 
 LABEL: Final = "child"
 LONG_S: Final = 900.0

@@ -14,7 +14,6 @@ import yaml
 
 from controllers.api.condition import QUEUED_MESSAGE
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
-from tests.cli.manifest import to_yaml
 from tests.simulation.cluster import Cluster, Features, Object, run_cluster
 from tests.simulation.site import (
     HOSTED,
@@ -27,6 +26,7 @@ from tests.simulation.site import (
     only,
     provider_ref,
 )
+from tests.support.objects import to_yaml
 
 pytestmark = pytest.mark.slow
 

@@ -25,11 +25,11 @@ from operations.read.store import Record
 from operations.read.values import InputError
 from tests.cli.command import TIMEOUT_S, Cli
 from tests.cli.console.test_server import Session, form_value, sign_in
-from tests.cli.manifest import record_set, to_yaml, zone, zone_class
 from tests.cli.test_record import resolve
 from tests.product.claim import claim
 from tests.product.product import Up
 from tests.server.transfer.daemon import Role, run_daemon
+from tests.support.objects import record_set, to_yaml, zone, zone_class
 from tools.polling import poll_until
 from zonemodel.name import Fqdn
 

@@ -16,8 +16,8 @@ from playwright.async_api import Page, async_playwright, expect
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from tests.cli.command import Cli, spawn
-from tests.cli.manifest import manifest, record_set, to_yaml, zone_class
 from tests.product.product import Product, Up
+from tests.support.objects import manifest, record_set, to_yaml, zone_class
 from tools.polling import poll_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_process]

@@ -15,11 +15,11 @@ from kube.untrusted import USER_LIMITS
 from standalone.apiserver.roles import RULES
 from tests.cli.console import test_roles
 from tests.cli.console.test_roles import TABLE, Site
-from tests.cli.manifest import manifest, record_set, zone
 from tests.growth.documents import Grow, build_sample, list_growths
 from tests.growth.steps import StepCounter
 from tests.product.product import Up
 from tests.product.run import SharedProducts
+from tests.support.objects import manifest, record_set, zone
 from zonemodel.records import RecordBodies
 
 site = test_roles.site

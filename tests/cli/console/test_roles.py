@@ -31,9 +31,9 @@ from operations.read.identity import Identity
 from standalone.tokens import Role
 from tests.cli.command import Cli
 from tests.cli.console.test_server import Session, form_value
-from tests.cli.manifest import record_set, to_yaml, zone
 from tests.product.product import Up
 from tests.product.run import SharedProducts
+from tests.support.objects import record_set, to_yaml, zone
 
 SECRET: Final = b"the-password-of-the-proxy"
 USERS: Final = ("view", "edit", "admin", "namespace", "owner")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 
-from tests.cli.manifest import PROVIDER, manifest
 from tests.product.model.installation import Object
 from tests.product.model.zone import DOMAIN, GLUE, NAME_SERVER, OWNER, TENANTS, Key, Records, RRset
+from tests.support.objects import PROVIDER, manifest
 
 
 def namespace(name: str) -> Object:

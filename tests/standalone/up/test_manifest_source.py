@@ -17,8 +17,8 @@ from kube.objects import ResourceRef
 from kube.transport import ClientConfig
 from standalone.up.manifest_source import ManifestSource, list_manifest_files, read_manifests
 from standalone.up.prune import Pruner
-from tests.cli.manifest import PROVIDER, manifest, record_set, to_yaml
 from tests.standalone.insecure import InsecureApiServer
+from tests.support.objects import PROVIDER, manifest, record_set, to_yaml
 
 CONFIG_MAPS = ResourceRef("", "v1", "configmaps", "ConfigMap")
 
