@@ -47,7 +47,13 @@ from operations.zones.saved import SavedZone
 from operations.zones.secondary import secondary_status, with_primaries
 from operations.zones.settings import EditClass, edit_classes, is_disabling, is_signed, propose_settings
 from operations.zones.split import TakeRecords, with_parents_records
-from operations.zones.undelete import RestoreZone, find_undeletable, propose_cancellation, propose_restoration
+from operations.zones.undelete import (
+    RestoreZone,
+    find_undeletable,
+    propose_cancellation,
+    propose_restoration,
+    uses_unsealed_copy,
+)
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import Fqdn
 
@@ -338,8 +344,7 @@ def _describe_deleted(deletion: Deletion) -> str:
 
 
 def _ask_to_restore(plan: Plan) -> str:
-    is_verified = all(each.copy.is_sealed for each in plan.proposal.steps_of(RestoreZone))
-    return "" if is_verified else "Restore the zone with these settings?"
+    return "Restore the zone with these settings?" if uses_unsealed_copy(plan.proposal) else ""
 
 
 def undelete_command(

@@ -154,7 +154,7 @@ async def _propose_finish(client: Client, zone: StoredZone, records: Sequence[Re
     copy = await load_zone(client, saved)
     present = {each.key for each in records if not each.meta.deleting}
     missing = [each for each in copy.record_sets if ObjectKey.parse(each) not in present]
-    return Proposal([FinishUndeletion(zone, missing, saved, copy)], warnings=copy.problems)
+    return Proposal([FinishUndeletion(zone, missing, saved, copy)], warnings=[*copy.problems, *_warn_if_unsealed(copy)])
 
 
 async def _discard(client: Client, zone: ObjectKey, identifier: str, namespaces: Sequence[str]) -> None:
@@ -184,7 +184,8 @@ async def propose_cancellation(client: Client, zone: StoredZone, records: Sequen
     copy = await load_zone(client, copies[copy_id(zone)])
     present = {each.key for each in records if not each.meta.deleting or _awaits_cleanup(each.meta)}
     removed = [each for each in copy.record_sets if ObjectKey.parse(each) not in present]
-    return Proposal([CancelDeletion(zone, terminating, removed, copy)], warnings=copy.problems)
+    warnings = [*copy.problems, *_warn_if_unsealed(copy)]
+    return Proposal([CancelDeletion(zone, terminating, removed, copy)], warnings=warnings)
 
 
 async def _release(client: Client, zone: StoredZone, timeout_s: float) -> None:
@@ -320,13 +321,21 @@ async def propose_restoration(client: Client, saved: SavedZone) -> Proposal:
     accepted = [each for each in copy.record_sets if ObjectKey.parse(each) not in failures]
     group = await read_future_group(client, zone, [each for ref, each in copy.dependencies if ref == ZONE_CLASSES])
     skipped = [CommandError(each) for each in (*copy.problems, *failures.values())]
-    warnings = []
-    if not copy.is_sealed:
-        writers = f"anyone who can write Secrets in namespace {saved.key.namespace}"
-        warnings.append(
-            f"{writers} could have forged this copy; check each spec, which is created with your permissions"
-        )
-    return Proposal([RestoreZone(saved, copy, zone, accepted, group)], warnings=warnings, skipped=skipped)
+    step = RestoreZone(saved, copy, zone, accepted, group)
+    return Proposal([step], warnings=_warn_if_unsealed(copy), skipped=skipped)
+
+
+def uses_unsealed_copy(proposal: Proposal) -> bool:
+    """Return whether an undeletion would create objects from a copy that may be forged."""
+    steps = [each for each in proposal.steps if isinstance(each, CancelDeletion | FinishUndeletion | RestoreZone)]
+    return any(each.copy is not None and not each.copy.is_sealed for each in steps)
+
+
+def _warn_if_unsealed(copy: SavedObjects) -> list[str]:
+    if copy.is_sealed:
+        return []
+    writers = f"anyone who can write Secrets in namespace {copy.zone.key.namespace}"
+    return [f"{writers} could have forged this copy; check each spec, which is created with your permissions"]
 
 
 async def _create_each(client: Client, record_sets: Sequence[Manifest], *, dry_run: bool) -> dict[ObjectKey, str]:

@@ -82,6 +82,13 @@ def test_interrupted_cancellation_can_be_repeated(last_call: str, monkeypatch: p
             assert "interrupted" in cluster.cli.fails("zone", "undelete", ZONE)
         assert cluster.get(record_set) is None
 
+        # Whichever step remains, a copy without a seal needs a confirmation.
+        namespace = cluster.find(NAMESPACES, name=PLATFORM) or {}
+        cluster.patch(namespace, {"metadata": {"annotations": None}})
+        assert "could have forged" in cluster.cli.run("zone", "undelete", ZONE, stdin="n\n").stderr
+        assert cluster.get(record_set) is None
+        cluster.patch(namespace, {"metadata": {"annotations": namespace["metadata"]["annotations"]}})
+
         cluster.cli.ok("zone", "undelete", ZONE)
 
         wait_until_programmed(cluster, record_set)
