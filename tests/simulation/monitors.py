@@ -11,7 +11,7 @@ from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from operations.backup.restore import PAUSED
 from operations.read.store import dnssec_status
 from standalone.store.record import Event
-from tests.product.harness import is_programmed
+from tests.product.harness import condition, is_programmed
 from tests.simulation import faults
 from tests.simulation.cluster import API, MANAGERS, NAME_SERVERS, Cluster, Object
 from tests.simulation.resolver import ResolverCaches
@@ -90,6 +90,9 @@ class Monitors:
             return
         if spec.get("disabled") and self._has_twin(spec):
             return
+        # The zone has such records, but its name servers answer with a referral.
+        if view.provider == HOSTED and self._is_below_cut(spec):
+            return
         self.programmed_checks += 1
         expected = only() if spec.get("disabled") else only(*spec[spec["type"].lower()]["addresses"])
         if view.provider == HOSTED:
@@ -101,6 +104,14 @@ class Monitors:
             message = f"{spec['name']} in {view.name} is Programmed as {expected}, but the answers are {answers}"
             path = "recordset" if view.provider == HOSTED else view.provider
             self.violations.append(Violation("programmed_is_true", path, message, view.name))
+
+    def _is_below_cut(self, spec: Object) -> bool:
+        if "." not in spec["name"]:
+            return False
+        others = (each for each in self._cluster.list(RECORD_SETS) if each["spec"]["type"] == "NS")
+        accepted = (each["spec"] for each in others if (condition(each, "Accepted") or {}).get("status") != "False")
+        cuts = (each["name"] for each in accepted if each["zoneRef"]["name"] == spec["zoneRef"]["name"])
+        return any(spec["name"].endswith(f".{each}") for each in cuts)
 
     def _has_twin(self, spec: Object) -> bool:
         """Return whether another RecordSet asks for the same name and type."""

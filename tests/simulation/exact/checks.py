@@ -108,7 +108,8 @@ class Observations:
             yield from self._wrong_records(zone)
         for zone in model.zones:
             yield from self._wrong_conditions(model, zone)
-        if not model.main.at_provider:  # A deletion waits for a replacement that the provider rejects.
+        # A deletion waits for a replacement that the provider or the Zone rejects.
+        if not model.main.at_provider and not model.main.has_held_records:
             for each in self._cluster.list(RECORD_SETS):
                 if "deletionTimestamp" in each["metadata"]:
                     yield f"the deletion of {each['metadata']['name']} does not end: {each.get('status')}"

@@ -25,6 +25,7 @@ class Zone:
     Attributes:
         at_provider: What the provider has in spite of the RecordSets, such as foreign records. None stands for no records.
         alias_addresses: The last addresses that each alias has found.
+        has_held_records: Whether a source's former records stay, because their replacement is refused.
     """
 
     name: str
@@ -37,6 +38,7 @@ class Zone:
     at_provider: dict[Key, RRset | None] = field(default_factory=dict)
     alias_addresses: dict[Key, frozenset[str]] = field(default_factory=dict)
     content: Content = field(default_factory=dict)
+    has_held_records: bool = False
 
     def __str__(self) -> str:
         return self.name
@@ -166,9 +168,13 @@ class Model:
             sharing = [each for each in selected if (each.author, each.name) == (author, name)]
             wanted |= {(author, name, rdtype): spec for rdtype, spec in _merge(zone, sharing).items()}
         claims = zone.tenancy.claims
+        requested = [Claim(*key, spec) for key, spec in wanted.items()]
+        zone.has_held_records = False
         for claim in [each for each in claims if each.writer == "source"]:
             if spec := wanted.pop((claim.author, *claim.key), None):
                 claim.spec = spec
+            elif _awaits_evicted_replacement(zone.tenancy, claim, requested):
+                zone.has_held_records = True
             else:
                 zone.tenancy.remove(claim)
         claims += [Claim(*key, spec, writer="source") for key, spec in wanted.items()]
@@ -275,6 +281,15 @@ def _merge(zone: Zone, sources: list[Source]) -> dict[str, Spec]:
         suffix = "." if rdtype == "CNAME" else ""
         specs[rdtype] = Spec(frozenset(each.target + suffix for each in used if each.type == rdtype), ttl_s)
     return specs
+
+
+def _awaits_evicted_replacement(tenancy: Tenancy, old: Claim, requested: list[Claim]) -> bool:
+    """Return whether a source's records stay, because the zone refuses the type to which it has changed."""
+    if not tenancy.replaces_in_one_step or old.published is None or not tenancy.is_allowed(old):
+        return False
+    at_name = [each for each in requested if (each.author, each.name) == (old.author, old.name)]
+    replacements = [each for each in at_name if "CNAME" in (each.type, old.type)]
+    return bool(replacements) and all(map(tenancy.is_evicted, replacements))
 
 
 def _is_excluded(zone: Zone, source: Source) -> bool:

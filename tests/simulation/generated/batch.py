@@ -80,7 +80,7 @@ def _warm_up() -> None:
 
 def _has_outcome(pool: Pool, seed: int, outcome: str, steps: list[int]) -> bool:
     has_outcome = outcome == pool.apply(_run, (seed, steps)).outcome
-    print(f"  {'found' if has_outcome else 'not found'} with --steps={','.join(map(str, steps))}", flush=True)
+    print(f"  {'found' if has_outcome else 'not found'} with --steps={_format_numbers(steps)}", flush=True)
     return has_outcome
 
 
@@ -93,5 +93,14 @@ def _run(seed: int, steps: Sequence[int]) -> Report:
 
 
 def _replay(seed: int, steps: Sequence[int]) -> str:
-    selection = "" if tuple(steps) == STEP_NUMBERS else f" --steps={','.join(map(str, steps))}"
+    selection = "" if tuple(steps) == STEP_NUMBERS else f" --steps={_format_numbers(steps)}"
     return f"{sys.orig_argv[0]} -m tests.simulation --seed {seed}{selection} --reduce none --verbose"
+
+
+def _format_numbers(numbers: Sequence[int]) -> str:
+    """Return a list such as `3,17,101-120`."""
+    firsts = [each for each in numbers if each - 1 not in numbers]
+    lasts = [each for each in numbers if each + 1 not in numbers]
+    return ",".join(
+        str(first) if first == last else f"{first}-{last}" for first, last in zip(firsts, lasts, strict=True)
+    )

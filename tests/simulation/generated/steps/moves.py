@@ -23,7 +23,7 @@ _PHASES: Final = {"Prepare": "Ready", "Finish": "Finished", "Cancel": "Cancelled
 def _destinations(run: Run, zone: Zone) -> Iterator[Place]:
     yield zone.place
     # Other providers have neither our keys nor aliases. A signed child's class names its parent's servers.
-    is_signed = any("signed" in each.features for each in (zone, *run.model.children_of(zone)))
+    is_signed = any("signed" in each.features for each in (zone, *run.model.children_of(zone.included or zone)))
     has_alias = "alias" in (zone.included or zone).features
     if is_signed or has_alias or "wildcard" in zone.features or _meets_relative(run, zone, zone.place):
         return
