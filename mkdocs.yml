@@ -26,63 +26,61 @@ markdown_extensions:
 
 nav:
 - Overview: README.md
-- Tutorials:
-  - getting-started.md
-  - tutorials/home-lab.md
-  - tutorials/ingress.md
-  - tutorials/public-and-internal.md
-  - tutorials/move-from-bind.md
+- Get started:
+  - guides/migrate-from-external-dns.md
+  - guides/production.md
+  - Try it on your machine: getting-started.md
+  - Tutorials:
+    - tutorials/ingress.md
+    - tutorials/public-and-internal.md
+    - tutorials/home-lab.md
+    - tutorials/move-from-bind.md
 - How-to guides:
+  - Publish from a cluster:
+    - guides/endpoints.md
+    - guides/gitops.md
+    - guides/update-keys.md
+    - guides/views.md
+    - guides/routing.md
+    - guides/ownership.md
+  - Operate:
+    - guides/troubleshooting.md
+    - guides/monitoring.md
+    - runbooks.md
+    - guides/audit.md
+    - guides/change-guard.md
+    - guides/team.md
+    - guides/backup.md
+    - guides/upgrade.md
+    - guides/uninstall.md
+  - Providers:
+    - guides/route53.md
+    - guides/cloudflare.md
+    - guides/rfc2136.md
+    - guides/webhook.md
+    - guides/hosted.md
+    - guides/external.md
   - Zones and records:
     - guides/records.md
     - guides/zones.md
+    - guides/console.md
+    - guides/history.md
+    - guides/import.md
     - guides/move.md
     - guides/delegation.md
-    - guides/console.md
-    - guides/import.md
-    - guides/history.md
-    - guides/dnssec.md
-  - Automatic records:
-    - guides/endpoints.md
-    - guides/dynamic-updates.md
     - guides/reverse.md
-    - guides/dhcp.md
-    - guides/dynamic-address.md
-    - guides/http-api.md
-    - guides/gitops.md
-    - guides/terraform.md
-  - Install and operate:
-    - guides/standalone.md
-    - guides/team.md
-    - guides/production.md
-    - guides/kubernetes.md
-    - guides/cluster-dns.md
-    - guides/backup-and-upgrade.md
-    - guides/troubleshooting.md
-    - guides/audit.md
-    - guides/monitoring.md
-    - runbooks.md
+    - guides/withdrawals.md
   - Name servers:
-    - guides/hosted.md
+    - guides/cluster-dns.md
+    - guides/dnssec.md
     - guides/second-server.md
-    - guides/views.md
+    - guides/transfers.md
     - guides/secondary-zones.md
-    - guides/catalog-zones.md
-    - guides/routing.md
     - guides/encrypted-dns.md
     - guides/name-server.md
-  - Other providers:
-    - guides/cloudflare.md
-    - guides/route53.md
-    - guides/rfc2136.md
-    - guides/webhook.md
-    - guides/external.md
-  - Safeguards:
-    - guides/change-guard.md
-    - guides/ownership.md
-    - guides/withdrawals.md
-  - Migrate:
-    - guides/migrate-from-external-dns.md
+  - Other installations:
+    - guides/kubernetes.md
+    - guides/standalone.md
     - guides/migrate-from-go-dns-api.md
 - Concepts:
   - concepts/resources.md
@@ -92,19 +90,34 @@ nav:
   - security.md
   - concepts/comparison.md
 - Reference:
-  - reference/cli.md
-  - reference/api.md
-  - reference/providers.md
-  - reference/chart.md
-  - reference/annotations.md
-  - reference/conditions.md
-  - reference/provider-contract.md
-  - reference/metrics.md
-  - reference/limits.md
-  - reference/tested-services.md
-  - reference/ownership-format.md
-  - reference/glossary.md
-  - benchmarks.md
+  - Interfaces:
+    - reference/chart.md
+    - reference/annotations.md
+    - reference/cli.md
+    - reference/api.md
+    - reference/providers.md
+    - reference/conditions.md
+    - reference/metrics.md
+    - reference/provider-contract.md
+    - reference/ownership-format.md
+  - Behavior in detail:
+    - reference/sources.md
+    - reference/provider-behavior.md
+    - reference/ownership.md
+    - reference/update-gateway.md
+    - reference/routing.md
+    - reference/derived-records.md
+    - reference/safeguards.md
+    - reference/diagnostics.md
+    - reference/import.md
+    - reference/dnssec.md
+    - reference/name-server.md
+    - reference/standalone.md
+  - Limits and terms:
+    - reference/limits.md
+    - reference/tested-services.md
+    - benchmarks.md
+    - reference/glossary.md
 - Development:
   - development/writing-a-provider.md
   - development/simulator.md

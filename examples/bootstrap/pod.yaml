@@ -1,5 +1,5 @@
 # A name server that the kubelet starts from this file, without the API server, the network plugin or a registry.
-# See "Start a cluster whose nodes need this DNS" in docs/guides/kubernetes.md.
+# See "Start a cluster whose nodes need this DNS" in docs/guides/cluster-dns.md.
 apiVersion: v1
 kind: Pod
 metadata:

@@ -154,7 +154,7 @@ async def test_the_kubeconfig_works_on_a_read_only_file_system(
 @pytest.mark.slow
 def test_the_documented_backup_is_private_and_restores(product: Product, tmp_path: Path) -> None:
     Cli({"KUBECONFIG": str(product.kubeconfig)}).ok("apply", "-f", "-", stdin=to_yaml(config_map("kept")))
-    guide = (ROOT / "docs/guides/backup-and-upgrade.md").read_text(encoding="utf-8")
+    guide = (ROOT / "docs/guides/backup.md").read_text(encoding="utf-8")
     commands = re.findall(r"^    (.*backup\.sqlite.*)$", guide, re.MULTILINE)
     (tmp_path / ".dns-api").symlink_to(product.data_dir)
     for _ in ("new backup", "existing world-readable backup"):

@@ -1,4 +1,4 @@
-"""Upgrade, roll back and reinstall a Helm release while it serves zones (docs/guides/backup-and-upgrade.md)."""
+"""Upgrade, roll back and reinstall a Helm release while it serves zones (docs/guides/upgrade.md)."""
 
 from __future__ import annotations
 
@@ -149,7 +149,7 @@ def test_zones_survive_upgrade_rollback_uninstall_and_reinstall(
 
 
 def upgrade(release: Release) -> None:
-    """Follow docs/guides/backup-and-upgrade.md."""
+    """Follow docs/guides/upgrade.md."""
     crds = helm("show", "crds", str(release.chart)).stdout
     release.kubectl.ok("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=crds)
     args = ("--reset-then-reuse-values", "--set=manager.replicas=3", "--timeout=25s")

@@ -1,6 +1,6 @@
 """The audit, named-checkzone, checkdmarc and Zonemaster on the same zones, behind Unbound and a private root.
 
-docs/guides/audit.md explains the differences. The servers need port 53, so the module runs itself in a network namespace.
+docs/reference/diagnostics.md has the differences. The servers need port 53, so the module runs itself in a network namespace.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The guides for DHCP, routers and Terraform, with the real clients, after a move from BIND."""
+"""The recipes for DHCP, routers and Terraform, with the real clients, after a move from BIND."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from tests.interop.kea import run_kea
-from tests.readme.shell import Shell, code_blocks, read_page
+from tests.readme.shell import Shell, code_blocks, read_page, read_section
 from tests.readme.test_readme import run_bind, run_up
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.conda_tools import PREFIX
@@ -21,7 +21,10 @@ from tools.polling import poll_until
 from tools.ports import free_port
 from tools.process import ROOT
 
-DHCP, ROUTER, TERRAFORM = (read_page(f"docs/guides/{name}.md") for name in ("dhcp", "dynamic-address", "terraform"))
+GUIDE = "docs/guides/update-keys.md"
+DHCP = read_section(GUIDE, "DHCP servers")
+ROUTER = read_section(GUIDE, "Routers")
+TERRAFORM = read_section(GUIDE, "Terraform and OpenTofu")
 DHCP_SETTINGS = json.loads(code_blocks(DHCP, "json")[0])
 FORWARD, REVERSE = "example.org", "2.0.192.in-addr.arpa"
 TOFU_PACKAGES = ("opentofu==1.11.5", "terraform-provider-dns==3.5.0")

@@ -21,14 +21,14 @@ import yaml
 from bench.external_dns import find_binary
 from controllers.apps.update.powerdns import ROUTES
 from tests.interop.pebble import certificate_names, run_pebble
-from tests.readme.shell import Shell, code_blocks, read_page
+from tests.readme.shell import Shell, code_blocks, read_section
 from tests.readme.test_readme import run_up
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.polling import poll_until
 from tools.ports import free_port
 from tools.process import ManagedProcess
 
-PAGE = read_page("docs/guides/http-api.md")
+PAGE = read_section("docs/guides/update-keys.md", "Tools with a PowerDNS plugin")
 SCHEMA = Path("/usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql")
 SERVER = "/api/v1/servers/localhost"
 

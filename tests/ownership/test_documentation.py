@@ -16,7 +16,7 @@ from tests.cli.command import Cli
 from tests.ownership import golden
 
 DOCS = Path(__file__).parents[2] / "docs"
-PAGE = "".join((DOCS / name).read_text("utf-8") for name in ("guides/ownership.md", "reference/ownership-format.md"))
+PAGE = "".join((DOCS / name).read_text("utf-8") for name in ("reference/ownership.md", "reference/ownership-format.md"))
 
 
 def blocks(kind: str) -> list[str]:

@@ -26,7 +26,7 @@ def write_on_node(path: str, text: str) -> None:
 
 @pytest.fixture
 def static_server(cluster: Cluster, site: Site) -> Iterator[Site]:
-    """Follow "Start a cluster whose nodes need this DNS" in docs/guides/kubernetes.md."""
+    """Follow "Start a cluster whose nodes need this DNS" in docs/guides/cluster-dns.md."""
     cluster.kubectl.ok("apply", "-f", str(EXAMPLE / "account.yaml"))
     secret = f"/api/v1/namespaces/{NAMESPACE}/secrets/dns-api-bootstrap"
     wait_until(lambda: site.api.get(secret).get("data"), "the token")

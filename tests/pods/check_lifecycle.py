@@ -140,7 +140,7 @@ class Platform:
         assert result.code == 0, result
 
     def uninstall(self) -> None:
-        """Follow docs/guides/backup-and-upgrade.md, up to the deletion of the CRDs."""
+        """Follow docs/guides/uninstall.md, up to the deletion of the CRDs."""
         self.cluster.helm.ok("uninstall", "dns-api")
         self.cluster.cli.ok("uninstall")
 

@@ -113,7 +113,7 @@ class Cluster:
         self.api.apply(labeled)
 
     def deploy(self, *values: str) -> None:
-        """Install or upgrade the release as docs/guides/backup-and-upgrade.md says, and wait for its pods."""
+        """Install or upgrade the release as docs/guides/upgrade.md says, and wait for its pods."""
         images = hashlib.sha256(setting("IMAGES").encode()).hexdigest()
         address = f"providers.hosted.server.service.externalIPs={{{self.site.dns_host}}}"
         resolvers = f"healthChecks.resolvers={{{self.site.dns_host}}}"

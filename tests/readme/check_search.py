@@ -13,13 +13,13 @@ from tools.process import ROOT
 
 ARGUMENTS = ["--disable-gpu", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
 FIRST_RESULTS = {
-    "reverse": "guides/zones.html",
+    "reverse": "guides/reverse.html",
     "change name servers": "guides/zones.html",
-    "DHCP": "guides/dhcp.html",
-    "upgrade": "guides/backup-and-upgrade.html",
-    "backup": "guides/backup-and-upgrade.html",
+    "DHCP": "guides/update-keys.html",
+    "upgrade": "guides/upgrade.html",
+    "backup": "guides/backup.html",
     "second name server": "guides/second-server.html",
-    "catalog": "guides/catalog-zones.html",
+    "catalog": "guides/transfers.html",
 }
 
 

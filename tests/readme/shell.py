@@ -25,6 +25,12 @@ def read_page(page: str | Path) -> str:
     return (ROOT / page).read_text(encoding="utf-8")
 
 
+def read_section(page: str, title: str) -> str:
+    """Return the text from the heading `title` to the next heading of any level."""
+    parts = re.split(r"^##+ (.+)\n", read_page(page), flags=re.MULTILINE)
+    return parts[parts.index(title) + 1]
+
+
 def code_blocks(text: str, language: str) -> list[str]:
     return re.findall(rf"```{language}\n(.*?)```", text, re.DOTALL)
 

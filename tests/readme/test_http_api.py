@@ -1,4 +1,4 @@
-"""The recipes in the guide to the HTTP API."""
+"""The recipes for scripts in the guide to update keys."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.readme.shell import code_blocks, read_page
+from tests.readme.shell import code_blocks, read_section
 from tests.readme.test_readme import run_up
 
-PAGE = read_page("docs/guides/http-api.md")
+PAGE = read_section("docs/guides/update-keys.md", "Scripts")
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""Upgrade a Helm release of the previous version on a real control plane (docs/guides/backup-and-upgrade.md)."""
+"""Upgrade a Helm release of the previous version on a real control plane (docs/guides/upgrade.md)."""
 
 from __future__ import annotations
 

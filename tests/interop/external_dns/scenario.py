@@ -41,6 +41,7 @@ from tools.control_plane import ControlPlane
 from tools.process import ROOT
 
 GUIDE = (ROOT / "docs/guides/migrate-from-external-dns.md").read_text()
+SOURCE_REFERENCE = (ROOT / "docs/reference/sources.md").read_text()
 SOURCES = (
     "service",
     "ingress",
@@ -239,7 +240,7 @@ def test_same_objects_produce_the_same_records(cluster: Cluster) -> None:
         assert len(expected) > 60
         for case, (example, ours) in DIFFERENT.items():
             name = own_host(example["metadata"]["name"])
-            assert f"| {case} |" in GUIDE
+            assert f"| {case} |" in SOURCE_REFERENCE
             assert expected.pop(name, set()) != ours, f"{case} is not a difference"
             expected |= {name: ours} if ours else {}
         wait_until_equal(lambda: cluster.records(zone_id), expected)

@@ -297,4 +297,4 @@ DIFFERENT: dict[str, tuple[Manifest, set[str]]] = {
         {f"{kind} d1.cloudfront.net Z2FDTNDATAQYW2 False" for kind in ("A", "AAAA")},
     ),
 }
-"""For rows in the guide's table of differences: an example, and the records that dns-api publishes at its name."""
+"""For rows in the documented table of differences: an example, and the records that dns-api publishes at its name."""

@@ -159,7 +159,7 @@ class Model:
                 content[claim.key] = RRset(spec.ttl_s, values)
         return content
 
-    # Sources (docs/guides/endpoints.md)
+    # Sources (docs/reference/sources.md)
 
     def _generate_claims(self, zone: Zone) -> None:
         wanted: dict[tuple[str, str, str], Spec] = {}
@@ -179,7 +179,7 @@ class Model:
                 zone.tenancy.remove(claim)
         claims += [Claim(*key, spec, writer="source") for key, spec in wanted.items()]
 
-    # Views (docs/guides/views.md)
+    # Views (docs/reference/derived-records.md)
 
     def _copies(self, view: Zone, observer: Observer) -> Iterator[Claim]:
         own = view.tenancy.published
@@ -192,7 +192,7 @@ class Model:
             if not may_conflict or observer.has_copy(view, claim):
                 yield claim
 
-    # Delegations (docs/guides/delegation.md)
+    # Delegations (docs/reference/derived-records.md)
 
     def _delegation_in(self, parent: Zone) -> Content:
         if self.delegation is None:
@@ -204,7 +204,7 @@ class Model:
                 content[parent.relative(name), "A"] = RRset(ttl_s, frozenset({address}))
         return content
 
-    # Aliases (docs/guides/hosted.md)
+    # Aliases (docs/reference/provider-behavior.md)
 
     def _resolve_aliases(self, zone: Zone) -> None:
         aliases = {each.key: each.published for each in zone.tenancy.published if each.published and each.spec.alias}
@@ -231,7 +231,7 @@ class Model:
             name = min(reply.records.values).removesuffix(".")
         return frozenset()
 
-    # PTR records (docs/guides/reverse.md)
+    # PTR records (docs/reference/derived-records.md)
 
     def _add_pointers(self, reverse: Zone, observer: Observer) -> None:
         previous, self.pointees = self.pointees, {}

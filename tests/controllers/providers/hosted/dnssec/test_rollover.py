@@ -33,7 +33,7 @@ from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.name import Fqdn
 
 DOMAIN, NOW = Fqdn("z.test"), 1_800_000_000
-GUIDE = Path(__file__).parents[5] / "docs/guides/dnssec.md"
+GUIDE = Path(__file__).parents[5] / "docs/reference/dnssec.md"
 
 
 class Timeline:
