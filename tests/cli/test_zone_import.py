@@ -20,7 +20,8 @@ from operations.imports.importer import import_zone
 from tests.cli.command import Cli, Result
 from tests.operations.test_zone_import import HEAD, TARGET, ZONES, imported, specs
 from tests.ownership.primary import KINDS, ZONE, ZONE_TEXT, run_primary
-from tests.server.transfer.daemon import ALGORITHM, HOST, KEY_NAME, SECRET
+from tests.server.transfer.daemon import ALGORITHM, KEY_NAME, SECRET
+from tests.support.name_servers import HOST
 from zonemodel.records import CORE_TYPES
 from zonemodel.zonefile.codec import read_zone_file
 
@@ -269,7 +270,7 @@ async def test_signed_transfer_matches_the_zone_file(tmp_path: Path, kind: str) 
         axfr = ("--axfr", f"{HOST}:{primary.port}", "--origin", ZONE, "--with-zone-class")
         result = await asyncio.to_thread(run, *axfr, "--tsig-keys", keys, "--tsig-key", KEY_NAME)
         assert result.code == 0, result
-        expected = documents(run(primary.daemon.zone_file, "--with-zone-class"))
+        expected = documents(run(primary.zone_file, "--with-zone-class"))
         assert sorted(documents(result), key=str) == sorted(expected, key=str)
         for flags in ((), ("--tsig-keys", wrong), ("--tsig-keys", keys, "--tsig-key", "unknown")):
             result = await asyncio.to_thread(run, *axfr, *flags)

@@ -17,8 +17,9 @@ from tests.cluster.installation import Installation
 from tests.cluster.product import ClusterProduct
 from tests.product.server_process import run_server
 from tests.product.test_secondary import zone_text
-from tests.server.transfer.daemon import HOST, KEY_LINE, Bind, Role
+from tests.server.transfer.daemon import KEY_LINE, Bind, Role
 from tests.server.transfer.zone import wait_for_serial
+from tests.support.name_servers import HOST
 from tools.ports import free_port
 
 DOMAIN = "copy.test"

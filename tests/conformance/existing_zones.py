@@ -29,8 +29,9 @@ from controllers.providers.rfc2136.registration import enable_rfc2136
 from controllers.providers.webhook import config as webhook
 from controllers.providers.webhook.registration import enable_webhook
 from tests.conformance.drivers import TTL, Object, Record, RRset, SharedZoneDriver, rrset
-from tests.controllers.providers.rfc2136.servers import HOST, KEY, KEY_NAME, SECRET, SERVERS, Server
+from tests.controllers.providers.rfc2136.servers import KEY, KEY_NAME, SECRET, SERVERS, Server
 from tests.controllers.providers.webhook.services import SERVICES, Service
+from tests.support.name_servers import HOST
 from tools.ports import free_port
 
 NOT_IN_POWERDNS = (

@@ -20,7 +20,8 @@ from playwright.async_api import Page
 
 from tests.cli.command import Cli, spawn
 from tests.cli.console.test_browser import User, page  # noqa: F401 - a fixture
-from tests.server.transfer.daemon import ALGORITHM, HOST, KEY_LINE, KEY_NAME, SECRET, Role, run_daemon
+from tests.server.transfer.daemon import ALGORITHM, KEY_LINE, KEY_NAME, SECRET, Role, run_daemon
+from tests.support.name_servers import HOST
 from tools.polling import poll_until
 from tools.ports import free_port
 

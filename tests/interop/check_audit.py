@@ -24,6 +24,7 @@ from tests.cli.command import Cli
 from tests.interop.check_dnssec import answers, run
 from tests.product.product import ROOT, Product
 from tests.server.client import DnsClient
+from tests.support.name_servers import ThirdPartyServer
 from tools.polling import poll_until
 
 OUTSIDE, OURS, RESOLVER, CHILDREN = (DnsClient(f"198.51.100.{host}", 53) for host in range(1, 5))
@@ -110,9 +111,10 @@ def start_outside(folder: Path, stack: ExitStack) -> None:
         stack.callback(stack.enter_context(subprocess.Popen([*command, "-c", path])).kill)
 
     for server, zones in ((OUTSIDE, f"- domain: .\n  file: {folder}/root\n"), (CHILDREN, children)):
-        (state := folder / server.host).mkdir()
-        head = f"server:\n  rundir: {state}\n  listen: {server.host}\ndatabase:\n  storage: {state}\n"
-        start(server, ["knotd"], f"{head}template:\n- id: default\n  zonefile-sync: -1\nzone:\n{zones}")
+        knot = ThirdPartyServer("knot", folder / server.host, server.port, server.host)
+        stack.enter_context(
+            knot.running(f"{knot.preamble()}template:\n- id: default\n  zonefile-sync: -1\nzone:\n{zones}")
+        )
     start(
         RESOLVER,
         ["unbound", "-d"],

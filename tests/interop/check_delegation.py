@@ -26,6 +26,7 @@ from tests.interop.check_dnssec import answers, resolve, run
 from tests.interop.check_move import start
 from tests.product.product import ROOT, Product
 from tests.server.client import DnsClient
+from tests.support.name_servers import ThirdPartyServer
 from tests.support.objects import to_yaml
 from tools.polling import poll_until
 
@@ -43,28 +44,23 @@ def write_zone(folder: Path, server: DnsClient) -> None:
 
 def start_knot(stack: ExitStack, folder: Path, server: DnsClient, domain: str) -> None:
     write_zone(folder, server)
-    config = (
-        f"server:\n  rundir: {folder}\n  listen: {server.host}\ndatabase:\n  storage: {folder}\n"
-        f"log:\n- target: stderr\n  any: warning\nkey:\n- id: {KEY_NAME}\n  algorithm: {ALGORITHM}\n  secret: {SECRET}\n"
-        f"acl:\n- id: writer\n  key: {KEY_NAME}\n  action: [update, transfer]\n"
-        f"zone:\n- domain: {domain}\n  file: {folder}/zone\n  acl: writer\n  dnssec-signing: on\n"
-    )
-    start(stack, folder, config, "knotd")
+    knot = ThirdPartyServer("knot", folder, server.port, server.host)
+    config = knot.updatable_configuration({domain: folder / "zone"}, KEY)
+    stack.enter_context(knot.running(f"{config}    dnssec-signing: on\n"))
     poll_until(lambda: bool(answers(server, domain, "DNSKEY")), f"the keys of {domain}", 30)
 
 
 def start_bind(stack: ExitStack, folder: Path) -> None:
     write_zone(folder, BIND)
-    config = f"""options {{ directory "{folder}"; listen-on {{ {BIND.host}; {NEW_BIND.host}; }}; listen-on-v6 {{ none; }};
-        pid-file none; session-keyfile none; recursion no; notify no; dnssec-validation no; }};
-    controls {{ }};
-    key "{KEY_NAME}" {{ algorithm {ALGORITHM}; secret "{SECRET}"; }};
+    bind = ThirdPartyServer("bind", folder, BIND.port, BIND.host)
+    preamble = bind.preamble(f"listen-on {{ {NEW_BIND.host}; }};", KEY)
+    config = f"""{preamble}
     dnssec-policy "fast" {{ keys {{ csk lifetime unlimited algorithm 13; }}; dnskey-ttl {TTL_S}; max-zone-ttl {TTL_S};
         zone-propagation-delay 1; publish-safety 1; retire-safety 1; }};
     zone "{ON_BIND}" {{ type primary; file "zone"; dnssec-policy "fast";
         allow-update {{ key "{KEY_NAME}"; }}; allow-transfer {{ key "{KEY_NAME}"; }}; }};
     """
-    start(stack, folder, config, "named", "-f", "-n", "1")
+    stack.enter_context(bind.running(config))
 
 
 def start_unbound(stack: ExitStack, folder: Path) -> None:

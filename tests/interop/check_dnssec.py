@@ -38,6 +38,7 @@ from tests.product.product import ROOT, Product
 from tests.product.test_guard import until_blocked
 from tests.product.test_restore import run_cli
 from tests.server.client import DnsClient
+from tests.support.name_servers import ThirdPartyServer
 from tools.polling import poll_until
 
 ROOT_SERVER, OURS, SECONDARY, VIA_OURS, VIA_SECONDARY = (DnsClient(f"198.51.100.{host}", 53) for host in range(1, 6))
@@ -92,15 +93,12 @@ class Network:
             )
 
     def _knot(self, server: DnsClient, zones: str) -> None:
-        state = self.folder / server.host
-        state.mkdir()
-        self._start(
-            server,
-            ["knotd"],
-            f"server:\n  rundir: {state}\n  listen: {server.host}\ndatabase:\n  storage: {state}\n"
+        knot = ThirdPartyServer("knot", self.folder / server.host, server.port, server.host)
+        sections = (
             f"remote:\n- id: ours\n  address: {OURS.host}\nacl:\n- id: all\n  action: [notify, update, transfer]\n"
-            f"template:\n- id: default\n  storage: {state}\n  acl: all\nzone:\n{zones}",
+            f"template:\n- id: default\n  storage: {knot.folder}\n  acl: all\nzone:\n{zones}"
         )
+        self._stack.enter_context(knot.running(knot.preamble() + sections))
 
     def _start(self, server: DnsClient, command: list[str], config: str) -> None:
         (path := self.folder / f"{server.host}.conf").write_text(config)

@@ -37,6 +37,7 @@ from tests.product.product import ROOT, Product
 from tests.server.client import DnsClient
 from tests.simulation.cluster import Object
 from tests.simulation.site import manifest, provider_ref
+from tests.support.name_servers import ThirdPartyServer
 from tests.support.objects import to_yaml
 from tools.polling import poll_until
 
@@ -58,16 +59,14 @@ def start_bind(
     """Serve a zone that BIND signs with one key for each role. It generates those that `folder` lacks."""
     keys = " ".join(f"{role} lifetime unlimited algorithm 13;" for role in roles)
     writer = "any" if server is ROOT_SERVER else f'key "{KEY_NAME}"'
-    folder.mkdir(exist_ok=True)
+    bind = ThirdPartyServer("bind", folder, server.port, server.host)
     (folder / "zone").write_text(text)
-    config = f"""options {{ directory "{folder}"; listen-on {{ {server.host}; }}; listen-on-v6 {{ none; }}; pid-file none;
-        session-keyfile none; recursion no; notify no; dnssec-validation no; }};
-    controls {{ }};
+    config = f"""{bind.preamble()}
     {TSIG_KEY}
     dnssec-policy "one" {{ keys {{ {keys} }}; dnskey-ttl {TTL_S}; }};
     zone "{domain}" {{ type primary; file "zone"; dnssec-policy "one"; allow-update {{ {writer}; }}; allow-transfer {{ {writer}; }}; }};
     """
-    start(stack, folder, config, "named", "-g", "-n", "1")
+    stack.enter_context(bind.running(config))
     poll_until(lambda: bool(answers(server, domain, "DNSKEY")), f"the keys of {domain}", 30)
 
 

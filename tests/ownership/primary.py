@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 import dns.asyncquery
-import dns.exception
 import dns.message
 import dns.name
 import dns.opcode
@@ -19,13 +16,11 @@ import dns.rdatatype
 import dns.tsig
 
 from ownership.backends.rfc2136 import Rfc2136Backend
-from tests.server.transfer.daemon import ALGORITHM, HOST, KEY_NAME, SECRET, Daemon, Role
-from tools.ports import free_port
+from tests.server.transfer.daemon import KEY
+from tests.support.name_servers import HOST, ThirdPartyServer
 from zonemodel.name import Fqdn
 
 ZONE = Fqdn("example.com")
-KEY = dns.tsig.Key(KEY_NAME, SECRET, ALGORITHM)
-START_S = 60.0
 ZONE_TEXT = f"""$ORIGIN {ZONE}.
 $TTL 300
 @ IN SOA ns hostmaster 1 3600 600 86400 60
@@ -36,66 +31,7 @@ www IN A 192.0.2.1
 """
 
 
-class Bind(Daemon):
-    def configuration(self) -> str:
-        return f"""options {{
-    directory "{self.folder}";
-    listen-on port {self.port} {{ {HOST}; }};
-    listen-on-v6 {{ none; }};
-    pid-file "{self.folder}/named.pid";
-    session-keyfile "{self.folder}/session.key";
-    managed-keys-directory "{self.folder}";
-    recursion no;
-    dnssec-validation no;
-    empty-zones-enable no;
-    allow-transfer {{ key "{KEY_NAME}"; }};
-}};
-controls {{ }};
-key "{KEY_NAME}" {{ algorithm {ALGORITHM}; secret "{SECRET}"; }};
-zone "{self.role.zone}" {{
-    type primary;
-    file "{self.zone_file}";
-    notify no;
-    allow-update {{ key "{KEY_NAME}"; }};
-}};
-"""
-
-    def command(self) -> list[str]:
-        return ["/usr/sbin/named", "-g", "-n", "1", "-c", str(self.config_file)]
-
-
-class Knot(Daemon):
-    def configuration(self) -> str:
-        return f"""server:
-    rundir: "{self.folder}"
-    listen: {HOST}@{self.port}
-    pidfile: "{self.folder}/knot.pid"
-log:
-  - target: stderr
-    any: info
-database:
-    storage: "{self.folder}"
-key:
-  - id: {KEY_NAME}
-    algorithm: {ALGORITHM}
-    secret: {SECRET}
-acl:
-  - id: writer
-    key: {KEY_NAME}
-    action: [transfer, update]
-zone:
-  - domain: {self.role.zone}
-    storage: "{self.folder}"
-    file: "{self.zone_file}"
-    zonefile-sync: -1
-    acl: writer
-"""
-
-    def command(self) -> list[str]:
-        return ["/usr/sbin/knotd", "-c", str(self.config_file)]
-
-
-KINDS: dict[str, Callable[[Path, Role, int], Daemon]] = {"bind": Bind, "knot": Knot}
+KINDS = ("bind", "knot")
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +39,7 @@ class Primary:
     """A running primary server."""
 
     port: int
-    daemon: Daemon
+    zone_file: Path
 
     def backend(self, key: dns.tsig.Key | None = KEY, port: int | None = None) -> Rfc2136Backend:
         return Rfc2136Backend(ZONE, HOST, self.port if port is None else port, key)
@@ -116,24 +52,12 @@ class Primary:
 
 @asynccontextmanager
 async def run_primary(kind: str, folder: Path, zone_text: str = ZONE_TEXT) -> AsyncIterator[Primary]:
-    daemon = KINDS[kind](folder, Role(ZONE), free_port())
-    daemon.start(zone_text)
-    try:
-        await _until_served(daemon)
-        yield Primary(daemon.port, daemon)
-    finally:
-        await asyncio.to_thread(daemon.stop)
-
-
-async def _until_served(daemon: Daemon) -> None:
-    deadline = time.monotonic() + START_S
-    query = dns.message.make_query(ZONE, "SOA")
-    while time.monotonic() < deadline:
-        with contextlib.suppress(OSError, EOFError, dns.exception.DNSException):
-            if (await dns.asyncquery.tcp(query, HOST, 1.0, daemon.port)).answer:
-                return
-        await asyncio.sleep(0.02)
-    raise AssertionError(f"no answer: {daemon.log_file.read_text()}")
+    server = ThirdPartyServer(kind, folder)
+    zone_file = folder / "zone"
+    zone_file.write_text(zone_text)
+    with server.running(server.updatable_configuration({ZONE: zone_file}, KEY)):
+        await asyncio.to_thread(server.wait_until_serving, ZONE)
+        yield Primary(server.port, zone_file)
 
 
 class LossyProxy:

@@ -18,7 +18,8 @@ from tests.cli.command import Cli
 from tests.ownership import golden
 from tests.ownership.primary import ZONE, run_primary
 from tests.ownership.test_zone_file import TEXT, some
-from tests.server.transfer.daemon import HOST, KEY_LINE
+from tests.server.transfer.daemon import KEY_LINE
+from tests.support.name_servers import HOST
 from zonemodel.name import Fqdn
 
 PROD, TEST = OwnerID("prod"), OwnerID("test")

@@ -26,7 +26,7 @@ from tests.ownership.contract import PROD, TEST, mail_entry, write_standard_snap
 from tests.ownership.fake_zone import ZONE, FakeBackend, run, run_until
 from tests.ownership.primary import ZONE_TEXT, is_update, lossy, run_primary
 from tests.ownership.test_command import document
-from tests.server.transfer.daemon import HOST
+from tests.support.name_servers import HOST
 from zonemodel.name import Fqdn
 
 ADDRESS = Member(MemberType.A, "192.0.2.1")

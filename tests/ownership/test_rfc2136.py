@@ -22,8 +22,8 @@ from ownership.publish import Publisher
 from ownership.state import read_state
 from ownership.view import OwnerKind, read_ownership
 from tests.ownership import golden
-from tests.ownership.primary import KEY, KINDS, ZONE, Primary, is_update, lossy, run_primary
-from tests.server.transfer.daemon import ALGORITHM, KEY_NAME
+from tests.ownership.primary import KINDS, ZONE, Primary, is_update, lossy, run_primary
+from tests.server.transfer.daemon import ALGORITHM, KEY, KEY_NAME
 from tools.ports import free_port
 from zonemodel.name import Fqdn
 

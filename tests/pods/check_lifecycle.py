@@ -15,8 +15,9 @@ from typing import Final
 import pytest
 
 from tests.cluster.site import new_object, object_path, wait_until
-from tests.controllers.providers.rfc2136.servers import ALGORITHM, HOST, KEY_NAME, SECRET, Bind
+from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET, Bind
 from tests.pods.cluster import Cluster, namespace, on_node
+from tests.support.name_servers import HOST
 from tools import node
 from tools.chart import CHART, NAMESPACE
 from tools.process import ManagedProcess

@@ -12,10 +12,11 @@ import pytest
 
 from operations.zones.saved import SAVED_LABEL
 from tests.cli.command import Cli
-from tests.controllers.providers.rfc2136.servers import ALGORITHM, HOST, KEY_NAME, SECRET
+from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET
 from tests.product.run import Products
 from tests.simulation.primary import FakePrimary
 from tests.simulation.world import active_world
+from tests.support.name_servers import HOST
 
 pytestmark = pytest.mark.slow
 

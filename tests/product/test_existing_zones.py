@@ -21,13 +21,14 @@ from aiohttp.test_utils import RawTestServer
 from tests.cli.command import run_process
 from tests.cli.console.test_admin import confirm
 from tests.cli.console.test_server import sign_in
-from tests.controllers.providers.rfc2136.servers import ALGORITHM, HOST, KEY_NAME, SECRET, Bind
+from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET, Bind
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.webhook.services import FakeWebhook, Service
 from tests.helm.rbac_proxy import background_loop
 from tests.product.availability.cloud import Cloud, serving_route53
 from tests.product.claim import manifest
 from tests.product.product import Product
+from tests.support.name_servers import HOST
 from tools.polling import poll_until
 
 pytestmark = pytest.mark.real_process

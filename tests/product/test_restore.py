@@ -33,7 +33,8 @@ from tests.product.conftest import new_harness
 from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.run import run_product
-from tests.server.transfer.daemon import HOST, KEY_NAME, Knot, Role
+from tests.server.transfer.daemon import KEY_NAME, Knot, Role
+from tests.support.name_servers import HOST
 from tools.polling import poll_until
 from tools.ports import free_port
 

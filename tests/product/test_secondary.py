@@ -21,8 +21,9 @@ from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.test_restore import run_cli
 from tests.server.client import DnsClient
-from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Bind, Daemon, Knot, Role, run_daemon
+from tests.server.transfer.daemon import KEY_LINE, KEY_NAME, Bind, Daemon, Knot, Role, run_daemon
 from tests.server.transfer.zone import fetch, serial, wait_for_serial
+from tests.support.name_servers import HOST
 from tools.polling import poll_until
 from tools.ports import free_port
 

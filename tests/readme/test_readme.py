@@ -14,9 +14,10 @@ import pytest
 
 from tests.cli.command import spawn
 from tests.readme.shell import Shell, code_blocks, matches, read_page
+from tests.support.name_servers import ThirdPartyServer
 from tools.polling import poll_until
 from tools.ports import free_port
-from tools.process import ROOT, ManagedProcess
+from tools.process import ROOT
 
 EXAMPLE = ("-f", str(ROOT / "examples/hosted"))
 
@@ -39,18 +40,10 @@ def run_up(folder: Path, *options: str) -> Iterator[tuple[Shell, str]]:
 
 @contextmanager
 def run_bind(folder: Path, port: int, zone: str) -> Iterator[None]:
-    folder.mkdir()
-    (folder / "named.conf").write_text(
-        f'options {{ directory "{folder}"; pid-file none; session-keyfile none; listen-on port {port} {{ 127.0.0.1; }};'
-        f" listen-on-v6 {{ none; }}; recursion no; notify no; dnssec-validation no; }}; controls {{ }}; {zone}"
-    )
-    bind = ManagedProcess(["/usr/sbin/named", "-g", "-n1", "-c", str(folder / "named.conf")], folder / "log")
-    bind.start()
-    try:
-        poll_until(lambda: " running\n" in (folder / "log").read_text(), "BIND")
+    bind = ThirdPartyServer("bind", folder, port)
+    with bind.running(bind.preamble() + zone):
+        poll_until(lambda: " running\n" in bind.process.output(), "BIND")
         yield
-    finally:
-        bind.stop()
 
 
 @pytest.mark.slow

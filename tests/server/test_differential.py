@@ -25,8 +25,10 @@ from server.zone.lookup import MAX_CHAIN
 from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.client import DnsClient, Record, framed, read_framed, records
-from tests.server.peer import PEERS, find_binary, run_peer
+from tests.server.peer import run_peer
 from tests.server.threaded_server import config, run_in_thread
+from tests.support.name_servers import KINDS as PEERS
+from tests.support.name_servers import find_binary
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import format_zone_file
 

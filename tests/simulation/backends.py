@@ -28,10 +28,10 @@ from standalone.store.record import Event
 from tests.conformance.drivers import TTL, CloudflareDriver, Object, Route53Driver, SharedZoneDriver
 from tests.conformance.existing_zones import ExistingZoneDriver, Rfc2136Driver, WebhookDriver
 from tests.controllers.providers.cloudflare import harness as cloudflare
-from tests.controllers.providers.rfc2136.servers import HOST
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.webhook.services import FakeWebhook
 from tests.simulation.primary import FakePrimary
+from tests.support.name_servers import HOST
 
 RFC2136_PORT, RFC2136_PROXY_PORT, WEBHOOK_PORT, EXTERNAL_PORT = 5301, 5302, 5303, 5304
 

@@ -20,7 +20,8 @@ from dns.rdatatype import RdataType
 
 from kube.udp import UdpSocket, open_udp_socket
 from tests.controllers.probe.fake_network import authoritative_reply
-from tests.controllers.providers.rfc2136.servers import HOST, KEY, ZONE_TEXT, Record
+from tests.controllers.providers.rfc2136.servers import KEY, ZONE_TEXT, Record
+from tests.support.name_servers import HOST
 
 RECORDS_PER_MESSAGE = 20
 

@@ -10,9 +10,10 @@ import dns.query
 import dns.update
 import pytest
 
-from tests.controllers.providers.rfc2136.servers import HOST, KEY, SERVERS, TIMEOUT_S, Record
+from tests.controllers.providers.rfc2136.servers import KEY, SERVERS, TIMEOUT_S, Record
 from tests.effort import SEED, effort
 from tests.simulation.primary import FakePrimary
+from tests.support.name_servers import HOST
 
 DOMAIN = "example.test"
 VALUES = {"A": ["192.0.2.1", "192.0.2.2"], "TXT": ['"one"', '"two"'], "CNAME": ["target.example.net."]}

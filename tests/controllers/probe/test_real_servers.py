@@ -13,7 +13,8 @@ from controllers.probe.answer import Answer, AnswerKind, Question, parse_answer
 from controllers.probe.client import NetworkDnsClient
 from controllers.probe.delegation import DelegationResolver
 from controllers.probe.round import ProbeRound, Server, probe
-from tests.controllers.probe.reference_servers import KINDS, blackhole_server, run_reference_server, zone_text
+from tests.controllers.probe.reference_servers import blackhole_server, run_reference_server, zone_text
+from tests.support.name_servers import KINDS
 from tools.ports import free_port
 
 pytestmark = pytest.mark.real_process

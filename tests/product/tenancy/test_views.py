@@ -16,8 +16,9 @@ from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.tenancy.conftest import label, tenant_record_set, zone_with_grant
 from tests.product.test_secondary import zone_text
-from tests.server.transfer.daemon import HOST, KEY_LINE, Role, run_daemon
+from tests.server.transfer.daemon import KEY_LINE, Role, run_daemon
 from tests.server.transfer.zone import serial, wait_for_serial
+from tests.support.name_servers import HOST
 from tools.polling import TIMEOUT_S
 
 VIEW: Final = "view"

@@ -15,7 +15,7 @@ import dns.rdatatype
 import dns.rrset
 import dns.tsig
 
-from tests.server.transfer.daemon import HOST
+from tests.support.name_servers import HOST
 
 ZONE = "edit.test"
 

@@ -20,8 +20,9 @@ from server.config import Address, ServerConfig, ZoneFile
 from server.transfer.config import TransferConfig
 from tests.server.async_server import run_server
 from tests.server.client import query_udp
-from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME
+from tests.server.transfer.daemon import KEY_LINE, KEY_NAME
 from tests.server.transfer.zone import MutableZone, keyring
+from tests.support.name_servers import HOST
 
 ZONE = "edit.test"
 TIMEOUT_S = 30.0

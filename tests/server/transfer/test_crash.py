@@ -14,8 +14,9 @@ import dns.rdatatype
 import pytest
 
 from tests.server.process import ROOT, STOP_TIMEOUT_S
-from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Role, run_daemon
+from tests.server.transfer.daemon import KEY_LINE, KEY_NAME, Role, run_daemon
 from tests.server.transfer.zone import MutableZone, RecordTuple, fetch, serial, wait_for_serial
+from tests.support.name_servers import HOST
 from tools.fork import ForkedCommand
 from tools.polling import wait_until
 from tools.ports import free_port

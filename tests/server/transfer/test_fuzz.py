@@ -18,9 +18,9 @@ from server.config import Address, ServerConfig, ZoneFile
 from server.protocol.keyring import parse_key_name
 from server.protocol.wire import DeferredReply, StreamedReply, Transport
 from server.transfer.config import Peer, SecondaryConfig, TransferConfig
-from tests.server.transfer.daemon import HOST
 from tests.server.transfer.harness import ZONE, query
 from tests.server.transfer.zone import MutableZone
+from tests.support.name_servers import HOST
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire
 from zonemodel.protocol.tsig import TsigAlgorithm, TsigKey, sign_request

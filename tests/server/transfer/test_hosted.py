@@ -12,9 +12,10 @@ from server.transfer.config import TransferConfig
 from tests.kube.fake_api import Json
 from tests.server.async_server import run_hosted_server, wait_for_answer
 from tests.server.hosted_api import NAME_SERVERS, SOA_VALUES, FakeHostedApi, a, manifest
-from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Role, run_daemon
+from tests.server.transfer.daemon import KEY_LINE, KEY_NAME, Role, run_daemon
 from tests.server.transfer.harness import query, send_tcp, serials, stream
 from tests.server.transfer.zone import fetch, wait_for_serial
+from tests.support.name_servers import HOST
 from tools.polling import wait_until
 from tools.ports import free_port
 from zonemodel.hosted_zone import HostedRecordSet, Transfer

@@ -22,9 +22,10 @@ from server.zone.validation import validate_zone
 from server.zone.version import Zone
 from tests.server.async_server import ANY_PORT, run_server
 from tests.server.client import query_udp
-from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Role, run_daemon
+from tests.server.transfer.daemon import KEY_LINE, KEY_NAME, Role, run_daemon
 from tests.server.transfer.harness import ZONE, query
 from tests.server.transfer.zone import wait_for_serial
+from tests.support.name_servers import HOST
 from tools.ports import free_port
 from zonemodel import rdtype
 from zonemodel.hosted_zone import Transfer

@@ -27,9 +27,10 @@ from server.transfer.client import SourceAddresses
 from server.transfer.config import TransferConfig
 from server.transfer.policy import TransferPolicies
 from server.zone.catalog import Catalog
-from tests.server.transfer.daemon import HOST, KEY_NAME
+from tests.server.transfer.daemon import KEY_NAME
 from tests.server.transfer.harness import edit, run_primary
 from tests.server.transfer.zone import MutableZone, keyring
+from tests.support.name_servers import HOST
 from tools.polling import wait_until
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire

@@ -16,9 +16,10 @@ from server.app import NameServer
 from server.monitoring import ServerCollector
 from server.transfer.quota import QuotaExceededError, TransferQuota
 from tests.server.async_server import wait_for_answer
-from tests.server.transfer.daemon import HOST, KEY_NAME
+from tests.server.transfer.daemon import KEY_NAME
 from tests.server.transfer.harness import ZONE, edit, query, run_primary, send_tcp, send_udp, serials, stream
 from tests.server.transfer.zone import MutableZone
+from tests.support.name_servers import HOST
 from zonemodel.hosted_zone import Transfer
 
 pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.

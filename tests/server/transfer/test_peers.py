@@ -28,12 +28,12 @@ from server.transfer.quota import TransferQuota
 from server.transfer.service import TransferService
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
-from tests.server.transfer.daemon import HOST
 from tests.server.transfer.fake_primary import ZONE, FakePrimary, reply, soa
 from tests.server.transfer.harness import edit, query, run_primary, serials, stream
 from tests.server.transfer.test_journal import version
 from tests.server.transfer.zone import MutableZone
 from tests.server.zone_strategy import APEX
+from tests.support.name_servers import HOST
 from tools.ports import free_port
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire

@@ -10,8 +10,9 @@ from server.config import Address, ServerConfig
 from server.protocol.keyring import parse_key_name
 from server.transfer.config import Peer, SecondaryConfig, TransferConfig
 from tests.server.async_server import run_server
-from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, KINDS, Role, run_daemon
+from tests.server.transfer.daemon import KEY_LINE, KEY_NAME, KINDS, Role, run_daemon
 from tests.server.transfer.zone import MutableZone, fetch, wait_for_serial
+from tests.support.name_servers import HOST
 from tools.ports import free_port
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire

@@ -18,9 +18,10 @@ from server.transfer.record import zone_serial
 from tests.effort import effort
 from tests.server.async_server import run_server
 from tests.server.conftest import ZONES
-from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, KINDS, Daemon, Role, run_daemon
+from tests.server.transfer.daemon import KEY_LINE, KEY_NAME, KINDS, Daemon, Role, run_daemon
 from tests.server.transfer.harness import ZONE, edit, run_primary
 from tests.server.transfer.zone import MutableZone, fetch, wait_for_serial
+from tests.support.name_servers import HOST
 from tools.ports import free_port
 from zonemodel.hosted_zone import Transfer
 

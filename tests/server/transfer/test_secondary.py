@@ -36,10 +36,11 @@ from server.zone.index import ZoneChanges
 from server.zone.validation import InvalidZoneError
 from server.zone.version import Zone
 from tests.server.async_server import ANY_PORT, query_rdata, run_server, wait_for_answer
-from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME
+from tests.server.transfer.daemon import KEY_LINE, KEY_NAME
 from tests.server.transfer.fake_primary import ZONE, FakePrimary, Script, reply, soa, zone_records
 from tests.server.transfer.harness import send_tcp, send_udp
 from tests.server.transfer.zone import keyring
+from tests.support.name_servers import HOST
 from tools.polling import wait_until
 from tools.ports import free_port
 from zonemodel import rdtype

@@ -20,12 +20,12 @@ from server.transfer.record import iter_records, soa_record, zone_records
 from server.transfer.service import TransferService, _on_task_done
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
-from tests.server.transfer.daemon import HOST
 from tests.server.transfer.test_history import serve, track
 from tests.server.transfer.test_journal import open_storage, version
 from tests.server.transfer.test_peers import build_service, request
 from tests.server.zone_strategy import APEX
 from tests.spy import spy
+from tests.support.name_servers import HOST
 from zonemodel import rdtype
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire

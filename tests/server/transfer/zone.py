@@ -16,7 +16,8 @@ import dns.tsig
 import dns.tsigkeyring
 
 from tests.server.client import query_udp
-from tests.server.transfer.daemon import ALGORITHM, HOST, KEY_NAME, SECRET
+from tests.server.transfer.daemon import ALGORITHM, KEY_NAME, SECRET
+from tests.support.name_servers import HOST
 
 SERIAL_TIMEOUT_S = 60.0
 TIMEOUT_S = 0.2

@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 import json
-import os
 import signal
 import sqlite3
 import subprocess
-import time
 import urllib.request
 from abc import ABC, abstractmethod
-from collections.abc import Callable
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 
-import dns.exception
 import dns.message
 import dns.name
 import dns.query
@@ -24,10 +20,10 @@ import dns.rdatatype
 import dns.tsig
 import dns.update
 
+from tests.support.name_servers import HOST, ThirdPartyServer, wait_for
 from tools.ports import free_port
 from tools.process import ManagedProcess
 
-HOST = "127.0.0.1"
 KEY_NAME, ALGORITHM, SECRET = "dns-api", "hmac-sha256", "c2VjcmV0LW9mLXRoZS10ZXN0LXByaW1hcnktMzJieXQ="
 KEY = dns.tsig.Key(KEY_NAME, SECRET, ALGORITHM)
 TIMEOUT_S = 60.0
@@ -37,30 +33,16 @@ Record = tuple[str, str, int, str]
 """Owner name without the trailing dot, type, TTL and RFC 1035 text."""
 
 
-def wait_for(condition: Callable[[], object], process: ManagedProcess) -> None:
-    """Wait until a starting or reloading server meets a condition."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while time.monotonic() < deadline:
-        process.assert_running()
-        with suppress(OSError, EOFError, dns.exception.DNSException):
-            if condition():
-                return
-        time.sleep(0.02)
-    raise AssertionError(f"timed out: {process.output()[-2000:]}")
-
-
 class Server(ABC):
     """A primary that lets KEY transfer and update every zone. It starts when the first zone is added."""
+
+    process: ManagedProcess
 
     def __init__(self, folder: Path) -> None:
         folder.mkdir(exist_ok=True)
         self.folder = folder
         self.port = free_port()
         self.domains: list[str] = []
-        self.process = ManagedProcess(self._command(), folder / "log")
-
-    @abstractmethod
-    def _command(self) -> list[str]: ...
 
     @abstractmethod
     def _load_zone(self, domain: str) -> None: ...
@@ -108,71 +90,34 @@ def _to_text(rdata: dns.rdata.Rdata, message: dns.message.Message) -> str:
 
 
 class _FileServer(Server):
-    @abstractmethod
-    def _configuration(self) -> str: ...
+    kind: str
+    options = ""
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__(folder)
+        self._server = ThirdPartyServer(self.kind, folder, self.port)
+        self.process = self._server.process
+
+    def _configuration(self) -> str:
+        files = {each: self.folder / f"{each}.zone" for each in self.domains}
+        return self._server.updatable_configuration(files, KEY, self.options)
 
     def _load_zone(self, domain: str) -> None:
         (self.folder / f"{domain}.zone").write_text(ZONE_TEXT)
-        (self.folder / "server.conf").write_text(self._configuration())
         if len(self.domains) == 1:
-            self.process.start()
+            self._server.launch(self._configuration())
         else:
-            os.kill(self.process.pid, signal.SIGHUP)
+            self._server.config_file.write_text(self._configuration())
+            self._server.reload()
 
 
 class Bind(_FileServer):
-    def _command(self) -> list[str]:
-        return ["/usr/sbin/named", "-g", "-n", "1", "-c", str(self.folder / "server.conf")]
-
-    def _configuration(self) -> str:
-        zones = "".join(f'zone "{each}" {{ type primary; file "{each}.zone"; }};\n' for each in self.domains)
-        return f"""options {{
-    directory "{self.folder}";
-    listen-on port {self.port} {{ {HOST}; }};
-    listen-on-v6 {{ none; }};
-    pid-file none;
-    session-keyfile none;
-    recursion no;
-    notify no;
-    dnssec-validation no;
-    check-names primary ignore;
-    allow-transfer {{ key "{KEY_NAME}"; }};
-    allow-update {{ key "{KEY_NAME}"; }};
-}};
-controls {{ }};
-key "{KEY_NAME}" {{ algorithm {ALGORITHM}; secret "{SECRET}"; }};
-{zones}"""
+    kind = "bind"
+    options = "check-names primary ignore;"
 
 
 class Knot(_FileServer):
-    def _command(self) -> list[str]:
-        return ["/usr/sbin/knotd", "-c", str(self.folder / "server.conf")]
-
-    def _configuration(self) -> str:
-        zones = "".join(f"  - domain: {each}\n" for each in self.domains)
-        return f"""server:
-    rundir: "{self.folder}"
-    listen: {HOST}@{self.port}
-log:
-  - target: stderr
-    any: info
-database:
-    storage: "{self.folder}"
-key:
-  - id: {KEY_NAME}
-    algorithm: {ALGORITHM}
-    secret: {SECRET}
-acl:
-  - id: writer
-    key: {KEY_NAME}
-    action: [transfer, update]
-template:
-  - id: default
-    storage: "{self.folder}"
-    zonefile-sync: -1
-    acl: writer
-zone:
-{zones}"""
+    kind = "knot"
 
 
 class PowerDns(Server):
@@ -184,6 +129,7 @@ class PowerDns(Server):
         self._api_port = free_port()
         self.api_url = f"http://{HOST}:{self._api_port}"
         super().__init__(folder)
+        self.process = ManagedProcess(self._command(), folder / "log")
 
     def _command(self) -> list[str]:
         settings = {

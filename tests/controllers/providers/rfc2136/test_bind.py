@@ -18,9 +18,10 @@ from controllers.providers.rfc2136.name_servers import find_unserved
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteZone
 from controllers.providers.shared.lifecycle.rrset import RRsetCodec
 from kube.objects import ObjectKey
-from tests.controllers.providers.rfc2136.servers import HOST, KEY, KEY_NAME, ZONE_TEXT, Bind
+from tests.controllers.providers.rfc2136.servers import KEY, KEY_NAME, ZONE_TEXT, Bind
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN
 from tests.controllers.providers.shared.lifecycle.test_rrset import item
+from tests.support.name_servers import HOST
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 

@@ -26,9 +26,10 @@ from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, P
 from controllers.providers.shared.lifecycle.model import Listing
 from controllers.providers.shared.lifecycle.rrset import Edit
 from kube.objects import ObjectKey
-from tests.controllers.providers.rfc2136.servers import HOST, KEY
+from tests.controllers.providers.rfc2136.servers import KEY
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN
 from tests.controllers.providers.shared.lifecycle.test_rrset import WWW, item, rrset
+from tests.support.name_servers import HOST
 from zonemodel.records import RecordType
 
 SOA = dns.rrset.from_text(f"{DOMAIN}.", 60, "IN", "SOA", "ns. hostmaster. 1 1 1 1 1")

@@ -19,7 +19,8 @@ import dns.name
 import dns.rdata
 
 from bench.external_dns import find_binary
-from tests.controllers.providers.rfc2136.servers import HOST, PowerDns, Record, wait_for
+from tests.controllers.providers.rfc2136.servers import PowerDns, Record
+from tests.support.name_servers import HOST, wait_for
 from tools.ports import free_port
 from tools.process import ManagedProcess
 

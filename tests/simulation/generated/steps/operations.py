@@ -6,13 +6,14 @@ from base64 import b64encode
 from typing import Any, Final, cast
 
 from kube.timestamp import format_now
-from tests.controllers.providers.rfc2136.servers import ALGORITHM, HOST, KEY_NAME, SECRET
+from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET
 from tests.simulation.backends import RFC2136_PORT
 from tests.simulation.generated.dice import Dice
 from tests.simulation.generated.model import ABSENT, Answer, Record
 from tests.simulation.generated.run import Run, step
 from tests.simulation.generated.steps import edits
 from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, TTL
+from tests.support.name_servers import HOST
 
 HISTORY_DELAY_S: Final = 6.0
 """The history collects changes for a while, and has times in seconds."""
