@@ -11,7 +11,7 @@ from tests.cli.api import ApiClient
 from tests.cli.command import Cli
 from tests.product.product import Up
 from tests.product.run import SharedProducts
-from tests.support.objects import to_yaml, zone, zone_class
+from tests.support.objects import new_namespace, to_yaml, zone, zone_class
 
 
 @pytest.fixture(scope="session")
@@ -39,9 +39,7 @@ def cluster_cli(up: Up, home: Path) -> Cli:
 @pytest.fixture
 def namespace(cluster_cli: Cli) -> str:
     name = f"test-{system.token_hex(4)}"
-    cluster_cli.ok(
-        "apply", "-f", "-", stdin=to_yaml({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-    )
+    cluster_cli.ok("apply", "-f", "-", stdin=to_yaml(new_namespace(name)))
     return name
 
 

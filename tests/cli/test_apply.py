@@ -11,7 +11,7 @@ import pytest
 from kube.discovery import Discovery
 from tests.cli.api import CONFIG_MAPS, ApiClient
 from tests.cli.command import Cli
-from tests.support.objects import config_map, record_set, to_yaml, zone, zone_class
+from tests.support.objects import config_map, new_namespace, record_set, to_yaml, zone, zone_class
 
 
 def test_apply_reports_created_configured_and_unchanged(cli: Cli, served_zone: str) -> None:
@@ -27,7 +27,7 @@ def test_apply_creates_dependencies_first(cli: Cli, cluster_cli: Cli, namespace:
     manifests = [record_set("www"), zone(domain), zone_class()]
     for each in manifests:
         each["metadata"]["namespace"] = other
-    manifests.append({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": other}})
+    manifests.append(new_namespace(other))
     printed = cluster_cli.ok("apply", "-f", "-", stdin=to_yaml(*manifests))
     assert [line.split("/")[0].split(".")[0] for line in printed.splitlines()] == [
         "namespace",

@@ -39,7 +39,7 @@ from tests.cli.command import Cli
 from tests.product.claim import claim
 from tests.product.product import Up
 from tests.product.run import Products
-from tests.support.objects import to_yaml, zone, zone_class
+from tests.support.objects import new_namespace, to_yaml, zone, zone_class
 from zonemodel.audit import Cause
 from zonemodel.name import Fqdn
 
@@ -232,7 +232,7 @@ def test_guest_gets_no_false_alarm_for_records_that_it_cannot_read(
     selector = {"matchLabels": {"team": "guest"}}
     records = [{"name": {"pattern": ".*"}, "types": ["A", "CNAME", "TXT"]}]
     shared["spec"]["allowedRecordSets"] = [{"namespaces": {"selector": selector}, "records": records}]
-    guest = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "guest", "labels": {"team": "guest"}}}
+    guest = new_namespace("guest", labels={"team": "guest"})
     cluster_cli.in_namespace(namespace).ok("apply", "-f", "-", stdin=to_yaml(guest, zone_class(), shared))
     cluster_cli.ok("record", "add", f"host.{domain}", "A", "192.0.2.1")
     for name, kind, value in (("www", "CNAME", "host"), ("bad", "TXT", "v=spf1 -al"), ("old", "CNAME", "gone")):
@@ -316,7 +316,7 @@ def test_outside_names_need_a_resolver_and_have_a_budget(
     with products.run("--audit-lookup-limit", str(limit)) as up:
         cli = Cli({"KUBECONFIG": str(up.kubeconfig), "HOME": str(home)})
         for name, listed in targets.items():
-            namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+            namespace = new_namespace(name)
             records = [claim(f"c{n}", "CNAME", each).manifest() for n, each in enumerate(listed)]
             manifests = to_yaml(namespace, zone_class(), zone(f"{name}.test"), *records)
             cli.in_namespace(name).ok("apply", "-f", "-", stdin=manifests)

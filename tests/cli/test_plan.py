@@ -21,7 +21,7 @@ from tests.cli.api import ApiClient
 from tests.cli.command import Cli, run_process
 from tests.effort import effort
 from tests.standalone.insecure import InsecureApiServer
-from tests.support.objects import config_map, record_set, to_yaml, zone, zone_class
+from tests.support.objects import config_map, new_namespace, record_set, to_yaml, zone, zone_class
 
 NO_CHANGE, REJECTED, CHANGED = 0, 1, 2
 
@@ -167,7 +167,7 @@ def test_namespace_must_exist_or_be_in_the_manifests(cluster_cli: Cli, namespace
         each["metadata"]["namespace"] = new
 
     rejected = plan(cluster_cli, *manifests, code=REJECTED)
-    granted = plan(cluster_cli, *manifests, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": new}})
+    granted = plan(cluster_cli, *manifests, new_namespace(new))
 
     assert rejected.count(f"rejected: metadata.namespace: namespace '{new}' does not exist") == 3
     assert granted.startswith(f"+ Namespace {new}\n+ ZoneClass {new}/class\n")
@@ -193,7 +193,7 @@ def test_allowed_record_sets_are_matched_by_namespace_labels(
     apply(cli, granting)
     claim = record_set("www", namespace=guest)
     claim["spec"]["zoneRef"]["namespace"] = namespace
-    guest_namespace: dict[str, Any] = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": guest}}
+    guest_namespace: dict[str, Any] = new_namespace(guest)
 
     denied = plan(cluster_cli, guest_namespace, claim, code=REJECTED)
     guest_namespace["metadata"]["labels"] = {"secret-label": "secret-value"}

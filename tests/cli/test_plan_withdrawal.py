@@ -7,16 +7,10 @@ from typing import Any
 
 import pytest
 
-from controllers.api.record_withdrawal import address_label
 from tests.cli.command import Cli
-from tests.support.objects import PROVIDER, manifest, record_set, to_yaml
+from tests.support.objects import manifest, record_set, to_yaml, withdrawal
 
 REJECTED, CHANGED = 1, 2
-
-
-def withdrawal(name: str, owner: str, address: str) -> dict[str, Any]:
-    spec = {"zoneRef": {"name": "zone"}, "provider": PROVIDER, "name": owner, "address": address}
-    return manifest("RecordWithdrawal", name, spec, labels={"dns.appthrust.io/address": address_label(address)})
 
 
 def lines(cli: Cli, *manifests: dict[str, Any], code: int = CHANGED) -> list[str]:

@@ -25,7 +25,7 @@ from tests.product.run import Products
 from tests.server.client import DnsClient
 from tests.simulation.primary import FakePrimary
 from tests.simulation.world import active_world
-from tests.support.objects import record_set, to_yaml, zone, zone_class
+from tests.support.objects import new_namespace, record_set, to_yaml, zone, zone_class
 from tools.polling import poll_until
 
 
@@ -221,7 +221,7 @@ def test_move_to_a_server_group_takes_sources_and_tenants_along(products: Produc
         metadata = {"name": "app", "annotations": {"external-dns.alpha.kubernetes.io/target": "192.0.2.8"}}
         spec = {"rules": [{"host": f"app.{DOMAIN}"}]}
         ingress = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
-        shop = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}}
+        shop = new_namespace("shop")
         cli.ok("apply", "-f", "-", stdin=to_yaml(shop, zone_class(), granting, cart, *disabled, ingress))
         poll_until(lambda: bool(up.dns.query(f"app.{DOMAIN}", "A").answer), "the source's record")
         cli.ok("key", "create", "dhcp", "--zone", DOMAIN, "--name", "pc")

@@ -13,6 +13,7 @@ from tests.controllers.apps.gateway_api import definitions as gateway_definition
 from tests.helm.chart import PROVIDERS, container, find_object, only_providers
 from tests.helm.rbac import Permission, granted_permissions
 from tests.standalone.kubectl.command import Command
+from tests.support.objects import new_namespace
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.chart import BIN, CHART, NAMESPACE, Manifest, render
 from tools.control_plane import ControlPlane
@@ -46,12 +47,12 @@ class Installation:
         self.kubectl.ok("apply", "--server-side", "-f", str(CHART / "crds"))
         self._apply(gateway_definitions())
         self.kubectl.ok("wait", "--for=condition=Established", "crd", "--all", "--timeout=25s")
-        self._apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}])
+        self._apply([new_namespace(NAMESPACE)])
         self._apply(each for each in self.manifests if each["kind"] != ADMISSION)
 
     def apply_rbac(self) -> None:
         """Apply only the ServiceAccounts, roles and bindings."""
-        self._apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}])
+        self._apply([new_namespace(NAMESPACE)])
         self._apply(each for each in self.manifests if each["kind"] == "ServiceAccount" or is_rbac(each))
 
     def enable_admission(self) -> None:

@@ -21,6 +21,7 @@ import urllib3
 from kube.tls import client_context
 from tests.product import claim
 from tests.standalone.kubectl.command import Command
+from tests.support import objects
 from tools.chart import Manifest
 from tools.polling import poll_until
 
@@ -168,11 +169,17 @@ class HostedDomain:
 
     @property
     def zone(self) -> Manifest:
-        return _in_namespace(claim.zone(self.name), self.namespace)
+        return _in_namespace(objects.zone(self.name), self.namespace)
 
     def record(self, owner: str, rdtype: str, *values: str, namespace: str | None = None) -> Manifest:
         """Return a RecordSet for this Zone. Types without a typed body take `values` in zone file syntax."""
-        spec = {"zoneRef": self.zone["metadata"], "provider": claim.PROVIDER, "name": owner, "type": rdtype, "ttl": 60}
+        spec = {
+            "zoneRef": self.zone["metadata"],
+            "provider": objects.PROVIDER,
+            "name": owner,
+            "type": rdtype,
+            "ttl": 60,
+        }
         match rdtype:
             case "A" | "AAAA":
                 spec[rdtype.lower()] = {"addresses": values}
@@ -181,7 +188,7 @@ class HostedDomain:
             case _:
                 spec["rdata"] = values
         return _in_namespace(
-            claim.manifest("RecordSet", f"{owner}-{rdtype.lower()}", spec), namespace or self.namespace
+            objects.manifest("RecordSet", f"{owner}-{rdtype.lower()}", spec), namespace or self.namespace
         )
 
 

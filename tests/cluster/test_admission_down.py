@@ -17,6 +17,7 @@ from tests.product.availability.cluster import Cluster, RealApi, run_cluster, wa
 from tests.product.availability.publications import watch_publications
 from tests.product.claim import Claim, claim
 from tests.product.harness import Harness
+from tests.support.objects import new_namespace
 from tools.ports import free_port
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_process]
@@ -86,7 +87,7 @@ async def client(webhooks: WebhookCluster) -> AsyncIterator[Client]:
 @pytest.fixture
 async def harness(webhooks: WebhookCluster, client: Client) -> Harness:
     name = f"test-{secrets.token_hex(4)}"
-    await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    await client.create(NAMESPACES, new_namespace(name))
     harness = Harness(client, webhooks.cluster.server.dns, name, f"{name}.test")
     assert await wait_for_leader(client) == "first"
     await apply_with_retry(harness, claim("first", "A", "192.0.2.1"))

@@ -8,6 +8,7 @@ from pathlib import Path
 from tests.cluster.harness import run_cluster
 from tests.conformance.harness import INTRUDER, forged, zone
 from tests.product import claim
+from tests.support import objects
 
 POLICY = "dns-api-controller-objects"
 
@@ -17,14 +18,14 @@ def test_namespace_admin_cannot_write_controller_objects(programs: Path, tmp_pat
         kubectl = cluster.kubectl.with_namespace(INTRUDER)
         kubectl.ok("create", "namespace", INTRUDER)
         kubectl.ok("create", "rolebinding", "tenant", "--clusterrole=cluster-admin", "--user=tenant")
-        for each in (claim.zone_class(), claim.zone("own.test")):
+        for each in (claim.zone_class(), objects.zone("own.test")):
             kubectl.ok("create", "--as=tenant", "-f", "-", stdin=json.dumps(each))
         kubectl.ok("wait", "--for=condition=Programmed", "zone/zone", "--timeout=60s")
 
         for kind in ("HostedZone", "ZoneUnit"):
             manifest = forged(kind, zone(INTRUDER, "hosted", "other.test"), "203.0.113.66")
             assert POLICY in kubectl.fails("create", "--as=tenant", "-f", "-", stdin=json.dumps(manifest))
-        history = json.dumps(claim.manifest("ZoneHistory", "forged", {}))
+        history = json.dumps(objects.manifest("ZoneHistory", "forged", {}))
         assert POLICY in kubectl.fails("create", "--as=tenant", "-f", "-", stdin=history)
         for kind, patch in (
             ("hostedzone", {"spec": {"serial": 1}}),

@@ -18,6 +18,7 @@ from tests.cluster.product import ClusterProduct
 from tests.helm.chart import only_providers
 from tests.helm.test_install import FOREIGN, foreign_definition
 from tests.standalone.kubectl.command import Command
+from tests.support.objects import new_namespace
 from tools.chart import BIN, CHART, NAMESPACE, ROOT, helm
 from tools.control_plane import ControlPlane
 
@@ -38,7 +39,7 @@ class Release(Installation):
 
     def install(self) -> None:
         self._apply(foreign_definition(*each) for each in FOREIGN)
-        self._apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}])
+        self._apply([new_namespace(NAMESPACE)])
         self.kubectl.ok("wait", "--for=condition=Established", "crd", "--all", "--timeout=25s")
         self.put(self.older)
 

@@ -16,16 +16,10 @@ from typing import Any
 import pytest
 import uvloop
 
-from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECONCILE_REQUEST
-from controllers.api.group import PROVIDERS as PROVIDER_KIND
-from controllers.manager import Manager, ManagerConfig
-from controllers.providers.rfc2136.identity.resource import RFC2136_IDENTITIES
+from controllers.api.group import RECONCILE_REQUEST
 from controllers.runtime.controller import Controller
-from kube.client import Client
 from kube.errors import NotFound
 from kube.objects import ResourceRef
-from kube.transport import ClientConfig
-from standalone.up.config import SYSTEM_NAMESPACE
 from tests.conformance.accounts import selected_account
 from tests.conformance.drivers import (
     CloudflareDriver,
@@ -41,7 +35,9 @@ from tests.controllers.providers.cloudflare import harness as cloudflare_world
 from tests.controllers.providers.route53 import harness as route53_world
 from tests.product import claim
 from tests.server import hosted_api
-from tests.standalone.preinstalled import preinstalled_api
+from tests.support import objects
+from tests.support.installation import REFS, Installation, current_condition
+from tests.support.objects import new_namespace
 from tools.polling import wait_until
 
 Object = dict[str, Any]
@@ -64,14 +60,6 @@ CLOUDS = ("route53", "cloudflare")
 PROVIDERS = ("hosted", *CLOUDS)
 CLASSES = ("delete", "retain")
 """Each provider has two shared ZoneClasses, named after their deletion policy, with separate identities for one account."""
-REFS = {
-    **route53_world.REFS,
-    **cloudflare_world.REFS,
-    "HostedZone": HOSTED_ZONES,
-    "Namespace": NAMESPACES,
-    "Provider": PROVIDER_KIND,
-    "RFC2136Identity": RFC2136_IDENTITIES,
-}
 IMMINENT_S = 0.3
 TIMEOUT_S = 60.0
 
@@ -79,6 +67,19 @@ ACCOUNT = selected_account()
 if ACCOUNT is not None:
     DRIVERS, EXISTING_ZONES = (ACCOUNT,), (ACCOUNT.name,)
     TIMEOUT_S = 600.0  # One change can take a minute to reach all of Route 53's servers.
+
+
+class _DriverInstallation(Installation):
+    """An installation with the providers of all DRIVERS."""
+
+    def __init__(self, folder: Path, runner: asyncio.Runner) -> None:
+        super().__init__(folder, lease_duration_s=900.0)
+        self._runner = runner
+
+    async def prepare(self) -> None:
+        self.drivers = {each.name: each(self._runner, self.client) for each in DRIVERS}
+        providers = [await each.start(self._stack) for each in self.drivers.values()]
+        self.configure(providers=tuple(filter(None, providers)))
 
 
 class Harness:
@@ -160,12 +161,12 @@ class Harness:
         self._run(self._wait_until_idle())
 
     def restart_manager(self) -> None:
-        self._run(self._stop_manager())
+        self._run(self._installation.stop_manager())
         self._run(self._start_manager())
 
     @contextmanager
     def manager_stopped(self) -> Iterator[None]:
-        self._run(self._stop_manager())
+        self._run(self._installation.stop_manager())
         try:
             yield
         finally:
@@ -223,7 +224,7 @@ class Harness:
 
     async def _reason(self, manifest: Object, condition: str) -> str | None:
         found = await self._get(manifest)
-        return (route53_world.current_condition(found, condition) or {}).get("reason") if found else None
+        return (current_condition(found, condition) or {}).get("reason") if found else None
 
     async def _wait_until_idle(self) -> None:
         # Several idle polls in a row let watch events that are still in a socket reach a queue.
@@ -234,37 +235,16 @@ class Harness:
                 idle_polls = idle_polls + 1 if all(map(_is_idle, self._controllers)) else 0
 
     async def _start(self, stack: AsyncExitStack, folder: Path) -> None:
-        api = await stack.enter_async_context(preinstalled_api(folder))
-        self._client = await stack.enter_async_context(Client(ClientConfig(api.url), field_manager="test"))
-        self.drivers = {each.name: each(self._runner, self._client) for each in DRIVERS}
-        self._providers = tuple(filter(None, [await each.start(stack) for each in self.drivers.values()]))
-        await self._start_manager()
-        stack.push_async_callback(self._stop_manager)
-        for path, hook in self._hooks.items():
-
-            async def admit(review: Object, path: str = path) -> Object:
-                return await self._hooks[path].handler(review)
-
-            ref = hook.resource
-            api.register_admission(
-                ref.group, ref.version, ref.plural, hook.subresource, hook.operations, admit, name="test"
-            )
+        self._installation = await stack.enter_async_context(_DriverInstallation(folder, self._runner))
+        self._client = self._installation.client
+        self.drivers = self._installation.drivers
+        await wait_until(lambda: self._controllers, "the manager leads")
 
     async def _start_manager(self) -> None:
         self._controllers.clear()
-        manager = Manager(
-            self._client,
-            ManagerConfig(
-                "manager", SYSTEM_NAMESPACE, self._providers, lease_duration_s=900.0, record_history=self.record_history
-            ),
-        )
-        self._hooks = {hook.path: hook for hook in manager.admission.hooks()}
-        self._manager = asyncio.create_task(manager.run())
+        self._installation.configure(record_history=self.record_history)
+        await self._installation.start_manager()
         await wait_until(lambda: self._controllers, "the manager leads")
-
-    async def _stop_manager(self) -> None:
-        self._manager.cancel()
-        await asyncio.gather(self._manager, return_exceptions=True)
 
 
 def _is_idle(controller: Controller[Any]) -> bool:
@@ -301,7 +281,7 @@ def start_harness(folder: Path) -> Iterator[Harness]:
 
 def _platform(harness: Harness) -> Iterator[Object]:
     for name in (PLATFORM, OWNER, INTRUDER):
-        yield {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {"team": name}}}
+        yield new_namespace(name, labels={"team": name})
     if ACCOUNT is None:
         yield from _fake_credentials()
     for driver in harness.drivers.values():
@@ -318,23 +298,16 @@ def _fake_credentials() -> Iterator[Object]:
 
 
 def zone_class(driver: Driver, name: str, policy: str) -> Object:
-    spec = {
-        "provider": {"name": f"{driver.name}.dns.appthrust.io", "version": "v1alpha1"},
-        "controllerName": f"{driver.name}.dns.appthrust.io/controller",
-        "allowedZones": {"namespaces": {"from": "All"}},
-        **driver.class_spec(policy),
-    }
-    return _named(claim.manifest("ZoneClass", "", spec), PLATFORM, f"{driver.name}-{name}")
+    spec = {"allowedZones": {"namespaces": {"from": "All"}}, **driver.class_spec(policy)}
+    provider = objects.provider_ref(driver.name)
+    return objects.zone_class(f"{driver.name}-{name}", provider=provider, spec=spec, namespace=PLATFORM)
 
 
 def zone(namespace: str, provider: str, domain: str, zone_class: str = "delete", **more: Any) -> Object:
-    spec = {
-        "domainName": domain,
-        "provider": {"name": f"{provider}.dns.appthrust.io", "version": "v1alpha1"},
-        "zoneClassRef": {"namespace": PLATFORM, "name": f"{provider}-{zone_class}"},
-        **{field: value for field, value in more.items() if value},
-    }
-    return _named(claim.manifest("Zone", "", spec), namespace, f"{provider}-{zone_class}.{domain}")
+    spec = {field: value for field, value in more.items() if value}
+    spec.setdefault("zoneClassRef", {"namespace": PLATFORM, "name": f"{provider}-{zone_class}"})
+    name = f"{provider}-{zone_class}.{domain}"
+    return objects.zone(domain, name, provider=objects.provider_ref(provider), spec=spec, namespace=namespace)
 
 
 def record_set(
@@ -363,7 +336,7 @@ def forged(kind: str, parent: Object, address: str) -> Object:
     fields = {field: spec[field] for field in ("domainName", "zoneClassRef", "adoption") if field in spec}
     fields["controllerName"] = f"{spec['provider']['name']}/controller"
     unit = {"provider": spec["provider"], "zone": {"ref": ref, "observedGeneration": 1, **fields}, "recordSets": [item]}
-    return _named(claim.manifest(kind, "", unit), **ref)
+    return _named(objects.manifest(kind, "", unit), **ref)
 
 
 def key_of(manifest: Object) -> Object:

@@ -22,9 +22,10 @@ from kube.config import connect
 from kube.discovery import Discovery
 from kube.objects import ResourceRef
 from tests.conformance.drivers import TTL, Driver, Object, RRset, rrset
-from tests.conformance.harness import OWNER, PLATFORM, REFS, Harness, key_of
+from tests.conformance.harness import OWNER, PLATFORM, Harness, key_of
 from tests.conformance.scenario import Scenario
-from tests.controllers.providers.route53.harness import current_condition
+from tests.support.installation import REFS, current_condition
+from tests.support.objects import new_namespace
 from tools.process import ROOT, ManagedProcess
 from zonemodel.records import encode_bodies
 
@@ -227,7 +228,7 @@ def attach_provider(
         try:
             runner.run(harness.connect(stack, kubeconfig))
             for name in (PLATFORM, OWNER):
-                harness.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+                harness.apply(new_namespace(name))
             for each in driver.prerequisites:
                 harness.install(each)
             harness.apply(driver.provider, harness.build_class(f"{driver.name}-delete"))

@@ -8,7 +8,7 @@ from controllers.api.group import RECORD_SETS
 from controllers.runtime.recorder import EVENTS
 from tests.conformance.drivers import TTL, Driver, Object, RRset
 from tests.conformance.harness import OWNER, Harness, key_of, zone, zone_class
-from tests.controllers.providers.route53.harness import current_condition
+from tests.support.installation import current_condition
 
 
 class Scenario:

@@ -17,6 +17,7 @@ from tests.conformance.harness import CLOUDS, PLATFORM, Harness, start_harness
 from tests.conformance.scenario import Scenario
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
+from tests.support.installation import current_condition
 
 ADDRESS = "192.0.2.1"
 
@@ -72,7 +73,7 @@ def test_deletion_finishes_or_names_the_missing_object(
         waiting = record_sets[0] if record_sets else case.zone
         expected = f"{missing['kind']} {PLATFORM}/{case.domain} does not exist"
         for _ in harness.poll(lambda: case.get(waiting)["status"]):
-            condition = route53.current_condition(case.get(waiting), "Programmed")
+            condition = current_condition(case.get(waiting), "Programmed")
             if condition is not None and expected in condition["message"]:
                 break
         assert case.driver.has_zone(case.domain)

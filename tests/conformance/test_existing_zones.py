@@ -16,8 +16,8 @@ from tests.conformance.existing_zones import ExistingZoneDriver, Rfc2136Driver, 
 from tests.conformance.harness import EXISTING_ZONES, OWNER, PLATFORM, Harness, start_harness, zone
 from tests.conformance.scenario import Scenario
 from tests.controllers.providers.rfc2136.servers import Knot
-from tests.controllers.providers.route53.harness import current_condition
 from tests.controllers.providers.webhook.services import FakeWebhook
+from tests.support.installation import current_condition
 from tests.support.name_servers import HOST
 
 OLD, NEW, FOREIGN = "192.0.2.1", "192.0.2.2", "198.51.100.1"

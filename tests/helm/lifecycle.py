@@ -15,6 +15,7 @@ from kube.objects import ObjectKey
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
 from tests.standalone.kubectl.command import Command
+from tests.support import objects
 from tools.polling import poll_until
 
 Object = dict[str, Any]
@@ -48,8 +49,7 @@ def create_everything(cluster: Cluster) -> None:
 
 
 def example(kind: str, name: str, **spec: Any) -> Object:
-    metadata = {"namespace": "default", "name": name}
-    return {"apiVersion": "dns.appthrust.io/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec}
+    return objects.manifest(kind, name, spec, namespace="default")
 
 
 def load_balancer(*addresses: str) -> Object:

@@ -14,6 +14,7 @@ import yaml
 
 from tests.helm.chart import container
 from tests.helm.validation import validate_object
+from tests.support.objects import new_namespace
 from tools.chart import BIN, KUSTOMIZE, NAMESPACE, ROOT, Manifest
 from tools.chart_files import kept_definitions
 from tools.kustomization import COMPONENTS, OVERLAYS, installed, json_patch, object_id
@@ -42,7 +43,7 @@ def test_kustomization_matches_chart(name: str) -> None:
     assert len(built) == len(objects), "duplicate objects"
     expected = installed(*CASES[name])
     expected |= {object_id(each): each for each in kept_definitions()}
-    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
+    namespace = new_namespace(NAMESPACE)
     expected[object_id(namespace)] = namespace
     assert built.keys() == expected.keys()
     for key, manifest in built.items():

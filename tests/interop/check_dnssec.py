@@ -31,7 +31,7 @@ from controllers.api.group import HOSTED_ZONES, RECORD_SETS, SECRETS, ZONE_CLASS
 from kube.config import connect
 from kube.errors import RetryableError
 from operations.read.store import dnssec_status
-from tests.product.claim import PROVIDER, ZONE, claim, manifest, zone, zone_class
+from tests.product.claim import ZONE, claim, zone_class
 from tests.product.dnssec.signed import transfer, until_phase, until_status
 from tests.product.harness import Harness, Object
 from tests.product.product import ROOT, Product
@@ -39,6 +39,7 @@ from tests.product.test_guard import until_blocked
 from tests.product.test_restore import run_cli
 from tests.server.client import DnsClient
 from tests.support.name_servers import ThirdPartyServer
+from tests.support.objects import PROVIDER, manifest, zone
 from tools.polling import poll_until
 
 ROOT_SERVER, OURS, SECONDARY, VIA_OURS, VIA_SECONDARY = (DnsClient(f"198.51.100.{host}", 53) for host in range(1, 6))

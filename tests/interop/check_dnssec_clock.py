@@ -12,12 +12,13 @@ from pathlib import Path
 
 from kube.config import connect
 from tests.interop.check_dnssec import resolve
-from tests.product.claim import claim, zone
+from tests.product.claim import claim
 from tests.product.dnssec.signed import signed_class, until_phase, until_status
 from tests.product.harness import Harness
 from tests.product.product import ENTRY, Product
 from tests.product.test_restore import run_cli
 from tests.server.client import DnsClient
+from tests.support.objects import zone
 from tools.polling import poll_until
 from tools.ports import free_port
 

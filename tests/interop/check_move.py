@@ -38,7 +38,7 @@ from tests.server.client import DnsClient
 from tests.simulation.cluster import Object
 from tests.simulation.site import manifest, provider_ref
 from tests.support.name_servers import ThirdPartyServer
-from tests.support.objects import to_yaml
+from tests.support.objects import new_namespace, to_yaml
 from tools.polling import poll_until
 
 ROOT_SERVER, BIND, OURS, RESOLVER, INSIDE = (DnsClient(f"127.0.1.{host}", 53) for host in range(1, 6))
@@ -212,7 +212,7 @@ def create_site(cli: Cli) -> None:
     grants = [{"namespaces": {"from": "All"}, "records": [{"name": {"pattern": "[a-z0-9]+"}, "types": ["A"]}]}]
     public, internal = ({"select": [{"ingressClasses": [name]}]} for name in ("public", "internal"))
     zones = [
-        *({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in ("shop", "rival")),
+        *(new_namespace(name) for name in ("shop", "rival")),
         *hosted_zone(DOMAIN, DOMAIN, OURS, allowedRecordSets=grants, sources=public),
         *hosted_zone("inside", DOMAIN, INSIDE, allowedRecordSets=grants, sources=internal, include={"name": DOMAIN}),
         *hosted_zone("reverse", REVERSE, OURS, reverse={}),

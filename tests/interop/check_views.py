@@ -28,10 +28,11 @@ from tests.interop.check_dnssec_clock import DOMAIN as SIGNED_DOMAIN
 from tests.interop.check_dnssec_clock import unbound
 from tests.interop.external_dns.scenario import wait_until_equal
 from tests.interop.external_dns.workloads import DOMAIN, hosts, ingress, with_metadata
-from tests.product.claim import manifest, zone_class
+from tests.product.claim import zone_class
 from tests.product.product import Product
 from tests.product.test_views import patch
 from tests.server.client import DnsClient
+from tests.support.objects import manifest
 from tools.polling import TIMEOUT_S, poll_until
 from tools.ports import free_port
 

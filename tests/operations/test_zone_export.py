@@ -25,46 +25,32 @@ from operations.imports.gather import gather
 from operations.imports.importer import import_zone
 from operations.read.manifests import Manifest
 from tests.standalone.insecure import InsecureApiServer
+from tests.support import objects
+from tests.support.objects import PROVIDER, manifest, new_namespace
 from zonemodel.hosted_zone import SOA, HostedZoneSpec, NameServer
 from zonemodel.name import WireName, to_wire
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import read_zone_file
 
 ZONES = Path(__file__).parent / "zones"
-PROVIDER = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
 API = "dns.appthrust.io/v1alpha1"
 TEXT, NS_TYPE, SOA_TYPE = 16, 2, 6
 DEFAULT_OPTIONS = ExportOptions()
 
 
-def manifest(kind: str, name: str, spec: Mapping[str, Any], **metadata: str) -> dict[str, Any]:
-    return {"apiVersion": API, "kind": kind, "metadata": {"name": name, **metadata}, "spec": dict(spec)}
-
-
-def zone(name: str = "z", domain: str = "example.com", **metadata: str) -> dict[str, Any]:
-    return manifest(
-        "Zone", name, {"domainName": domain, "zoneClassRef": {"name": "c"}, "provider": PROVIDER}, **metadata
-    )
+def zone(name: str = "z", domain: str = "example.com", **metadata: Any) -> dict[str, Any]:
+    return objects.zone(domain, name, "c", **metadata)
 
 
 def zone_class(**parameters: object) -> dict[str, Any]:
-    given = {"nameServers": [{"name": "ns1.example.net"}], **parameters}
-    controller = "hosted.dns.appthrust.io/controller"
-    return manifest("ZoneClass", "c", {"provider": PROVIDER, "controllerName": controller, "parameters": given})
+    return objects.zone_class("c", spec={"parameters": {"nameServers": [{"name": "ns1.example.net"}], **parameters}})
 
 
 def record(
-    name: str, kind: str, body: Mapping[str, Any], zone_name: str = "z", ttl: int = 300, **metadata: str
+    name: str, kind: str, body: Mapping[str, Any], zone_name: str = "z", ttl: int = 300, **metadata: Any
 ) -> dict[str, Any]:
-    spec = {
-        "zoneRef": {"name": zone_name},
-        "provider": PROVIDER,
-        "type": kind,
-        "name": name,
-        "ttl": ttl,
-        kind.lower(): body,
-    }
-    return manifest("RecordSet", f"{name.replace('@', 'apex')}-{kind.lower()}", spec, **metadata)
+    object_name = f"{name.replace('@', 'apex')}-{kind.lower()}"
+    return objects.typed_record_set(object_name, name, kind, body, ttl=ttl, zone=zone_name, **metadata)
 
 
 def address(name: str, **options: Any) -> dict[str, Any]:
@@ -299,7 +285,7 @@ async def test_gather_finds_record_sets_in_all_namespaces(tmp_path: Path) -> Non
     async with InsecureApiServer(tmp_path) as server, Client(ClientConfig(url=server.url)) as client:
         for definition in definitions():
             await client.create(DEFINITIONS, definition)
-        await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team"}})
+        await client.create(NAMESPACES, new_namespace("team"))
         for each in manifests:
             await client.create(REFS[each["kind"]], each)
         found = await gather(client, "z", "default")

@@ -12,10 +12,8 @@ import dns.rdataclass
 import dns.rdatatype
 import dns.rdtypes.ANY.TXT
 
-from controllers.api.group import API_VERSION
+from tests.support import objects
 
-PROVIDER = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
-CONTROLLER = "hosted.dns.appthrust.io/controller"
 NAME_SERVERS = ("ns1.example.net", "ns2.example.net")
 ZONE_CLASS, ZONE = "class", "zone"
 STRING_OCTETS = 255
@@ -39,15 +37,8 @@ class Claim:
         return f"{owner}-{self.type.lower()}"
 
     def manifest(self, *, name: str | None = None, zone: str = ZONE) -> dict[str, Any]:
-        spec = {
-            "zoneRef": {"name": zone},
-            "provider": PROVIDER,
-            "type": self.type,
-            "name": self.owner,
-            "ttl": self.ttl,
-            **_body(self.type, self.values),
-        }
-        return manifest("RecordSet", name or self.name, spec)
+        body = _body(self.type, self.values)
+        return objects.typed_record_set(name or self.name, self.owner, self.type, body, ttl=self.ttl, zone=zone)
 
     def fqdn(self, domain: str) -> str:
         return f"{domain}." if self.owner == "@" else f"{self.owner}.{domain}."
@@ -64,21 +55,7 @@ def claim(owner: str, rdtype: str, *values: str, ttl: int = 60) -> Claim:
 
 def zone_class(name: str = ZONE_CLASS, **parameters: Any) -> dict[str, Any]:
     servers = [{"name": server} for server in NAME_SERVERS]
-    spec = {
-        "provider": PROVIDER,
-        "controllerName": CONTROLLER,
-        "parameters": {"nameServers": servers, "negativeTTL": 30, **parameters},
-    }
-    return manifest("ZoneClass", name, spec)
-
-
-def zone(domain: str, name: str = ZONE, zone_class: str = ZONE_CLASS) -> dict[str, Any]:
-    spec = {"domainName": domain, "zoneClassRef": {"name": zone_class}, "provider": PROVIDER}
-    return manifest("Zone", name, spec)
-
-
-def manifest(kind: str, name: str, spec: dict[str, Any]) -> dict[str, Any]:
-    return {"apiVersion": API_VERSION, "kind": kind, "metadata": {"name": name}, "spec": spec}
+    return objects.zone_class(name, spec={"parameters": {"nameServers": servers, "negativeTTL": 30, **parameters}})
 
 
 def records_of(claims: Iterable[Claim], domain: str) -> set[Record]:
@@ -88,21 +65,19 @@ def records_of(claims: Iterable[Claim], domain: str) -> set[Record]:
 def _body(rdtype: str, values: tuple[str, ...]) -> dict[str, Any]:
     match rdtype:
         case "A" | "AAAA":
-            return {rdtype.lower(): {"addresses": list(values)}}
+            return {"addresses": list(values)}
         case "TXT":
-            return {"txt": {"values": list(values)}}
+            return {"values": list(values)}
         case "CNAME":
-            return {"cname": {"target": values[0]}}
+            return {"target": values[0]}
         case "NS":
-            return {"ns": {"nameServers": list(values)}}
+            return {"nameServers": list(values)}
         case "MX":
             pairs = [value.split() for value in values]
-            return {"mx": {"records": [{"preference": int(first), "exchange": host} for first, host in pairs]}}
+            return {"records": [{"preference": int(first), "exchange": host} for first, host in pairs]}
         case "CAA":
             triples = [value.split(" ", 2) for value in values]
-            return {
-                "caa": {"records": [{"flags": int(flags), "tag": tag, "value": text} for flags, tag, text in triples]}
-            }
+            return {"records": [{"flags": int(flags), "tag": tag, "value": text} for flags, tag, text in triples]}
     raise ValueError(f"unsupported record type {rdtype}")
 
 

@@ -18,6 +18,7 @@ from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.run import Products, SharedProducts
 from tests.standalone.kubectl.command import Command
+from tests.support.objects import new_namespace
 
 
 @pytest.fixture
@@ -63,5 +64,5 @@ async def harness(product: Up, client: Client) -> Harness:
 
 async def new_harness(product: Up, client: Client) -> Harness:
     name = f"test-{system.token_hex(4)}"
-    await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    await client.create(NAMESPACES, new_namespace(name))
     return Harness(client, product.dns, name, f"{name}.test")

@@ -20,8 +20,9 @@ from controllers.runtime.recorder import EVENTS
 from kube.client import Client, ObjectList
 from kube.errors import NotFound, TooManyRequests
 from kube.objects import ResourceRef
-from tests.product.claim import ZONE, Claim, Record, zone, zone_class
+from tests.product.claim import ZONE, Claim, Record, zone_class
 from tests.server.client import DnsClient, records
+from tests.support.objects import zone
 
 TIMEOUT_S = 60.0
 REFS = {"ZoneClass": ZONE_CLASSES, "Zone": ZONES, "RecordSet": RECORD_SETS}

@@ -11,11 +11,12 @@ from controllers.api.group import CRDS, NAMESPACES, RECORD_SETS, ZONE_CLASSES, Z
 from controllers.core.zoneunit.cascade import RECORD_SET_CRD
 from kube.config import connect
 from tests.cli.command import Cli
-from tests.product.claim import ZONE, claim, zone, zone_class
+from tests.product.claim import ZONE, claim, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, Object, condition
 from tests.product.product import Up
 from tests.product.test_guard import annotate, until_blocked
+from tests.support.objects import new_namespace, zone
 
 HOSTS = [claim("www", "A", "192.0.2.1"), claim("mail", "A", "192.0.2.2")]
 
@@ -30,8 +31,7 @@ async def set_up_protected(harness: Harness) -> None:
 
 async def add_namespace(harness: Harness, suffix: str) -> Harness:
     name = f"{harness.namespace}-{suffix}"
-    metadata = {"name": name, "labels": {"tenant": name}}
-    await harness.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
+    await harness.client.create(NAMESPACES, new_namespace(name, labels={"tenant": name}))
     return replace(harness, namespace=name)
 
 

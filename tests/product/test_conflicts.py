@@ -8,10 +8,11 @@ import pytest
 
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONES
 from kube.client import Client
-from tests.product.claim import ZONE, Claim, claim, zone, zone_class
+from tests.product.claim import ZONE, Claim, claim, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness
 from tests.product.product import Up
+from tests.support.objects import zone
 
 OWNER = claim("www", "A", "192.0.2.1")
 CONTENDERS = [claim("www", "A", "192.0.2.2"), claim("www", "CNAME", "elsewhere.example.net")]

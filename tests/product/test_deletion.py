@@ -7,8 +7,9 @@ import pytest
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from kube.errors import Forbidden
 from tests.effort import effort
-from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone, zone_class
+from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone_class
 from tests.product.harness import Harness
+from tests.support.objects import zone
 
 WWW = claim("www", "A", "192.0.2.1")
 TEXT = claim("www", "TXT", "text")

@@ -9,10 +9,11 @@ import pytest
 from controllers.api.group import HOSTED_ZONES, PROVIDERS, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.manifests import manifests
 from kube.config import connect
-from tests.product.claim import PROVIDER, ZONE, claim
+from tests.product.claim import ZONE, claim
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, Object, is_programmed
 from tests.product.product import Up
+from tests.support.objects import PROVIDER
 
 WWW, API = claim("www", "A", "192.0.2.1"), claim("api", "AAAA", "2001:db8::1")
 LARGE = [claim(f"text-{number}", "TXT", "x" * 2000) for number in range(50)]

@@ -26,9 +26,10 @@ from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.webhook.services import FakeWebhook, Service
 from tests.helm.rbac_proxy import background_loop
 from tests.product.availability.cloud import Cloud, serving_route53
-from tests.product.claim import manifest
 from tests.product.product import Product
+from tests.support import objects
 from tests.support.name_servers import HOST
+from tests.support.objects import manifest
 from tools.polling import poll_until
 
 pytestmark = pytest.mark.real_process
@@ -67,8 +68,7 @@ def provider(name: str) -> Object:
 
 
 def zone_class(name: str, **spec: object) -> Object:
-    binding = {"provider": provider(name), "controllerName": f"{name}.dns.appthrust.io/controller"}
-    return manifest("ZoneClass", name, binding | spec)
+    return objects.zone_class(name, provider=provider(name), spec=spec)
 
 
 @contextmanager

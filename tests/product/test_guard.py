@@ -16,11 +16,12 @@ from controllers.api.group import CONFIRM_CHANGE, CORE_FINALIZER, NAMESPACES, RE
 from kube.config import connect
 from kube.errors import Invalid
 from tests.cli.command import Cli
-from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone, zone_class
+from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, Object, condition, is_programmed
 from tests.product.product import Up
 from tests.product.run import Products
+from tests.support.objects import new_namespace, zone
 
 HOSTS = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(1, 21)]
 MOVED = [claim(each.owner, "A", f"198.51.100.{number}") for number, each in enumerate(HOSTS, 1)]
@@ -226,8 +227,7 @@ async def test_zone_namespace_deletion_is_not_blocked(harness: Harness) -> None:
 async def test_tenant_namespace_deletion_is_not_blocked(harness: Harness) -> None:
     tenant = replace(harness, namespace=f"{harness.namespace}-tenant")
     labels = {"tenant": tenant.namespace}
-    metadata = {"name": tenant.namespace, "labels": labels}
-    await harness.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
+    await harness.client.create(NAMESPACES, new_namespace(tenant.namespace, labels=labels))
     grant = {
         "namespaces": {"selector": {"matchLabels": labels}},
         "records": [{"name": {"pattern": ".*"}, "types": ["A"]}],

@@ -9,10 +9,11 @@ import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.client import Client
-from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone, zone_class
+from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, Object, condition
 from tests.product.product import Up
+from tests.support.objects import zone
 
 WWW, API = claim("www", "A", "192.0.2.1"), claim("api", "A", "192.0.2.2")
 

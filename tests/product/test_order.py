@@ -7,8 +7,9 @@ from itertools import permutations
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
-from tests.product.claim import ZONE, ZONE_CLASS, claim, zone, zone_class
+from tests.product.claim import ZONE, ZONE_CLASS, claim, zone_class
 from tests.product.harness import Harness, condition
+from tests.support.objects import zone
 
 WWW = claim("www", "A", "192.0.2.1")
 OBJECTS = {

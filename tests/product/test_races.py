@@ -10,8 +10,9 @@ import pytest
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.errors import Forbidden, NotFound
 from tests.effort import effort
-from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone, zone_class
+from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone_class
 from tests.product.harness import Harness
+from tests.support.objects import zone
 
 COUNT = effort(30, full=60)
 CLAIMS = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(COUNT)]

@@ -56,7 +56,7 @@ async def test_own(own_product):
 async def test_preinstalled(tmp_path, api_requests):
     async with preinstalled_api(tmp_path) as api, Client(ClientConfig(api.url)) as client:
         api_requests.clear()
-        await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "new"}})
+        await client.create(NAMESPACES, new_namespace("new"))
 """
 
 

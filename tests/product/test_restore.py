@@ -28,13 +28,14 @@ from standalone.store.errors import DataDirUnusableError
 from tests.cli.command import Cli, Result
 from tests.cluster.product import ClusterProduct
 from tests.helm.lifecycle import load_balancer
-from tests.product.claim import ZONE, claim, zone, zone_class
+from tests.product.claim import ZONE, claim, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.run import run_product
 from tests.server.transfer.daemon import KEY_NAME, Knot, Role
 from tests.support.name_servers import HOST
+from tests.support.objects import zone
 from tools.polling import poll_until
 from tools.ports import free_port
 

@@ -12,16 +12,17 @@ import yaml
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.errors import Invalid
-from tests.product.claim import PROVIDER, ZONE, ZONE_CLASS, claim, manifest, zone, zone_class
+from tests.product.claim import ZONE, ZONE_CLASS, claim, zone_class
 from tests.product.harness import Harness
 from tests.standalone.kubectl.command import Command
+from tests.support import objects
+from tests.support.objects import PROVIDER, manifest, zone
 
 InvalidCase = tuple[dict[str, Any], set[str]]
 
 
 def record_set(rtype: str, body: dict[str, Any], **spec: Any) -> dict[str, Any]:
-    own = {"zoneRef": {"name": ZONE}, "provider": PROVIDER, "type": rtype, "name": "www", "ttl": 60}
-    return manifest("RecordSet", "wrong", {**own, rtype.lower(): body, **spec})
+    return objects.typed_record_set("wrong", "www", rtype, body, spec=spec)
 
 
 def zone_with(**spec: Any) -> dict[str, Any]:

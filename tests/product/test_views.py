@@ -22,9 +22,9 @@ from kube.config import connect
 from kube.objects import ResourceRef
 from tests.cli.command import Cli
 from tests.cli.console.test_server import sign_in
-from tests.product.claim import PROVIDER, manifest
 from tests.product.product import READY, START_S, Product
 from tests.server.client import DnsClient
+from tests.support.objects import PROVIDER, manifest, new_namespace
 from tools.polling import TIMEOUT_S, poll_until
 from tools.ports import free_port
 from zonemodel.hosted_zone import SERVER_GROUP_LABEL
@@ -218,9 +218,7 @@ def test_tenant_cannot_take_over_a_name_in_another_view(views: Views) -> None:
         return address in str(dns.query.udp(query, views.inside.host, TIMEOUT_S, views.inside.port).answer)
 
     for name in ("victim", "attacker"):
-        cli.ok(
-            "apply", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-        )
+        cli.ok("apply", "-f", "-", stdin=json.dumps(new_namespace(name)))
     selector = {"matchExpressions": [{"key": "kubernetes.io/metadata.name", "operator": "Exists"}]}
     grant = {"namespaces": {"selector": selector}, "records": [{"name": {"pattern": "shop"}, "types": ["A"]}]}
     common = {"domainName": domain, "provider": PROVIDER, "allowedRecordSets": [grant]}
@@ -247,7 +245,7 @@ def test_console_shows_a_refused_hostname(views: Views) -> None:
     metadata = {"namespace": "shop", "name": "web", "annotations": {"external-dns.kubernetes.io/target": "192.0.2.9"}}
     ingress: dict[str, Any] = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata}
     ingress["spec"] = {"rules": [{"host": "shop.apps.test"}, {"host": "shop.elsewhere.test"}]}
-    for each in ({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}}, ingress):
+    for each in (new_namespace("shop"), ingress):
         views.cli.ok("apply", "-f", "-", stdin=json.dumps(each))
     poll_until(lambda: "shop.apps.test: Refused" in views.browse("/")[1], "the problem on the first page")
     for path in ("/", "/zones/default/apps.test", "/trace?name=shop.apps.test"):

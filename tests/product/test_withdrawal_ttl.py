@@ -18,10 +18,11 @@ from controllers.api.record_withdrawal import (
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from kube.config import connect
 from tests.helm.lifecycle import load_balancer
-from tests.product.claim import PROVIDER, ZONE, claim, manifest, zone, zone_class
+from tests.product.claim import ZONE, claim, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, Object
 from tests.product.product import Up
+from tests.support.objects import PROVIDER, manifest, zone
 
 pytestmark = pytest.mark.slow
 

@@ -9,9 +9,10 @@ from controllers.runtime.recorder import EVENTS
 from kube.client import Client
 from kube.objects import ObjectKey
 from operations.zones.history import read_history
-from tests.product.claim import ZONE, claim, zone
+from tests.product.claim import ZONE, claim
 from tests.product.harness import ALL_RESOURCES, Harness
 from tests.product.write_counter import checkpoint, watchable_resources, writes_since
+from tests.support.objects import zone
 
 SETTLED_S = 2
 QUIET_S = 20

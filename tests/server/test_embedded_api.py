@@ -19,6 +19,7 @@ from tests.server.async_server import ANY_PORT, run_server, wait_for_answer
 from tests.server.hosted_api import NAMESPACE, a, manifest, paged_manifest
 from tests.server.process import ROOT
 from tests.standalone.insecure import InsecureApiServer
+from tests.support.objects import new_namespace
 from tools.polling import wait_until
 
 pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
@@ -39,7 +40,7 @@ async def client(tmp_path: Path) -> AsyncIterator[Client]:
         Client(ClientConfig(api.url), field_manager="manager") as opened,
     ):
         await opened.create(DEFINITIONS, definition)
-        await opened.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}})
+        await opened.create(NAMESPACES, new_namespace(NAMESPACE))
         yield opened
 
 

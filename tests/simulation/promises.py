@@ -49,6 +49,7 @@ from tests.simulation.site import (
 )
 from tests.simulation.web_servers import BACKUP, BLUE, CHECK, GREEN, NOTICED_S, WEB_ADDRESSES, start_web_server
 from tests.simulation.world import Process
+from tests.support.objects import new_namespace
 from zonemodel.audit import Cause
 
 CUT_OFF_S: Final = 60.0
@@ -319,7 +320,7 @@ def create_at_provider(view: View) -> Object:
 
 
 def delete_namespace(cluster: Cluster, name: str) -> Object:
-    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+    namespace = new_namespace(name)
     cluster.delete(namespace)
     return namespace
 

@@ -13,6 +13,7 @@ from controllers.api.group import API_VERSION, RECORD_SETS
 from controllers.api.zone import parse_zone
 from tests.product.harness import is_programmed
 from tests.simulation.cluster import INTERNAL_GROUP, PRIMARY_PORT, Cluster, Object
+from tests.support.objects import new_namespace
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 PLATFORM, SHOP, RIVAL, OUTSIDER = "platform", "shop", "rival", "outsider"
@@ -67,7 +68,7 @@ def active_class_name(zone: Object) -> str:
 def create_namespaces(cluster: Cluster) -> None:
     """Create the platform, the tenants and the credentials of all backends."""
     for name in (PLATFORM, SHOP, RIVAL, OUTSIDER):
-        cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+        cluster.apply(new_namespace(name))
     for backend in cluster.backends.values():
         for each in backend.credentials():
             cluster.apply({**each, "metadata": {"namespace": PLATFORM, "name": backend.name}})

@@ -33,7 +33,7 @@ from tests.simulation.site import (
     create_namespaces,
     only,
 )
-from tests.support.objects import to_yaml
+from tests.support.objects import new_namespace, to_yaml
 
 LABEL: Final = "child"
 LONG_S: Final = 900.0
@@ -194,7 +194,7 @@ def test_delegation_waits_for_the_child_and_follows_its_name_servers_and_keys() 
         resolver = Resolver(parent, child)
         cluster.patch(child.zone(), {"spec": {"delegation": {"ttl": TTL}}})
         cluster.world.sleep(5.0)
-        cluster.delete({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": SHOP}})
+        cluster.delete(new_namespace(SHOP))
         wait_until_gone(child)
         assert resolver.lame_at == []
 

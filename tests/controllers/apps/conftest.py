@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
-from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -14,25 +12,28 @@ import pytest
 from controllers.api.crd import build_crd
 from controllers.api.endpoint import CONVERSION_PLURAL, EndpointConversion, convert_to_standard_records
 from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
-from controllers.api.group import API_VERSION, CRDS, NAMESPACES, PROVIDERS, RECORD_SETS, SERVICES, ZONES
+from controllers.api.group import (
+    CRDS,
+    PROVIDERS,
+    RECORD_SETS,
+    SERVICES,
+    ZONES,
+)
 from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.apps.registry import AppsConfig
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES
-from controllers.manager import Manager, ManagerConfig
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.providers.external.contract import ENDPOINT as EXTERNAL
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.providers.registration import ProviderOptions
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from kube.client import Client, Manifest
-from kube.errors import NotFound
 from kube.objects import ObjectKey, ResourceRef
-from standalone.apiserver.server import ApiServer
 from standalone.up.config import SYSTEM_NAMESPACE
 from standalone.up.controllers import serve_conversions
 from standalone.up.install import install
-from tests.cluster.api import admin_access, allow_manager, installed_api, manager_access_for
+from tests.cluster.api import allow_manager, manager_access_for
 from tests.controllers.apps.gateway_api import definitions
 from tests.controllers.providers.shared.example_provider import (
     BINDING,
@@ -41,6 +42,7 @@ from tests.controllers.providers.shared.example_provider import (
     provider_manifest,
     registration,
 )
+from tests.support.installation import Installation
 from tools.polling import wait_until
 
 NAMESPACE = "default"
@@ -79,23 +81,23 @@ async def install_with_example_provider(client: Client) -> None:
     await client.create(ENDPOINT_PROVIDER_CAPABILITIES, EXAMPLE_CONVERSION.capability())
 
 
-class Harness:
-    """An API server and a manager, used as an async context manager."""
+class Harness(Installation):
+    """An installation with the endpoint controllers."""
+
+    supports_real_api = True
 
     def __init__(self, folder: Path, apps: AppsConfig, backend: Notebook | None = None) -> None:
         """If `backend` is given, run the example provider on it. Otherwise nothing becomes Programmed."""
-        self.api: ApiServer
-        self._data_dir = folder / "data"
-        self._apps = apps
+        installer = install_all if backend is None else install_with_example_provider
+        enabled = [] if backend is None else [registration(backend).enable(ProviderOptions(SYSTEM_NAMESPACE, BINDING))]
+        super().__init__(folder, *enabled, installer=installer, apps=apps)
         self._backend = backend
-        self._stack = AsyncExitStack()
 
-    async def __aenter__(self) -> Harness:
-        installer = install_all if self._backend is None else install_with_example_provider
-        self.api = await self._stack.enter_async_context(installed_api(self._data_dir, installer))
-        self.client = await self._stack.enter_async_context(Client(admin_access(self.api), field_manager="test"))
-        converting = ConvertingClient(manager_access_for(self.api), field_manager="manager")
-        self.converting = await self._stack.enter_async_context(converting)
+    async def new_manager_client(self) -> Client:
+        self.converting = ConvertingClient(manager_access_for(self.api), field_manager="manager")
+        return self.converting
+
+    async def prepare(self) -> None:
         served = [HOSTED, EXTERNAL, ROUTE53, CLOUDFLARE]
         if self._backend is not None:
             for own in KINDS:
@@ -103,30 +105,6 @@ class Harness:
             allow_manager(self.api, ConversionApi(EXAMPLE_CONVERSION).conversion.resource, "create")
             served.append(EXAMPLE_CONVERSION)
         serve_conversions(self.api, [ConversionApi(each) for each in served])
-        await self.start_manager()
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        await self.stop_manager()
-        await self._stack.aclose()
-
-    async def start_manager(self) -> None:
-        backend = self._backend
-        enabled = [] if backend is None else [registration(backend).enable(ProviderOptions(SYSTEM_NAMESPACE, BINDING))]
-        config = ManagerConfig("apps", SYSTEM_NAMESPACE, tuple(enabled), apps=self._apps)
-        manager = Manager(self.converting, config)
-        if not hasattr(self, "_task"):
-            for hook in manager.admission.hooks():
-                ref = hook.resource
-                self.api.register_admission(
-                    ref.group, ref.version, ref.plural, hook.subresource, hook.operations, hook.handler, name="test"
-                )
-        self._task = asyncio.create_task(manager.run())
-        await manager.synced.wait()
-
-    async def stop_manager(self) -> None:
-        self._task.cancel()
-        await asyncio.gather(self._task, return_exceptions=True)
 
     async def zone(
         self,
@@ -139,7 +117,7 @@ class Harness:
         **more: Any,
     ) -> None:
         spec = {"domainName": domain, "zoneClassRef": dict(zone_class), "provider": dict(provider), **more}
-        await self.create(ZONES, name, spec, namespace, API_VERSION, annotations=annotations)
+        await self.create(ZONES, name, spec, namespace, annotations=annotations or {})
 
     async def endpoint(self, name: str, hostnames: list[str], *values: str, namespace: str = NAMESPACE) -> None:
         spec = {"hostnames": hostnames, "targets": [target(each) for each in values or ("192.0.2.1",)]}
@@ -178,39 +156,9 @@ class Harness:
         parent = {"parentRef": {"name": gateway}, "controllerName": "test/test", "conditions": [condition]}
         await self.status(HTTP_ROUTES, route, {"parents": [parent]})
 
-    async def create(
-        self,
-        ref: ResourceRef,
-        name: str,
-        spec: Mapping[str, Any],
-        namespace: str = NAMESPACE,
-        api_version: str | None = None,
-        *,
-        annotations: Mapping[str, str] | None = None,
-        labels: Mapping[str, str] | None = None,
-    ) -> None:
-        metadata = {
-            "namespace": namespace,
-            "name": name,
-            "annotations": dict(annotations or {}),
-            "labels": dict(labels or {}),
-        }
-        manifest = {"apiVersion": api_version or ref.api_version, "kind": ref.kind, "metadata": metadata, "spec": spec}
-        await self.client.create(ref, manifest)
-
-    async def namespace(self, name: str, **labels: str) -> None:
-        metadata = {"name": name, "labels": labels}
-        await self.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
-
     async def status(self, ref: ResourceRef, name: str, status: Mapping[str, Any]) -> None:
         patch = {"status": status}
         await self.client.patch_merge(ref, patch, namespace=NAMESPACE, name=name, subresource="status")
-
-    async def annotate(self, ref: ResourceRef, name: str, annotations: Mapping[str, str | None]) -> None:
-        await self.client.patch_merge(ref, {"metadata": {"annotations": annotations}}, namespace=NAMESPACE, name=name)
-
-    async def get(self, ref: ResourceRef, name: str, namespace: str = NAMESPACE) -> dict[str, Any]:
-        return await self.client.get(ref, name=name, namespace=namespace)
 
     async def records(self) -> set[tuple[str, str, str]]:
         """Return every RecordSet as (name, type, values)."""
@@ -244,13 +192,6 @@ class Harness:
 
     async def endpoints(self) -> dict[ObjectKey, dict[str, Any]]:
         return {ObjectKey.parse(each): each for each in (await self.client.list(ENDPOINT_RECORD_SETS)).items}
-
-    async def is_gone(self, ref: ResourceRef, name: str) -> bool:
-        try:
-            await self.get(ref, name)
-        except NotFound:
-            return True
-        return False
 
 
 class WriteBlocker:

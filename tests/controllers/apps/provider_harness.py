@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
-from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from tests.controllers.apps.conftest import EXAMPLE_CONVERSION, NAMESPACE, Harness
 from tests.controllers.providers.shared.example_provider import BINDING, PENS
 from tools.polling import wait_until
@@ -21,19 +21,18 @@ class ProviderHarness(Harness):
     namespace.
     """
 
-    async def __aenter__(self) -> ProviderHarness:
-        await super().__aenter__()
-        await self.namespace("elsewhere")
+    async def start(self) -> None:
+        await super().start()
+        await self.create_namespace("elsewhere")
         await self.zone_class("ready", identity="pen")
         await self.zone_class("unready", identity="later")
         await self.zone_class("closed", identity="pen", namespace="elsewhere")
         await self.identity("pen")
         await self.identity("pen", namespace="elsewhere")
-        return self
 
     async def zone_class(self, name: str, identity: str, namespace: str = NAMESPACE) -> None:
         spec = {"provider": PROVIDER, "controllerName": BINDING.controller_name, "identityRef": {"name": identity}}
-        await self.create(ZONE_CLASSES, name, {**spec, "parameters": {}}, namespace, API_VERSION)
+        await self.create(ZONE_CLASSES, name, {**spec, "parameters": {}}, namespace)
 
     async def identity(self, name: str, namespace: str = NAMESPACE) -> None:
         await self.create(PENS, name, {"colour": "blue"}, namespace)
@@ -45,8 +44,7 @@ class ProviderHarness(Harness):
         """Wait for the Zone's Accepted condition to have the given status."""
 
         async def has_status() -> bool:
-            found = (await self.get(ZONES, name)).get("status", {}).get("conditions", ())
-            return any((each["type"], each["status"]) == ("Accepted", status) for each in found)
+            return (await self.condition(ZONES, name, "Accepted")).get("status") == status
 
         await wait_until(has_status)
 

@@ -152,7 +152,7 @@ async def test_hostname_reports_zone_not_found_until_zone_exists(harness: Harnes
 
 
 async def test_endpoint_in_other_namespace_requires_grant(harness: Harness) -> None:
-    await harness.namespace("team", tier="one")
+    await harness.create_namespace("team", tier="one")
     await harness.zone("zone", "example.test")
     await harness.endpoint("one", ["app.example.test"], namespace="team")
     await harness.until_reason("one", "app.example.test", "False/NotAllowedByZone", "team")
@@ -171,9 +171,9 @@ async def test_endpoint_in_other_namespace_requires_grant(harness: Harness) -> N
 
 async def test_record_sets_are_created_in_configured_namespace(tmp_path: Path) -> None:
     async with Harness(tmp_path, AppsConfig(record_set_namespace="dns")) as harness:
-        await harness.namespace("dns")
-        await harness.namespace("team")
-        await harness.namespace("stranger")
+        await harness.create_namespace("dns")
+        await harness.create_namespace("team")
+        await harness.create_namespace("stranger")
         await harness.zone("zone", "example.test", namespace="dns", allowedRecordSets=[grant("team", "app")])
         await harness.endpoint("one", ["app.example.test", "other.example.test"], namespace="team")
         await harness.endpoint("one", ["app.example.test"], namespace="stranger")
@@ -189,7 +189,7 @@ async def test_record_sets_are_created_in_configured_namespace(tmp_path: Path) -
 async def test_configured_record_set_namespace_also_requires_grant(tmp_path: Path) -> None:
     async with Harness(tmp_path, AppsConfig(record_set_namespace="dns")) as harness:
         for name in ("dns", "team", "zones"):
-            await harness.namespace(name)
+            await harness.create_namespace(name)
         await harness.zone("zone", "example.test", namespace="zones", allowedRecordSets=[grant("team", "app")])
         await harness.endpoint("one", ["app.example.test"], namespace="team")
         await harness.until_reason("one", "app.example.test", "False/NotAllowedByZone", "team")

@@ -85,7 +85,7 @@ async def withdrawals(harness: Harness) -> set[tuple[str, str]]:
 
 
 async def test_forged_owner_labels_do_not_create_withdrawal_without_grant(harness: Harness) -> None:
-    await harness.namespace("tenant")
+    await harness.create_namespace("tenant")
     await harness.zone("zone", "example.test", provider=EXTERNAL.provider.dump())
     await harness.endpoint("one", ["app.example.test"])
     await harness.until_records(APP)
@@ -193,8 +193,8 @@ async def until_annotated(harness: Harness, value: str | None) -> None:
 @pytest.mark.slow
 async def test_withdrawal_in_shared_namespace_requires_grant_for_endpoint_namespace(tmp_path: Path) -> None:
     async with Harness(tmp_path, AppsConfig(record_set_namespace="dns")) as harness:
-        await harness.namespace("dns")
-        await harness.namespace("team")
+        await harness.create_namespace("dns")
+        await harness.create_namespace("team")
         grants = [grant("team", "app"), grant("team", "second")]
         external = EXTERNAL.provider.dump()
         await harness.zone("zone", "example.test", namespace="dns", provider=external, allowedRecordSets=grants)

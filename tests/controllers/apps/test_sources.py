@@ -218,7 +218,8 @@ async def test_optional_sources_publish_and_merge(tmp_path: Path) -> None:
             if ref != INGRESSES:
                 await harness.client.apply(CRDS, definition(ref), manager="test")
         await install(harness.client)  # Waits for the CRDs.
-        harness._apps = AppsConfig(sources=frozenset({"ingress", "grpcroute", "tlsroute", "dnsendpoint"}))
+        sources = frozenset({"ingress", "grpcroute", "tlsroute", "dnsendpoint"})
+        harness.configure(apps=AppsConfig(sources=sources))
         await harness.start_manager()
         await harness.zone("zone", "example.test")
         await harness.create(INGRESSES, "x", {"rules": [{"host": "a.example.test"}]})
@@ -243,7 +244,7 @@ async def test_optional_sources_publish_and_merge(tmp_path: Path) -> None:
         assert specs["a", "MX"]["mx"] == {"records": [{"preference": 10, "exchange": "mail.test"}]}
         assert set(specs["_dmarc", "TXT"]["txt"]["values"]) == {"v=DMARC1; p=none", "quoted"}
         await harness.stop_manager()
-        harness._apps = AppsConfig(sources=harness._apps.sources - {"tlsroute"})
+        harness.configure(apps=AppsConfig(sources=sources - {"tlsroute"}))
         await harness.start_manager()
         for ref in (INGRESSES, DNS_ENDPOINTS):
             await harness.client.delete(ref, namespace=NAMESPACE, name="x")
@@ -295,7 +296,7 @@ async def test_fields_of_another_field_manager_are_removed(harness: Harness) -> 
 
 async def test_merging_stays_within_a_namespace(tmp_path: Path) -> None:
     async with Harness(tmp_path, AppsConfig(record_set_namespace=NAMESPACE)) as harness:
-        await harness.namespace("team")
+        await harness.create_namespace("team")
         await harness.zone("zone", "example.test", allowedRecordSets=[grant("team", "a")])
         await harness.endpoint("one", ["a.example.test"], "192.0.2.1")
         await harness.endpoint("one", ["a.example.test"], "192.0.2.66", namespace="team")

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
 import io
 from collections.abc import Awaitable, Callable, Mapping
-from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Any
 
@@ -18,46 +16,35 @@ from controllers.core.webhook.server import ServingCertificate, WebhookConfig
 from controllers.manager import Manager, ManagerConfig
 from controllers.providers.hosted.config import HostedConfig
 from controllers.providers.hosted.registration import enable_hosted
-from kube.client import Client
-from kube.transport import ClientConfig
-from standalone.apiserver.server import ApiServer
 from tests.controllers.core.webhook.build import Manifest, provider
-from tests.standalone.preinstalled import preinstalled_api
+from tests.support.installation import ApiHarness
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.polling import wait_until
 
 SYSTEM_NAMESPACE = "dns-api-system"
 
 
-class Harness:
+class Harness(ApiHarness):
     """An API server and any number of managers, used as an async context manager."""
 
     def __init__(self, directory: Path) -> None:
+        super().__init__(directory)
         self.authority = CertificateAuthority()
         self.pair = KeyPairFiles(directory)
         self.authority.write(self.pair, serial=1)
-        self.api: ApiServer
-        self._data_dir = directory / "data"
         self.managers: list[Manager] = []
-        self._stack = AsyncExitStack()
 
-    async def __aenter__(self) -> Harness:
-        self.api = await self._stack.enter_async_context(preinstalled_api(self._data_dir))
-        self.client = await self._stack.enter_async_context(Client(ClientConfig(self.api.url), field_manager="test"))
+    async def start(self) -> None:
+        await super().start()
         connector = aiohttp.TCPConnector(ssl=self.authority.client_context())
         self.http = await self._stack.enter_async_context(aiohttp.ClientSession(connector=connector))
         manifest = {"apiVersion": PROVIDERS.api_version, "kind": PROVIDERS.kind, **provider()}
         await self.client.create(PROVIDERS, manifest)
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        await self._stack.aclose()
 
     async def start_manager(self, port: int) -> Manager:
         """Start a manager and wait for its webhook server to be ready."""
         manager = self.manager(port)
-        task = asyncio.create_task(manager.run())
-        self._stack.push_async_callback(_stop, task)
+        task = self.run_task(f"manager-{port}", manager.run())
 
         async def ready() -> bool:
             assert not task.done(), task.result()
@@ -119,8 +106,3 @@ class Harness:
             return response
 
         return call
-
-
-async def _stop(task: asyncio.Task[None]) -> None:
-    task.cancel()
-    await asyncio.gather(task, return_exceptions=True)

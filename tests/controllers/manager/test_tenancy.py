@@ -22,6 +22,7 @@ from tests.controllers.core.webhook.test_handler import review
 from tests.controllers.core.webhook.test_malformed_input import HUGE, put
 from tests.controllers.manager.harness import Harness
 from tests.effort import effort
+from tests.support.objects import new_namespace
 from tools.polling import wait_until
 from tools.ports import free_port
 
@@ -137,7 +138,7 @@ async def test_expensive_grant_patterns_do_not_block_admission(harness: Harness)
     await harness.start_manager(port)
     harness.call_webhooks(port)
     for name, labels in (("platform", {}), ("app", {"team": "web"}), ("guest", {"team": "web"})):
-        namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}}
+        namespace = new_namespace(name, labels=labels)
         await harness.client.apply(NAMESPACES, namespace, manager="test")
     await create(harness, zone_class())
     await accept_class(harness)

@@ -19,6 +19,7 @@ from tests.controllers.core.webhook.build import Manifest, record_set, zone, zon
 from tests.controllers.core.webhook.test_handler import review
 from tests.controllers.manager.corpus import reviews
 from tests.controllers.manager.harness import SYSTEM_NAMESPACE, Harness
+from tests.support.objects import new_namespace
 from tools.polling import wait_until
 from tools.ports import free_port
 
@@ -98,7 +99,7 @@ async def test_webhooks_reject_invalid_objects_and_admit_controller_writes(harne
         await harness.start_manager(port)
     harness.call_webhooks(*ports)
     for name in ("platform", "app"):
-        namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+        namespace = new_namespace(name)
         await harness.client.apply(NAMESPACES, namespace, manager="test")
 
     with pytest.raises(Invalid) as raised:
@@ -122,7 +123,7 @@ async def test_zone_unit_cannot_be_deleted_while_zone_exists(harness: Harness) -
     port = free_port()
     await harness.start_manager(port)
     harness.call_webhooks(port)
-    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "app"}}
+    namespace = new_namespace("app")
     await harness.client.apply(NAMESPACES, namespace, manager="test")
     await harness.client.create(ZONES, manifest("Zone", zone()))
     await harness.client.create(ZONE_UNITS, manifest("ZoneUnit", zone_unit()))

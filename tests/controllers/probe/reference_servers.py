@@ -35,6 +35,11 @@ class ReferenceServer(ThirdPartyServer):
         file.write_text(text)
         return file
 
+    async def start_again(self, zone: str) -> None:
+        """Start a stopped server, and wait until it serves the zone."""
+        self.process.start()
+        await asyncio.to_thread(self.wait_until_serving, zone)
+
     async def edit(self, zone: str, text: str, serial: int) -> None:
         """Replace a zone file and wait until the new serial is served."""
         file = self.write_zone(zone, text)

@@ -32,6 +32,7 @@ from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.effort import effort
+from tests.support.installation import current_condition
 
 pytestmark = pytest.mark.slow
 
@@ -92,7 +93,7 @@ class Cloud(ABC):
         while True:
             await asyncio.sleep(SETTLED_S)
             listing = await self.env.client.list(RECORD_SETS, namespace=route53.TEAM)
-            conditions = [route53.current_condition(each, "Programmed") for each in listing.items]
+            conditions = [current_condition(each, "Programmed") for each in listing.items]
             if all(each is not None and each["status"] == "True" for each in conditions):
                 return
 
@@ -129,9 +130,9 @@ class Route53(Cloud):
         self.aws = stack.enter_context(serving(FakeAws()))
         self.aws.route53.page_limit = PAGE_SIZE
         self.aws.route53.polls_until_insync = 0
-        self.env = env = await stack.enter_async_context(route53.run_harness(folder, self.aws, start=False))
+        self.env = route53.Harness(folder, self.aws)
         self.set_rate(None)
-        await env.start_manager()
+        await stack.enter_async_context(self.env)
 
     def set_rate(self, requests_per_s: float | None) -> None:
         assert isinstance(self.env, route53.Harness)
@@ -330,7 +331,7 @@ async def test_an_edit_sees_a_foreign_record_that_is_newer_than_the_last_listing
     await asyncio.sleep(SETTLED_S)
 
     record_set = await cloud.env.client.get(RECORD_SETS, name="z0-taken", namespace=route53.TEAM)
-    assert (route53.current_condition(record_set, "Programmed") or {})["reason"] == "ProviderConflict"
+    assert (current_condition(record_set, "Programmed") or {})["reason"] == "ProviderConflict"
     assert cloud.addresses("z0", "taken") == ["192.0.2.99"]
 
 

@@ -36,6 +36,7 @@ from tests.interop.external_dns.workloads import (
     with_metadata,
 )
 from tests.standalone.kubectl.command import Command
+from tests.support.objects import new_namespace
 from tools.chart import BIN, Manifest
 from tools.control_plane import ControlPlane
 from tools.process import ROOT
@@ -217,7 +218,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory, history: object) -> Iterat
         stack.callback(product.stop)
         product.start()
         cluster = Cluster(product)
-        cluster.apply(*({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": each}} for each in NAMESPACES))
+        cluster.apply(*(new_namespace(each) for each in NAMESPACES))
         platform = (route53.identity(accountID="123456789012"), route53.zone_class("route53"))
         cluster.apply(*(with_metadata(each, namespace="dns") for each in platform), *SAME)
         yield cluster

@@ -40,6 +40,7 @@ from tests.interop.external_dns.workloads import (
     service,
     with_metadata,
 )
+from tests.support.objects import new_namespace
 from tools.chart import CHART, NAMESPACE, Manifest, helm
 from tools.ports import free_port
 from tools.process import ManagedProcess
@@ -168,7 +169,7 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
         product.plane.start()
         cluster = Cluster(product)
         install_source_crds(cluster.kubectl)
-        cluster.apply(*({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": each}} for each in NAMESPACES))
+        cluster.apply(*(new_namespace(each) for each in NAMESPACES))
         for domain in (DOMAIN, *DOMAINS):
             cluster.create_hosted_zone(domain)
         vpc = {"VPCRegion": "us-east-1", "VPCId": "vpc-1"}

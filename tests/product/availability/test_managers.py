@@ -19,6 +19,7 @@ from tests.product.availability.publications import Publications, watch_publicat
 from tests.product.availability.reports import scrape, until_reported
 from tests.product.claim import Claim, claim
 from tests.product.harness import Harness, condition
+from tests.support.objects import new_namespace
 
 pytestmark = pytest.mark.real_process
 
@@ -48,7 +49,7 @@ async def client(cluster: Cluster) -> AsyncIterator[Client]:
 @pytest.fixture
 async def harness(cluster: Cluster, client: Client) -> Harness:
     name = f"test-{secrets.token_hex(4)}"
-    await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    await client.create(NAMESPACES, new_namespace(name))
     return Harness(client, cluster.server.dns, name, f"{name}.test")
 
 

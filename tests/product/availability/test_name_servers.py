@@ -17,6 +17,7 @@ from tests.product.claim import claim
 from tests.product.harness import Harness
 from tests.product.server_process import ServerProcess
 from tests.server.client import DnsClient, query_udp, records
+from tests.support.objects import new_namespace
 from tools.polling import poll_until
 
 pytestmark = pytest.mark.real_process
@@ -76,7 +77,7 @@ async def test_rolling_restart_loses_no_queries(tmp_path: Path) -> None:
         await publish_server_endpoints(cluster, client, {"dns-api-b": second.dns.port})
         cluster.start_manager("first")
         namespace = f"test-{secrets.token_hex(4)}"
-        await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
+        await client.create(NAMESPACES, new_namespace(namespace))
         harness = Harness(client, cluster.server.dns, namespace, f"{namespace}.test")
         each = claim("www", "A", "192.0.2.1")
         await harness.set_up(each)

@@ -20,9 +20,10 @@ from tests.product.availability.test_managers import api as api
 from tests.product.availability.test_managers import client as client
 from tests.product.availability.test_managers import cluster as cluster
 from tests.product.availability.test_managers import harness as harness
-from tests.product.claim import ZONE, claim, zone
+from tests.product.claim import ZONE, claim
 from tests.product.dnssec.signed import signed_class, transfer, until_status
 from tests.product.harness import Harness, is_programmed
+from tests.support.objects import zone
 from tools.control_plane import binary_dir
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_process]

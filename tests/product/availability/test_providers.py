@@ -31,6 +31,7 @@ from tests.product.availability.cloud import (
 from tests.product.availability.cluster import Cluster, run_cluster, wait_for_leader
 from tests.product.availability.reports import scrape, until_reported
 from tests.product.harness import Harness
+from tests.support.objects import new_namespace
 from tools.polling import poll_until, wait_until
 
 pytestmark = pytest.mark.real_process
@@ -77,7 +78,7 @@ async def run_scenario(folder: Path, cloud: Cloud) -> AsyncIterator[Scenario]:
         assert await wait_for_leader(client) == "first"
         cluster.start_manager("second")
         namespace = f"test-{secrets.token_hex(4)}"
-        await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
+        await client.create(NAMESPACES, new_namespace(namespace))
         scenario = Scenario(cloud, cluster, client, Harness(client, cluster.server.dns, namespace, cloud.domain))
         await scenario.apply(*cloud.claims())
         await scenario.harness.until_programmed(ZONES, "zone")

@@ -6,11 +6,12 @@ from typing import Any
 
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, PROVIDERS, ZONE_UNITS
 from kube.client import Client
-from tests.product.claim import CONTROLLER, PROVIDER, ZONE, ZONE_CLASS, manifest, zone, zone_class
+from tests.product.claim import ZONE, ZONE_CLASS, zone_class
 from tests.product.contract.fake_provider import version
 from tests.product.contract.reason_case import WWW, reason_case
 from tests.product.contract.zone_units import item, zone_unit_manifest
 from tests.product.harness import REFS, Harness
+from tests.support.objects import CONTROLLER, PROVIDER, manifest, new_namespace, zone
 
 NAMESPACE, PAGE_LOST = "around-admission", "page-lost"
 MORE_REFS = {**REFS, "ZoneUnit": ZONE_UNITS, "HostedZone": HOSTED_ZONES}
@@ -23,7 +24,7 @@ async def seed_objects(client: Client) -> None:
     spec = {"display": {"name": "Two"}, "versions": [version(), version("v2")]}
     await client.create(PROVIDERS, manifest("Provider", TWO_STORAGES["name"], spec))
     for namespace, objects in ((NAMESPACE, _claims()), (PAGE_LOST, _zone_with_a_page_lost())):
-        await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
+        await client.create(NAMESPACES, new_namespace(namespace))
         for each in objects:
             each["metadata"]["namespace"] = namespace
             await client.create(MORE_REFS[each["kind"]], each)

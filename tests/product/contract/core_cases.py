@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
-from tests.product.claim import CONTROLLER, ZONE, ZONE_CLASS, claim, zone, zone_class
+from tests.product.claim import ZONE, ZONE_CLASS, claim, zone_class
 from tests.product.contract.fake_provider import (
     IDENTITY,
     UNREACHABLE,
@@ -17,6 +17,7 @@ from tests.product.contract.fake_provider import (
 from tests.product.contract.reason_case import WWW, reason_case
 from tests.product.contract.zone_units import item, zone_unit_manifest
 from tests.product.harness import Harness, Object
+from tests.support.objects import CONTROLLER, new_namespace, zone
 
 CONFLICTING = claim("www", "A", "192.0.2.2")
 TOO_LONG = replace(WWW, owner=".".join(["x" * 60] * 4))
@@ -336,7 +337,7 @@ CORE_CASES = [
 
 
 async def _create_namespace(harness: Harness) -> None:
-    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": harness.namespace}}
+    namespace = new_namespace(harness.namespace)
     await harness.client.create(NAMESPACES, namespace)
 
 

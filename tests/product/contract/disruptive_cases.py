@@ -8,10 +8,11 @@ from controllers.api.group import ENDPOINT_SLICES, PROVIDERS
 from controllers.manifests import manifests
 from kube.errors import Invalid
 from standalone.up.config import SERVER_SERVICE, SYSTEM_NAMESPACE
-from tests.product.claim import PROVIDER, zone, zone_class
+from tests.product.claim import zone_class
 from tests.product.contract.fake_provider import IDENTITY
 from tests.product.contract.reason_case import WWW, reason_case
 from tests.product.harness import Harness
+from tests.support.objects import PROVIDER, zone
 from tools.polling import wait_until
 
 

@@ -12,11 +12,12 @@ from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube import system
 from kube.errors import AlreadyExists, NotFound
 from kube.objects import ResourceRef
-from tests.product.claim import ZONE_CLASS, zone, zone_class
+from tests.product.claim import ZONE_CLASS, zone_class
 from tests.product.contract.in_process import InProcessProduct
 from tests.product.contract.model import HOMES, ONE, OWNER, TEAM, TWO, ClaimState, Key, Model
 from tests.product.contract.observer import KEYS, LABELS, claim_of, domain_of, observe, wrong_answers
 from tests.product.harness import Object
+from tests.support.objects import new_namespace, zone
 
 LIMIT_S = 60.0
 POLL_S = 0.05
@@ -42,7 +43,7 @@ class Driver:
         """Start with one ZoneClass and two Zones, one of which grants names to another namespace."""
         await self.instance.start()
         for name in (OWNER, TEAM):
-            manifest = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+            manifest = new_namespace(name)
             await self.instance.client.create(NAMESPACES, manifest)
         await self.label_team(True)
         await self.set_class("All")
@@ -122,7 +123,7 @@ class Driver:
     # Processes
 
     async def kill_manager(self) -> None:
-        await self._do(self.instance.kill_manager())
+        await self._do(self.instance.stop_manager())
 
     async def start_manager(self) -> None:
         if not self.instance.has_manager:

@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from controllers.api.group import PROVIDERS, ZONE_CLASSES, ZONE_UNITS
-from tests.product.claim import ZONE, ZONE_CLASS, Claim, manifest
+from tests.product.claim import ZONE, ZONE_CLASS, Claim
 from tests.product.harness import Harness, Object
+from tests.support.objects import manifest
 
 NOW = "2026-01-01T00:00:00Z"
 ABOUT = "Test schema."

@@ -21,12 +21,13 @@ from controllers.api.group import (
     ZONES,
 )
 from kube.errors import Invalid
-from tests.product.claim import ZONE, ZONE_CLASS, claim, zone, zone_class
+from tests.product.claim import ZONE, ZONE_CLASS, claim, zone_class
 from tests.product.contract.fake_provider import FakeProvider, version
 from tests.product.contract.in_process import InProcessProduct
 from tests.product.contract.reason_case import WWW
 from tests.product.contract.zone_units import item, zone_unit_manifest
 from tests.product.harness import Harness, Object, condition
+from tests.support.objects import new_namespace, zone
 
 GOOD = [("Accepted", "True", "Accepted"), ("Programmed", "True", "Programmed")]
 RECREATED = replace(WWW, values=("192.0.2.99",))
@@ -37,13 +38,12 @@ async def instance(tmp_path: Path) -> AsyncIterator[InProcessProduct]:
     instance = InProcessProduct(tmp_path)
     await instance.start()
     yield instance
-    await instance.stop()
+    await instance.close()
 
 
 async def harness_for(instance: InProcessProduct, **labels: str) -> Harness:
     name = f"adverse-{secrets.token_hex(4)}"
-    metadata = {"name": name, "labels": labels}
-    await instance.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
+    await instance.client.create(NAMESPACES, new_namespace(name, labels=labels))
     return Harness(instance.client, instance.target, name, f"{name}.test")
 
 
@@ -72,14 +72,14 @@ async def test_recreated_record_set_waits_for_new_provider_status(instance: InPr
     await other.write_status(GOOD, GOOD)
     await harness.until_programmed(RECORD_SETS, WWW.name)
     if restarted:
-        await instance.kill_manager()
+        await instance.stop_manager()
     await force_recreate(harness, other)
     await instance.start_manager()
     await harness.until(RECORD_SETS, WWW.name, has_condition("Programmed", "Unknown"))
     unit = await harness.find(ZONE_UNITS, ZONE)
     assert unit is not None
     assert unit["spec"]["recordSets"][0]["a"] == {"addresses": ["192.0.2.99"]}
-    await instance.kill_manager()
+    await instance.stop_manager()
     await instance.start_manager()
     assert has_condition("Programmed", "Unknown")(await harness.find(RECORD_SETS, WWW.name))
     await other.write_status(GOOD, GOOD)
@@ -191,7 +191,7 @@ async def test_undeclared_provider_reason_is_reported_as_reconcile_error(instanc
     await other.apply_zone()
     await other.apply_record_set(WWW)
     await harness.until_exists(ZONE_UNITS, ZONE, lambda unit: len(unit["spec"].get("recordSets", ())) == 1)
-    await instance.kill_manager()
+    await instance.stop_manager()
     await other.write_status(GOOD, [("Accepted", "True", "Accepted"), ("Programmed", "False", "QuotaIsUsedUp")])
     await other.install()
     await instance.start_manager()

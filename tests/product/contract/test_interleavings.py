@@ -44,7 +44,7 @@ class Interleavings(RuleBasedStateMachine):
         world = self.stack.enter_context(simulate(vary_seed(0)))
         self.runner = self.stack.enter_context(asyncio.Runner(loop_factory=world.new_event_loop))
         self.driver = Driver(InProcessProduct(Path(folder)))
-        self.stack.callback(lambda: self.run(self.driver.instance.stop()))
+        self.stack.callback(lambda: self.run(self.driver.instance.close()))
         self.run(self.driver.start())
 
     def run(self, work: Coroutine[Any, Any, T]) -> T:

@@ -16,11 +16,12 @@ from kube.client import Client
 from kube.config import connect
 from kube.objects import ObjectKey, ResourceRef
 from tests.effort import effort
-from tests.product.claim import ZONE, Claim, claim, zone, zone_class
+from tests.product.claim import ZONE, Claim, claim, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import ALL_RESOURCES, Harness, Object
 from tests.product.product import Product
 from tests.product.write_counter import checkpoint, watchable_resources, writes_since
+from tests.support.objects import zone
 
 pytestmark = [pytest.mark.real_process, pytest.mark.slow, pytest.mark.timeout(1200)]
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from tests.product.claim import CONTROLLER, PROVIDER, ZONE, ZONE_CLASS, manifest
+from tests.product.claim import ZONE, ZONE_CLASS
 from tests.product.contract.reason_case import WWW
 from tests.product.harness import Object
+from tests.support.objects import CONTROLLER, PROVIDER, manifest
 
 
 def zone_unit_manifest(namespace: str, *items: Object, domain: str, parts: Iterable[int] = ()) -> Object:

@@ -8,9 +8,10 @@ import pytest
 
 from controllers.api.derived import DERIVED_FROM_ANNOTATION
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_UNITS, ZONES
-from tests.product.claim import CONTROLLER, NAME_SERVERS, ZONE, claim, zone
+from tests.product.claim import NAME_SERVERS, ZONE, claim
 from tests.product.dnssec.signed import signed_class, until_phase, validate
 from tests.product.harness import Harness, Object, condition
+from tests.support.objects import CONTROLLER, zone
 
 pytestmark = pytest.mark.slow
 WWW = claim("www", "A", "192.0.2.1", ttl=1)

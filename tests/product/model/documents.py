@@ -9,10 +9,6 @@ from tests.product.model.zone import DOMAIN, GLUE, NAME_SERVER, OWNER, TENANTS, 
 from tests.support.objects import PROVIDER, manifest
 
 
-def namespace(name: str) -> Object:
-    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
-
-
 def declared_fields(obj: Object) -> Object:
     """Return the manifest of an object that `dns-api get` printed."""
     return manifest(obj["kind"], obj["metadata"]["name"], obj["spec"], namespace=obj["metadata"]["namespace"])

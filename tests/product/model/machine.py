@@ -41,6 +41,7 @@ from tests.product.model.zone import (
     apply_update,
     lowercase_targets,
 )
+from tests.support.objects import new_namespace
 from tools.polling import eventually
 
 # There are few names and values, so that features meet at the same records.
@@ -191,7 +192,7 @@ class Operations(ActionMachine):
     def create_zone(self, records: Records | None) -> None:
         """Create the zone with `zone create`, or import `records`. Then allow transfers and share it."""
         self.up.install()
-        self.up.apply(*map(documents.namespace, (OWNER, *TENANTS)))
+        self.up.apply(*map(new_namespace, (OWNER, *TENANTS)))
         if records is None:
             self.up.ok("zone", "create", DOMAIN, "--name-server", f"{NAME_SERVER}.{DOMAIN}=192.0.2.53")
         else:
@@ -499,7 +500,7 @@ class Operations(ActionMachine):
         zone_class, zone = (self.up.read("get", kind, DOMAIN, "-n", OWNER) for kind in ("zoneclass", "zone"))
         home = [documents.declared_fields(each) for each in (zone, *self.up.record_sets())]
         away = [documents.moved(each, NEW_OWNER) for each in home]
-        self.up.apply(documents.namespace(NEW_OWNER), documents.moved(zone_class, NEW_OWNER))
+        self.up.apply(new_namespace(NEW_OWNER), documents.moved(zone_class, NEW_OWNER))
         for old, new in ((home, away), (away, home)):
             self.up.apply(*new)
             handover = {"dns.appthrust.io/move-to": f"{new[0]['metadata']['namespace']}/{DOMAIN}"}
@@ -589,7 +590,7 @@ class Operations(ActionMachine):
         self.keys, self.revisions = dict(self.backup.keys), dict(self.backup.revisions)
         self.last_served = None  # The serial can go back if it grew by more than one per second.
         self._restore(self.backup.zone, self.backup.signing)
-        self.up.apply(*map(documents.namespace, TENANTS))  # A backup has only the namespaces that were in use.
+        self.up.apply(*map(new_namespace, TENANTS))  # A backup has only the namespaces that were in use.
 
     def _restore(self, zone: Zone, signing: Signing, *, one_zone: bool = False) -> None:
         assert self.backup

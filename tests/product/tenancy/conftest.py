@@ -10,10 +10,11 @@ import pytest
 
 from controllers.api.group import NAMESPACES
 from kube.client import Client
-from tests.product.claim import Claim, zone
+from tests.product.claim import Claim
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, Object
 from tests.product.product import Up
+from tests.support.objects import zone
 
 
 @pytest.fixture

@@ -8,9 +8,10 @@ import pytest
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
-from tests.product.claim import ZONE, claim, zone, zone_class
+from tests.product.claim import ZONE, claim, zone_class
 from tests.product.harness import Harness, Object
 from tests.product.tenancy.conftest import tenant_record_set, zone_with_grant
+from tests.support.objects import zone
 
 
 def only(harness: Harness) -> Object:

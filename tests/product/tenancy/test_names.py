@@ -9,9 +9,10 @@ import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_UNITS, ZONES
 from kube.errors import Invalid
-from tests.product.claim import ZONE, Claim, claim, zone, zone_class
+from tests.product.claim import ZONE, Claim, claim, zone_class
 from tests.product.harness import Harness
 from tests.product.tenancy.conftest import label, tenant_record_set, zone_with_grant
+from tests.support.objects import new_namespace, zone
 
 WWW = claim("www", "A", "192.0.2.1")
 GRANTS = (("app|api-[0-9]+", "A"), (".+[.]app", "A"), ("app", "TXT"))
@@ -52,8 +53,7 @@ async def test_new_namespace_cannot_bypass_negative_label_selector(harness: Harn
 
     async def arrive(name: str) -> Harness:
         here = replace(tenant, namespace=name)
-        metadata = {"name": name, "labels": {"untrusted": "yes"}}
-        await harness.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
+        await harness.client.create(NAMESPACES, new_namespace(name, labels={"untrusted": "yes"}))
         await here.apply(tenant_record_set(harness, claim(name, "A", "192.0.2.66")))
         return here
 

@@ -13,10 +13,11 @@ import pytest
 from controllers.api.group import PROVIDERS, RECORD_SETS
 from kube.errors import BadRequest, Invalid, KubeError, TooLarge
 from tests.effort import effort
-from tests.product.claim import claim, manifest, zone_class
+from tests.product.claim import claim, zone_class
 from tests.product.contract.fake_provider import payload, version
 from tests.product.harness import Harness, Object
 from tests.product.tenancy.conftest import zone_with_grant
+from tests.support.objects import manifest
 
 pytestmark = pytest.mark.real_process
 

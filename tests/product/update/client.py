@@ -22,9 +22,10 @@ from controllers.api.update_key import UPDATE_KEYS
 from kube import system
 from kube.objects import ResourceRef
 from tests.cluster.installation import gateway_opt_in
-from tests.product.claim import ZONE, manifest
+from tests.product.claim import ZONE
 from tests.product.harness import TIMEOUT_S, Harness, condition
 from tests.server.client import query_udp
+from tests.support.objects import manifest
 from tools.control_plane import binary_dir
 
 

@@ -23,12 +23,13 @@ from controllers.apps.update.powerdns import ROUTES
 from controllers.apps.update.writer import Transaction
 from kube.errors import Forbidden
 from standalone.up.config import SYSTEM_NAMESPACE
-from tests.product.claim import ZONE, claim, zone
+from tests.product.claim import ZONE, claim
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, condition
 from tests.product.product import Up
 from tests.product.run import Products
 from tests.product.update.client import key_manifests
+from tests.support.objects import zone
 from tools.control_plane import binary_dir
 
 pytestmark = pytest.mark.skipif(binary_dir() is not None, reason="The listener is an option of `dns-api up`.")

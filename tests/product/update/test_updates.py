@@ -20,11 +20,12 @@ from kube.leader_election import LEASES
 from kube.objects import ObjectKey
 from operations.zones.history import read_history
 from standalone.up.config import SYSTEM_NAMESPACE
-from tests.product.claim import ZONE, ZONE_CLASS, claim, zone, zone_class
+from tests.product.claim import ZONE, ZONE_CLASS, claim, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.update.client import create_key
+from tests.support.objects import zone
 
 ADD = "add www 60 A 192.0.2.1"
 

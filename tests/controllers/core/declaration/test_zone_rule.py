@@ -19,7 +19,6 @@ from controllers.core.zoneunit.projection import project_record_set, project_zon
 from kube.objects import ObjectKey
 from tests.controllers.core.build import (
     NOW,
-    PROVIDER,
     condition,
     deleting,
     inputs,
@@ -31,6 +30,7 @@ from tests.controllers.core.build import (
     zone,
     zone_class,
 )
+from tests.support.objects import PROVIDER
 
 FALSE, UNKNOWN = ConditionStatus.FALSE, ConditionStatus.UNKNOWN
 IDENTITY = {"resource": {"group": "edge.example.com", "kind": "EdgeIdentity", "scope": "Namespaced"}}

@@ -31,6 +31,7 @@ from tests.controllers.core import build
 from tests.controllers.core.withdrawal.build import waiver, withdrawal
 from tests.kube.virtual_loop import eventually
 from tests.standalone.insecure import InsecureApiServer
+from tests.support import objects
 
 
 def test_matching_waiver_is_accepted() -> None:
@@ -79,8 +80,7 @@ def test_waiver_reports_a_missing_withdrawal() -> None:
 
 
 def _manifest(ref: ResourceRef, name: str, spec: dict[str, Any], **labels: str) -> dict[str, Any]:
-    metadata = {"namespace": "default", "name": name, "labels": labels}
-    return {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata, "spec": spec}
+    return objects.manifest(ref, name, spec, namespace="default", labels=labels)
 
 
 async def test_waiver_status_tracks_its_withdrawal_without_redundant_writes(tmp_path: Path) -> None:

@@ -20,7 +20,6 @@ from controllers.core.zoneunit.controller import keys_for_record_set
 from kube.informer import Change
 from kube.objects import ObjectKey
 from tests.controllers.core.build import (
-    PROVIDER,
     ZONE,
     deleting,
     inputs,
@@ -32,6 +31,7 @@ from tests.controllers.core.build import (
     zone,
     zone_class,
 )
+from tests.support.objects import PROVIDER
 
 FALSE, UNKNOWN = ConditionStatus.FALSE, ConditionStatus.UNKNOWN
 

@@ -51,8 +51,9 @@ from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 from kube.timestamp import utc_now
 from kube.transport import ClientConfig
-from tests.controllers.core.build import PROVIDER, condition, deleting
+from tests.controllers.core.build import condition, deleting
 from tests.standalone.insecure import InsecureApiServer
+from tests.support.objects import PROVIDER, new_namespace
 from tools.polling import wait_until
 
 ZONE, CLAIM = ObjectKey("default", "zone"), ObjectKey("default", "www")
@@ -513,7 +514,7 @@ async def test_change_to_any_dependency_enqueues_the_zone(harness: Harness) -> N
         ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER}
     )
     away = ObjectKey("away", CLAIM.name)
-    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": away.namespace}}
+    namespace = new_namespace(away.namespace)
     await harness.client.create(NAMESPACES, namespace)
     await harness.create(RECORD_SETS, away, {**WWW, "zoneRef": {"namespace": ZONE.namespace, "name": ZONE.name}})
     await harness.reconcile_at(0)
@@ -655,7 +656,7 @@ async def test_backlog_of_a_tenant_takes_one_reconcile_for_each_share(harness: H
         return names
 
     await harness.create_accepted_class("class")
-    await harness.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "busy"}})
+    await harness.client.create(NAMESPACES, new_namespace("busy"))
     selector = {"matchExpressions": [{"key": "blocked", "operator": "DoesNotExist"}]}
     grant = {"namespaces": {"selector": selector}, "records": [{"name": {"pattern": ".*"}, "types": ["TXT"]}]}
     zone = {"domainName": "a.test", "zoneClassRef": {"name": "class"}, "provider": PROVIDER}

@@ -27,7 +27,7 @@ from kube.errors import NotFound, ResourceNotServed
 from kube.informer import Informer
 from kube.objects import ObjectMeta, ResourceRef
 from kube.transport import ClientConfig
-from tests.controllers.core.build import PROVIDER, TYPES, condition, schema
+from tests.controllers.core.build import TYPES, condition, schema
 from tests.controllers.core.providercontract.conversion.fake_webhook import (
     ConversionServer,
     LocalResolver,
@@ -36,6 +36,7 @@ from tests.controllers.core.providercontract.conversion.fake_webhook import (
     uid_of,
 )
 from tests.standalone.insecure import InsecureApiServer
+from tests.support.objects import PROVIDER
 from tools.certificates import CertificateAuthority
 from tools.polling import wait_until
 

@@ -64,7 +64,7 @@ async def test_record_stays_programmed_during_short_outage(env: Harness) -> None
     statuses: list[str] = []
 
     def on_change(_: object) -> None:
-        condition = env.condition(env.record_set("www"), "Programmed")
+        condition = env.cached_condition(env.record_set("www"), "Programmed")
         statuses.append(condition.status if condition is not None else "nothing")
 
     env.record_sets.subscribe(on_change)
@@ -158,7 +158,7 @@ async def test_resources_stay_programmed_while_rate_limited(tmp_path: Path, monk
 
         def on_change(_: object) -> None:
             for obj in (env.record_set("www"), env.zone):
-                condition = env.condition(obj, "Programmed")
+                condition = env.cached_condition(obj, "Programmed")
                 statuses.add(f"{condition.status}/{condition.reason}" if condition is not None else "nothing")
 
         env.record_sets.subscribe(on_change)
@@ -186,7 +186,7 @@ async def test_rejected_record_set_does_not_block_others(env: Harness) -> None:
     await env.wait_until(lambda: all(map(env.is_programmed, names)))
     for name in ("wrong", "wrong-too"):
         await env.wait_until(lambda name=name: env.record_has_reason(name, "False", "ProviderInvalidRequest"))  # type: ignore[misc]
-    condition = env.condition(env.record_set("wrong"), "Programmed")
+    condition = env.cached_condition(env.record_set("wrong"), "Programmed")
     assert condition is not None
     assert condition.message.startswith("Cloudflare API rejected the request: HTTP 400, code 9300: ")
     assert {each["name"] for each in env.records()} == {f"{name}.{DOMAIN}" for name in names}

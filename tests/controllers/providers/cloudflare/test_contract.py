@@ -12,7 +12,8 @@ from controllers.core.webhook.claims import validate_record_set
 from controllers.core.webhook.provider import validate_provider
 from controllers.providers.cloudflare.config import BINDING
 from controllers.providers.cloudflare.contract import provider_manifest
-from tests.controllers.providers.cloudflare.harness import Object, a, cname, txt
+from tests.controllers.providers.cloudflare.harness import a, cname, txt
+from tests.support.objects import Object
 
 IDS = ["0" * 32, "1" * 32]
 

@@ -17,8 +17,9 @@ from hypothesis import strategies as st
 from controllers.api.group import RECORD_SETS
 from kube.errors import Conflict, NotFound
 from tests.controllers.providers.cloudflare.fake.errors import Call, FaultKind
-from tests.controllers.providers.cloudflare.harness import DOMAIN, INTERVALS, TEAM, Harness, Object, a, cname, txt
+from tests.controllers.providers.cloudflare.harness import DOMAIN, INTERVALS, TEAM, Harness, a, cname, txt
 from tests.effort import effort
+from tests.support.objects import Object
 from tools.polling import wait_until
 
 OWNERS = ("www", "mail", "@")

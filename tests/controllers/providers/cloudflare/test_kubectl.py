@@ -18,7 +18,6 @@ from tests.controllers.providers.cloudflare.harness import (
     DOMAIN,
     TEAM,
     TOKEN,
-    Object,
     a,
     cname,
     identity,
@@ -31,6 +30,7 @@ from tests.controllers.providers.cloudflare.harness import (
 from tests.product.product import Product
 from tests.product.run import run_product
 from tests.standalone.kubectl.command import Command
+from tests.support.objects import Object
 
 MAIL = {"records": [{"preference": 10, "exchange": "mail.example.net"}]}
 ISSUERS = {"records": [{"flags": 0, "tag": "issue", "value": "ca.example.net"}]}

@@ -144,7 +144,7 @@ async def test_new_cluster_recovers_only_its_own_records(env: Harness, tmp_path:
             await restored.wait_until(lambda name=name: restored.is_programmed(name))  # type: ignore[misc]  # mypy cannot infer lambda defaults
         for name in ("theirs", "unowned"):
             await restored.wait_until(lambda name=name: restored.record_has_reason(name, "False", "ProviderConflict"))  # type: ignore[misc]
-        conflict = restored.condition(restored.record_set("theirs"), "Programmed")
+        conflict = restored.cached_condition(restored.record_set("theirs"), "Programmed")
         assert conflict is not None
         assert "belongs to 'elsewhere'" in conflict.message
         assert restored.contents() == before

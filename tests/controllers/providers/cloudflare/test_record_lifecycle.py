@@ -6,8 +6,9 @@ import pytest
 
 from controllers.api.group import RECORD_SETS
 from tests.controllers.providers.cloudflare.fake.record import TextForm
-from tests.controllers.providers.cloudflare.harness import DOMAIN, Harness, Object, a, cname, record_set, txt
+from tests.controllers.providers.cloudflare.harness import DOMAIN, Harness, a, cname, record_set, txt
 from tests.effort import effort
+from tests.support.objects import Object
 
 LONG = "k=" + "abcdefgh" * 60
 

@@ -43,26 +43,26 @@ async def test_name_servers_are_rediscovered_on_each_probe(tmp_path: Path) -> No
     ):
         await env.zone(resolvers=[str(parent.address)])
         await env.record("www", "www", "A", {"addresses": ["192.0.2.1"]})
-        message = await env.wait_for_condition(ZONES, "shop", "False", "ExternalResourceNotFound")
+        message = await env.wait_for_reason(ZONES, "shop", "False", "ExternalResourceNotFound")
         assert (
             message == f"No name servers were found for {DOMAIN}. Warnings: no name server of test delegates {DOMAIN}."
         )
-        await env.wait_for_condition(RECORD_SETS, "www", "False", "ProviderUnavailable")
+        await env.wait_for_reason(RECORD_SETS, "www", "False", "ProviderUnavailable")
 
         await parent.edit("test", zone_text("test", parent_records("ns1"), 2), 2)
-        await env.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
+        await env.wait_for_reason(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
         assert (await env.get(ZONES, "shop"))["status"]["nameServers"] == [f"ns1.{DOMAIN}"]
 
         # Add a second server to the apex NS set. It lacks the record and is not yet in the parent's delegation.
         await first.edit(DOMAIN, zone_text(DOMAIN, f"{two}{www}", 2), 2)
-        message = await env.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceNotFound", reprobe=True)
+        message = await env.wait_for_reason(RECORD_SETS, "www", "False", "ExternalResourceNotFound", reprobe=True)
         assert message == f"Expected 192.0.2.1; not found on 1 of 2 servers: ns2.{DOMAIN} NXDOMAIN."
         await env.wait_for_message(ZONES, "shop", "Programmed", "2 of 2 servers are authoritative for the zone.")
         reported = (await env.condition(ZONES, "shop"))["message"]
         assert f"the apex NS records include ns2.{DOMAIN}, which the parent zone does not delegate to" in reported
         await parent.edit("test", zone_text("test", parent_records("ns1", "ns2"), 3), 3)
         await second.edit(DOMAIN, zone_text(DOMAIN, f"{two}{www}", 2), 2)
-        await env.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
+        await env.wait_for_reason(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
         status = (await env.get(ZONES, "shop"))["status"]
         assert status["nameServers"] == [f"ns1.{DOMAIN}", f"ns2.{DOMAIN}"]
         assert [each["server"] for each in status["provider"]["data"]["servers"]] == status["nameServers"]

@@ -32,7 +32,7 @@ async def test_withdrawal_checks_servers_from_every_ns_set(tmp_path: Path) -> No
 
         async def until(status: str, reason: str, kind: str = "Withdrawn") -> str:
             await env.next_round()
-            return await env.wait_for_condition(RECORD_WITHDRAWALS, "old", status, reason, kind)
+            return await env.wait_for_reason(RECORD_WITHDRAWALS, "old", status, reason, kind)
 
         await env.zone(resolvers=[str(RESOLVER)])
         await env.withdrawal("old", "old", ADDRESS)
@@ -51,12 +51,12 @@ async def test_withdrawal_checks_servers_from_every_ns_set(tmp_path: Path) -> No
         reported = "1 of 3 servers gave no answer: gone.example NOADDRESS. NOADDRESS: the server has no address."
         await env.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", reported)
         await env.record("www", "www", "A", {"addresses": ["192.0.2.2"]})
-        await env.wait_for_condition(RECORD_SETS, "www", "Unknown", "ProviderUnavailable")
-        await env.wait_for_condition(ZONES, "shop", "Unknown", "ProviderUnavailable")
+        await env.wait_for_reason(RECORD_SETS, "www", "Unknown", "ProviderUnavailable")
+        await env.wait_for_reason(ZONES, "shop", "Unknown", "ProviderUnavailable")
 
         network.serve(TWO, DOMAIN, both)
         await until("Unknown", "Reconciling")
-        await env.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
+        await env.wait_for_reason(RECORD_SETS, "www", "True", "Programmed")
         env.advance_time(301)
         await until("True", "Verified")
 

@@ -57,7 +57,7 @@ async def test_exceeding_limit_rejects_all_withdrawals_but_keeps_their_entries(
                 )
             )
         await until({"Accepted": limit})
-        await env.wait_for_condition(RECORD_WITHDRAWALS, last, "False", "StillPublished", "Withdrawn")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, last, "False", "StillPublished", "Withdrawn")
         assert len(await items()) == limit
 
         await env.withdrawal("one-more", "h256", "192.0.2.1")
@@ -65,7 +65,7 @@ async def test_exceeding_limit_rejects_all_withdrawals_but_keeps_their_entries(
         kept = await items()
         assert [each["claimName"] for each in kept] == [f"c{number:03}" for number in range(limit)]
         assert not any(each["allowed"] for each in kept)
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "c000", "False", "NotAccepted", "Ready")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "c000", "False", "NotAccepted", "Ready")
         message = (await env.condition(RECORD_WITHDRAWALS, "one-more", "Accepted"))["message"]
         assert (
             message == f"The Zone has {limit + 1} RecordWithdrawals, but the limit is {limit}. "
@@ -75,4 +75,4 @@ async def test_exceeding_limit_rejects_all_withdrawals_but_keeps_their_entries(
         await env.delete(RECORD_WITHDRAWALS, "c003")
         await until({"Accepted": limit})
         assert {each["claimName"] for each in await items()} >= {"one-more", "c000", last}
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "one-more", "False", "StillPublished", "Withdrawn")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "one-more", "False", "StillPublished", "Withdrawn")

@@ -42,10 +42,10 @@ async def test_conditions_track_external_zone_edits(tmp_path: Path) -> None:
         await env.record("big", "big", "TXT", {"values": [LONG]})
         await env.record("mail", "mail", "MX", {"records": [{"preference": 10, "exchange": f"mx1.{DOMAIN}"}]})
         await env.record("child", "child", "NS", {"nameServers": ["ns.elsewhere.test"]})
-        await env.wait_for_condition(ZONES, "shop", "True", "Programmed")
+        await env.wait_for_reason(ZONES, "shop", "True", "Programmed")
         names = ("www", "app", "big", "mail", "child")
         for name in names:
-            await env.wait_for_condition(RECORD_SETS, name, "False", "ExternalResourceNotFound")
+            await env.wait_for_reason(RECORD_SETS, name, "False", "ExternalResourceNotFound")
         www = await env.get(RECORD_SETS, "www")
         assert www["status"]["provider"]["data"]["pending"] == [
             f"www.{DOMAIN}. 300 IN A 192.0.2.1",
@@ -62,18 +62,18 @@ async def test_conditions_track_external_zone_edits(tmp_path: Path) -> None:
             pasted += "\n".join(lines) + "\n"
         await nsd.edit(DOMAIN, zone_text(DOMAIN, pasted, 2), 2)
         await env.request_reconcile()
-        message = await env.wait_for_condition(ZONES, "shop", "True", "Programmed")
-        await env.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceNotFound")
+        message = await env.wait_for_reason(ZONES, "shop", "True", "Programmed")
+        await env.wait_for_reason(RECORD_SETS, "www", "False", "ExternalResourceNotFound")
         for peer in (knot, bind):
             await peer.edit(DOMAIN, zone_text(DOMAIN, RECORDS, 2), 2)
         for name in names:
-            message = await env.wait_for_condition(RECORD_SETS, name, "True", "Programmed", reprobe=True)
+            message = await env.wait_for_reason(RECORD_SETS, name, "True", "Programmed", reprobe=True)
             assert message == "3 of 3 servers answer with the records."
             assert (await env.get(RECORD_SETS, name))["status"]["provider"]["data"] == {"pending": []}
 
         # On one server, change an address and then replace the record set with a CNAME.
         await bind.edit(DOMAIN, zone_text(DOMAIN, RECORDS.replace("www IN A 192.0.2.2", "www IN A 192.0.2.9"), 3), 3)
-        message = await env.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceMismatch", reprobe=True)
+        message = await env.wait_for_reason(RECORD_SETS, "www", "False", "ExternalResourceMismatch", reprobe=True)
         assert message == f"Expected 192.0.2.1, 192.0.2.2; 1 of 3 servers differ: {bind.address} 192.0.2.1, 192.0.2.9."
         assert (await env.get(RECORD_SETS, "www"))["status"]["provider"]["data"]["pending"][-1] == (
             f"; remove: www.{DOMAIN}. A 192.0.2.9"
@@ -90,7 +90,7 @@ async def test_conditions_track_external_zone_edits(tmp_path: Path) -> None:
         # A different TTL is reported but is not a mismatch.
         slow = RECORDS.replace("www IN A", "www 60 IN A")
         await bind.edit(DOMAIN, zone_text(DOMAIN, slow, 5), 5)
-        message = await env.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
+        message = await env.wait_for_reason(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
         assert message == f"3 of 3 servers answer with the records. TTL: expected 300, got {bind.address} 60."
 
 
@@ -105,9 +105,9 @@ async def test_lame_unreachable_and_stale_servers_have_distinct_reasons(tmp_path
         with blackhole_server() as unreachable:
             await env.zone(good.address, unreachable)
             await env.record("www", "www", "A", {"addresses": ["192.0.2.1", "192.0.2.2"]})
-            message = await env.wait_for_condition(RECORD_SETS, "www", "Unknown", "ProviderUnavailable")
+            message = await env.wait_for_reason(RECORD_SETS, "www", "Unknown", "ProviderUnavailable")
             assert message == f"No answer from 1 of 2 servers: {unreachable} TIMEOUT."
-            await env.wait_for_condition(ZONES, "shop", "Unknown", "ProviderUnavailable")
+            await env.wait_for_reason(ZONES, "shop", "Unknown", "ProviderUnavailable")
 
             async def servers_are(*servers: object) -> None:
                 await env.patch(
@@ -115,16 +115,16 @@ async def test_lame_unreachable_and_stale_servers_have_distinct_reasons(tmp_path
                 )
 
             await servers_are(unreachable)
-            message = await env.wait_for_condition(RECORD_SETS, "www", "False", "ProviderUnavailable")
+            message = await env.wait_for_reason(RECORD_SETS, "www", "False", "ProviderUnavailable")
             assert message == f"No server answers: {unreachable} TIMEOUT."
             await servers_are(good.address, lame.address)
-            message = await env.wait_for_condition(RECORD_SETS, "www", "False", "ProviderConflict")
+            message = await env.wait_for_reason(RECORD_SETS, "www", "False", "ProviderConflict")
             assert message == f"1 of 2 servers are not authoritative: {lame.address} REFUSED."
-            await env.wait_for_condition(ZONES, "shop", "False", "ProviderConflict")
+            await env.wait_for_reason(ZONES, "shop", "False", "ProviderConflict")
             await servers_are(good.address, stale.address)
-            message = await env.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceNotFound")
+            message = await env.wait_for_reason(RECORD_SETS, "www", "False", "ExternalResourceNotFound")
             assert message == f"Expected 192.0.2.1, 192.0.2.2; not found on 1 of 2 servers: {stale.address} NXDOMAIN."
-            message = await env.wait_for_condition(ZONES, "shop", "True", "Programmed")
+            message = await env.wait_for_reason(ZONES, "shop", "True", "Programmed")
             assert message == (
                 f"2 of 2 servers are authoritative for the zone. Serials differ: {good.address} 2, {stale.address} 1."
             )
@@ -133,7 +133,7 @@ async def test_lame_unreachable_and_stale_servers_have_distinct_reasons(tmp_path
                 "requireAllServers": False,
             }
             await env.patch(ZONE_CLASSES, "external", {"spec": {"parameters": parameters}})
-            message = await env.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
+            message = await env.wait_for_reason(RECORD_SETS, "www", "True", "Programmed")
             assert message == "1 of 3 servers answer with the records."
 
 
@@ -147,9 +147,9 @@ async def test_record_set_deletion_follows_deletion_policy(tmp_path: Path) -> No
         await env.zone(one.address, other.address)
         await env.record("www", "www", "A", {"addresses": ["192.0.2.1", "192.0.2.2"]})
         await env.record("mail", "mail", "MX", {"records": [{"preference": 10, "exchange": f"mx1.{DOMAIN}"}]})
-        await env.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
+        await env.wait_for_reason(RECORD_SETS, "www", "True", "Programmed")
         await env.delete(RECORD_SETS, "www")
-        message = await env.wait_for_condition(RECORD_SETS, "www", "False", "ProviderChangePending")
+        message = await env.wait_for_reason(RECORD_SETS, "www", "False", "ProviderChangePending")
         assert message == (
             f"2 of 2 servers still serve the record set: {one.address}, {other.address}. Remove it from the zone."
         )
@@ -164,9 +164,9 @@ async def test_record_set_deletion_follows_deletion_policy(tmp_path: Path) -> No
 
         await wait_until(one_is_left)
         # A server that does not answer might still serve it.
-        await other.stop()
-        await env.wait_for_condition(RECORD_SETS, "www", "Unknown", "ProviderUnavailable", reprobe=True)
-        await other.start()
+        other.stop()
+        await env.wait_for_reason(RECORD_SETS, "www", "Unknown", "ProviderUnavailable", reprobe=True)
+        await other.start_again(DOMAIN)
         await other.edit(DOMAIN, zone_text(DOMAIN, EMPTY, 2), 2)
         await env.request_reconcile()
         await env.wait_for_deletion(RECORD_SETS, "www")

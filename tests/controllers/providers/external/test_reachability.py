@@ -20,6 +20,7 @@ from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.probe.address import Address
 from controllers.providers.external.registration import EXTERNAL
+from kube.client import Client
 from kube.transport import ClientConfig
 from tests.controllers.probe.reference_servers import run_reference_server, zone_text
 from tests.controllers.providers.external.harness import DOMAIN, Harness
@@ -52,14 +53,14 @@ class RecordingHarness(Harness):
         super().__init__(folder)
         self.requests: set[tuple[str, str]] = set()
 
-    async def manager_access(self) -> ClientConfig:
+    async def new_manager_client(self) -> Client:
         at = urlsplit(self.api.url)
         server = await asyncio.start_server(
             lambda r, w: self._forward(r, w, str(at.hostname), int(at.port or 80)), "127.0.0.1", 0
         )
         self._stack.push_async_callback(_close, server)
         host, port = server.sockets[0].getsockname()[:2]
-        return ClientConfig(f"http://{host}:{port}")
+        return Client(ClientConfig(f"http://{host}:{port}"), field_manager="dns-api")
 
     async def _forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, host: str, port: int) -> None:
         theirs, ours = await asyncio.open_connection(host, port)
@@ -126,13 +127,13 @@ async def test_provider_sends_only_queries_and_reads_no_secrets(tmp_path: Path) 
         await env.record("www", "www", "A", {"addresses": ["192.0.2.1"]})
         await env.record("missing", "missing", "TXT", {"values": ["x"]})
         await env.withdrawal("old", "old", "192.0.2.9")
-        await env.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
-        await env.wait_for_condition(RECORD_SETS, "missing", "False", "ExternalResourceNotFound")
+        await env.wait_for_reason(RECORD_SETS, "www", "True", "Programmed")
+        await env.wait_for_reason(RECORD_SETS, "missing", "False", "ExternalResourceNotFound")
         await env.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", "None of 1 servers returned the address")
         await env.delete(RECORD_SETS, "missing")
         await env.wait_for_deletion(RECORD_SETS, "missing")
         await env.request_reconcile()
-        await env.wait_for_condition(ZONES, "shop", "True", "Programmed")
+        await env.wait_for_reason(ZONES, "shop", "True", "Programmed")
         await peer.edit(DOMAIN, zone_text(DOMAIN, BODY, 2), 2)
 
     queried = {

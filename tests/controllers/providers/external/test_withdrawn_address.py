@@ -34,7 +34,7 @@ async def test_verification_requires_two_clean_probes_one_ttl_apart(tmp_path: Pa
     ):
 
         async def until(status: str, reason: str, kind: str = "Withdrawn") -> str:
-            return await env.wait_for_condition(RECORD_WITHDRAWALS, "old", status, reason, kind)
+            return await env.wait_for_reason(RECORD_WITHDRAWALS, "old", status, reason, kind)
 
         await env.zone(one.address, other.address)
         await env.withdrawal("old", "www", ADDRESS)
@@ -62,12 +62,12 @@ async def test_verification_requires_two_clean_probes_one_ttl_apart(tmp_path: Pa
         await env.next_round()
         await until("Unknown", "Reconciling")
         # An unreachable server cannot confirm the withdrawal.
-        await other.stop()
+        other.stop()
         env.advance_time(20)
         await env.next_round()
         await until("Unknown", "DNSProbeFailed")
         await until("False", "DNSProbeFailed", "Ready")
-        await other.start()
+        await other.start_again(DOMAIN)
         await env.next_round()
         message = await until("True", "Verified")
         assert message == "None of 2 servers returned the address in two probes at least 900 s apart."
@@ -88,12 +88,12 @@ async def test_restart_resets_only_incomplete_verification(tmp_path: Path) -> No
     ):
         await env.zone(one.address)
         await env.withdrawal("old", "app", ADDRESS)
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "StillPublished", "Withdrawn")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "False", "StillPublished", "Withdrawn")
         await one.edit(DOMAIN, zone_text(DOMAIN, WITHOUT_ADDRESS, 2), 2)
         await env.next_round()
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
         env.advance_time(901)
-        await env.restart()
+        await env.restart_manager()
         # The restart resets the timer but keeps the observed TTL.
         await env.next_round()
         await env.wait_for_message(
@@ -104,10 +104,10 @@ async def test_restart_resets_only_incomplete_verification(tmp_path: Path) -> No
         assert (await withdrawal_condition(env, "old", "Withdrawn"))["reason"] == "Reconciling"
         env.advance_time(20)
         await env.next_round()
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
-        await env.restart()
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
+        await env.restart_manager()
         await env.next_round()
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
 
 
 @pytest.mark.slow
@@ -131,7 +131,7 @@ async def test_wall_clock_jumps_do_not_affect_verification(tmp_path: Path) -> No
         env.advance_wall_clock(-14_400)
         env.advance_time(2)
         await env.next_round()
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
 
 
 @pytest.mark.slow
@@ -142,7 +142,7 @@ async def test_waiver_releases_address_until_waiver_is_deleted(tmp_path: Path) -
     ):
         await env.zone(one.address)
         await env.withdrawal("old", "www", ADDRESS)
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "StillPublished", "Withdrawn")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "False", "StillPublished", "Withdrawn")
         claim = parse_record_withdrawal(await env.get(RECORD_WITHDRAWALS, "old"))
         spec = {
             "claimRef": {"name": "old", "uid": claim.meta.uid},
@@ -152,29 +152,29 @@ async def test_waiver_releases_address_until_waiver_is_deleted(tmp_path: Path) -
             "reservationRef": {"group": "ipam.example.com", "kind": "IPReservation", "name": "edge", "uid": "r-1"},
         }
         await env.create(RECORD_WITHDRAWAL_WAIVERS, "wrong", {**spec, "specDigest": "sha256:" + "0" * 64})
-        await env.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "wrong", "False", "InvalidWaiver", "Accepted")
+        await env.wait_for_reason(RECORD_WITHDRAWAL_WAIVERS, "wrong", "False", "InvalidWaiver", "Accepted")
         assert (await withdrawal_condition(env, "old", "Ready"))["status"] == "False"
         await env.create(RECORD_WITHDRAWAL_WAIVERS, "release", spec)
-        await env.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "release", "True", "Accepted", "Accepted")
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "Ready")
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "OverrideAccepted")
+        await env.wait_for_reason(RECORD_WITHDRAWAL_WAIVERS, "release", "True", "Accepted", "Accepted")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "Ready")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "OverrideAccepted")
         assert (await withdrawal_condition(env, "old", "Withdrawn"))["reason"] == "StillPublished"
         await env.delete(RECORD_WITHDRAWAL_WAIVERS, "release")
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "NotWithdrawn", "Ready")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "False", "NotWithdrawn", "Ready")
         assert await withdrawal_condition(env, "old", "OverrideAccepted") == {}
 
         # Zone deletion waits for the withdrawal to be deleted, which then invalidates the waiver.
         await env.create(RECORD_WITHDRAWAL_WAIVERS, "release", spec)
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "Ready")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "Ready")
         await env.delete(ZONES, "shop")
-        message = await env.wait_for_condition(ZONES, "shop", "False", "ProviderChangePending")
+        message = await env.wait_for_reason(ZONES, "shop", "False", "ProviderChangePending")
         assert message == (f"Waiting for 1 RecordWithdrawals to be archived and deleted manually: {NAMESPACE}/old.")
         await one.edit(DOMAIN, zone_text(DOMAIN, WITHOUT_ADDRESS, 2), 2)
         await env.request_reconcile()
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
         await env.delete(RECORD_WITHDRAWALS, "old")
         await env.wait_for_deletion(ZONES, "shop")
-        await env.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "release", "False", "InvalidWaiver", "Accepted")
+        await env.wait_for_reason(RECORD_WITHDRAWAL_WAIVERS, "release", "False", "InvalidWaiver", "Accepted")
 
 
 @pytest.mark.slow
@@ -189,23 +189,23 @@ async def test_withdrawal_handles_wildcards_cnames_and_unreachable_servers(tmp_p
             await env.withdrawal("made", "shop1.app", ADDRESS)
             await env.withdrawal("out", "out", ADDRESS)
             await env.withdrawal("other-family", "shop1.app", "2001:db8::1")
-            await env.wait_for_condition(RECORD_WITHDRAWALS, "made", "False", "StillPublished", "Withdrawn")
-            await env.wait_for_condition(RECORD_WITHDRAWALS, "out", "Unknown", "Reconciling", "Withdrawn")
-            await env.wait_for_condition(RECORD_WITHDRAWALS, "other-family", "Unknown", "Reconciling", "Withdrawn")
+            await env.wait_for_reason(RECORD_WITHDRAWALS, "made", "False", "StillPublished", "Withdrawn")
+            await env.wait_for_reason(RECORD_WITHDRAWALS, "out", "Unknown", "Reconciling", "Withdrawn")
+            await env.wait_for_reason(RECORD_WITHDRAWALS, "other-family", "Unknown", "Reconciling", "Withdrawn")
             await env.withdrawal("star", "*.app", ADDRESS)
-            await env.wait_for_condition(RECORD_WITHDRAWALS, "star", "False", "NotAllowed", "Accepted")
+            await env.wait_for_reason(RECORD_WITHDRAWALS, "star", "False", "NotAllowed", "Accepted")
             grant = {
                 "namespaces": {"selector": {"matchLabels": {"kubernetes.io/metadata.name": NAMESPACE}}},
                 "records": [{"name": {"pattern": r"\*\.app"}, "types": ["A"]}],
             }
             await env.patch(ZONES, "shop", {"spec": {"allowedRecordSets": [grant]}})
-            await env.wait_for_condition(RECORD_WITHDRAWALS, "star", "True", "Accepted", "Accepted")
-            await env.wait_for_condition(RECORD_WITHDRAWALS, "star", "False", "StillPublished", "Withdrawn")
+            await env.wait_for_reason(RECORD_WITHDRAWALS, "star", "True", "Accepted", "Accepted")
+            await env.wait_for_reason(RECORD_WITHDRAWALS, "star", "False", "StillPublished", "Withdrawn")
             class_patch = {"spec": {"parameters": {"nameServers": [str(one.address), str(unreachable)]}}}
             await env.patch(ZONE_CLASSES, "external", class_patch)
-            await env.wait_for_condition(RECORD_WITHDRAWALS, "out", "Unknown", "DNSProbeFailed", "Withdrawn")
+            await env.wait_for_reason(RECORD_WITHDRAWALS, "out", "Unknown", "DNSProbeFailed", "Withdrawn")
             # A server that returns the address takes precedence over one that times out.
-            await env.wait_for_condition(RECORD_WITHDRAWALS, "star", "False", "StillPublished", "Withdrawn")
+            await env.wait_for_reason(RECORD_WITHDRAWALS, "star", "False", "StillPublished", "Withdrawn")
 
 
 async def test_withdrawal_is_rejected_when_provider_lacks_support(tmp_path: Path) -> None:
@@ -215,10 +215,10 @@ async def test_withdrawal_is_rejected_when_provider_lacks_support(tmp_path: Path
         version = {key: value for key, value in provider["spec"]["versions"][0].items() if key != "recordWithdrawal"}
         await env.client.patch_merge(PROVIDERS, {"spec": {"versions": [version]}}, name="external.dns.appthrust.io")
         await env.withdrawal("old", "www", ADDRESS)
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "UnsupportedProvider", "Accepted")
-        message = await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "False", "UnsupportedProvider", "Accepted")
+        message = await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
         assert message == "Name servers are not queried because the claim is not accepted."
-        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "NotAccepted", "Ready")
+        await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "False", "NotAccepted", "Ready")
 
 
 @pytest.mark.slow
@@ -229,10 +229,10 @@ async def test_ttl_of_deleted_record_set_survives_restart(tmp_path: Path) -> Non
     ):
         await env.zone(one.address)
         await env.record("gone", "gone", "A", {"addresses": [ADDRESS]}, ttl=7200)
-        await env.wait_for_condition(RECORD_SETS, "gone", "False", "ExternalResourceNotFound")
+        await env.wait_for_reason(RECORD_SETS, "gone", "False", "ExternalResourceNotFound")
         await env.delete(RECORD_SETS, "gone")
         await env.wait_for_deletion(RECORD_SETS, "gone")
-        await env.restart()
+        await env.restart_manager()
         await env.withdrawal("old", "gone", ADDRESS)
         message = "None of 1 servers returned the address; waiting for a second probe after 2026-11-30T14:00:00Z."
         await env.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", message)

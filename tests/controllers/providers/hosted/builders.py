@@ -13,13 +13,12 @@ from controllers.providers.hosted.zoneunit.view import ManifestObject, parse_hos
 from controllers.providers.shared.view import ItemCache
 from kube.objects import ObjectKey
 from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, item
+from tests.support.objects import CONTROLLER, PROVIDER
 from zonemodel.name import Fqdn
 from zonemodel.snapshot import page_index
 
 DOMAIN = Fqdn("example.test")
 NOW = "2026-11-30T12:00:00Z"
-PROVIDER = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
-CONTROLLER = "hosted.dns.appthrust.io/controller"
 
 
 def unit(

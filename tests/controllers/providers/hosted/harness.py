@@ -3,14 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import AsyncExitStack
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
 from controllers.api.condition import Condition, find_condition
-from controllers.api.group import CORE_FINALIZER, HOSTED_ZONES, NAMESPACES, PROVIDERS, ZONE_CLASSES, ZONE_UNITS
+from controllers.api.group import (
+    CORE_FINALIZER,
+    CRDS,
+    HOSTED_ZONES,
+    NAMESPACES,
+    PROVIDERS,
+    ZONE_CLASSES,
+    ZONE_UNITS,
+)
 from controllers.api.provider import parse_provider
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnit, parse_zone_unit, part_name
@@ -25,23 +33,20 @@ from controllers.providers.hosted.registration import lead
 from controllers.providers.hosted.zoneunit.view import HostedInformers
 from controllers.providers.registration import ProviderContext
 from controllers.providers.shared.context import SharedInformers
-from controllers.runtime.recorder import EVENTS, EventRecorder
+from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
-from kube.errors import KubeError, NotFound
+from kube.errors import KubeError
 from kube.informer import Informer
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import ObjectKey
 from kube.timestamp import utc_now
-from kube.transport import ClientConfig
 from tests.controllers.core.providercontract.conversion.fake_webhook import LocalResolver
 from tests.controllers.providers.hosted.fake_name_server import FakeNameServer, publish_endpoints
-from tests.standalone.preinstalled import preinstalled_api
+from tests.support import objects
+from tests.support.installation import ApiHarness
 from tools.polling import wait_until
 
 SYSTEM = "dns-system"
 TEAM = "team"
-DEFINITIONS = ResourceRef(
-    "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False
-)
 INTERVALS = Intervals(
     served_check_s=None,  # The fake name servers answer no queries.
     pending_s=0.1,
@@ -52,8 +57,6 @@ INTERVALS = Intervals(
     min_alias_refresh_s=0.1,
 )
 PARAMETERS: dict[str, Any] = {"nameServers": [{"name": "ns1.dns.test"}, {"name": "ns2.dns.test"}]}
-TIMEOUT_S = 60.0
-POLL_INTERVAL_S = 0.05
 
 
 def item(
@@ -78,32 +81,23 @@ def item(
     return {**found, "ttl": ttl} if ttl is not None else found
 
 
-class Harness:
-    """An async context manager for one test environment."""
+class Harness(ApiHarness):
+    """The hosted controllers alone. `stop` takes the name of a manager or a name server."""
 
+    default_namespace = TEAM
     unit_ref = ZONE_UNITS
     hosted_ref = HOSTED_ZONES
     class_ref = ZONE_CLASSES
 
     def __init__(self, data_dir: Path) -> None:
-        self._data_dir = data_dir
-        self._stack = AsyncExitStack()
+        super().__init__(data_dir, _install)
         self.config = HostedConfig(namespace=SYSTEM, intervals=INTERVALS)
         self.servers: dict[str, FakeNameServer] = {}
         self.clock_offset = timedelta()
-        self._changed = asyncio.Event()
-        self._tasks: dict[str, asyncio.Task[None]] = {}
 
-    async def __aenter__(self) -> Harness:
-        api = await self._stack.enter_async_context(preinstalled_api(self._data_dir, _install))
-        self.client = await self._stack.enter_async_context(Client(ClientConfig(api.url), field_manager="test"))
+    async def start(self) -> None:
+        await super().start()
         await self.start_manager()
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        for name in list(self._tasks):
-            await self.stop(name)
-        await self._stack.aclose()
 
     async def start_manager(self, name: str = "manager") -> None:
         """Start the controllers with no in-memory state. Use another `name` to run a second manager."""
@@ -121,44 +115,23 @@ class Harness:
             self.informers.zone_units,
             *own.all,
         )
-        for informer in informers:
-            informer.subscribe(lambda _: self._changed.set())
-        self._tasks[name] = asyncio.create_task(self._run_manager(own, informers))
+        self.watch(*informers)
+        self.run_task(name, self._run_manager(own, informers))
         for informer in informers:
             await informer.synced.wait()
-
-    async def stop(self, name: str) -> None:
-        """Stop the manager or a name server."""
-        task = self._tasks.pop(name)
-        task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
 
     async def start_servers(self, *names: str, ready: bool = True) -> None:
         """Start name servers and publish their endpoints."""
         for name in names:
             server = self.servers[name] = FakeNameServer(self.client, name)
-            self._tasks[name] = asyncio.create_task(server.run())
+            self.run_task(name, server.run())
         await self.publish_endpoints(**dict.fromkeys(self.servers, ready))
 
     async def publish_endpoints(self, **ready: bool) -> None:
         await publish_endpoints(self.client, SYSTEM, self.config.server_service, ready)
 
     async def zone_class(self, name: str = "hosted", **spec: Any) -> None:
-        body = {
-            "apiVersion": ZONE_CLASSES.api_version,
-            "kind": ZONE_CLASSES.kind,
-            "metadata": {"namespace": TEAM, "name": name},
-            "spec": {
-                "provider": {
-                    "name": self.config.binding.provider_name,
-                    "version": self.config.binding.provider_version,
-                },
-                "controllerName": self.config.binding.controller_name,
-                "parameters": PARAMETERS,
-                **spec,
-            },
-        }
-        await self.client.create(ZONE_CLASSES, body)
+        await self.add(objects.zone_class(name, spec={"parameters": PARAMETERS, **spec}))
 
     async def unit(
         self,
@@ -172,28 +145,15 @@ class Harness:
         controller: str | None = None,
     ) -> None:
         """Create a ZoneUnit part."""
-        body = {
-            "apiVersion": ZONE_UNITS.api_version,
-            "kind": ZONE_UNITS.kind,
-            "metadata": {"namespace": TEAM, "name": part_name(name, part), "finalizers": [CORE_FINALIZER]},
-            "spec": {
-                "provider": {
-                    "name": self.config.binding.provider_name,
-                    "version": self.config.binding.provider_version,
-                },
-                "zone": {
-                    "ref": {"namespace": TEAM, "name": name},
-                    "observedGeneration": generation,
-                    "domainName": domain,
-                    "zoneClassRef": {"namespace": TEAM, "name": "hosted"},
-                    "controllerName": controller or self.config.binding.controller_name,
-                },
-                "part": part,
-                "parts": list(parts),
-                "recordSets": items,
-            },
+        zone = {
+            "ref": {"namespace": TEAM, "name": name},
+            "observedGeneration": generation,
+            "domainName": domain,
+            "zoneClassRef": {"namespace": TEAM, "name": "hosted"},
+            "controllerName": controller or objects.CONTROLLER,
         }
-        await self.client.create(ZONE_UNITS, body)
+        spec = {"provider": objects.PROVIDER, "zone": zone, "part": part, "parts": list(parts), "recordSets": items}
+        await self.create(ZONE_UNITS, part_name(name, part), spec, finalizers=[CORE_FINALIZER])
 
     async def edit(self, name: str, items: list[dict[str, Any]]) -> int:
         """Replace the items of a part; returns its new generation."""
@@ -246,40 +206,16 @@ class Harness:
 
     async def hosted(self, name: str) -> dict[str, Any] | None:
         """Fetch a HostedZone, or return None if it does not exist."""
-        try:
-            return await self.client.get(HOSTED_ZONES, namespace=TEAM, name=name)
-        except NotFound:
-            return None
+        return await self.find(HOSTED_ZONES, name)
 
     async def pages(self) -> set[str]:
         found = await self.client.list(HOSTED_ZONES, namespace=TEAM)
         return {obj["metadata"]["name"] for obj in found.items if "page" in obj["spec"]}
 
-    async def events(self, name: str) -> set[str]:
-        """Return the reasons of an object's Events."""
-        found = await self.client.list(EVENTS, namespace=TEAM)
-        return {obj["reason"] for obj in found.items if obj["involvedObject"]["name"] == name}
-
-    async def wait_until(self, condition: Callable[[], bool], wait_s: float = TIMEOUT_S) -> None:
-        """Wait for a predicate, checking it after each informer event."""
-        async with asyncio.timeout(wait_s):
-            while not condition():
-                self._changed.clear()
-                await self._changed.wait()
-
     async def wait_until_idle(self) -> None:
         """Wait until the informers have been idle for longer than the pending status delay."""
-        while await self._wait_for_change(4 * INTERVALS.pending_s):
+        while await self.wait_for_change(4 * INTERVALS.pending_s):
             pass
-
-    async def _wait_for_change(self, wait_s: float) -> bool:
-        self._changed.clear()
-        try:
-            async with asyncio.timeout(wait_s):
-                await self._changed.wait()
-        except TimeoutError:
-            return False
-        return True
 
     async def _run_manager(self, own: HostedInformers, informers: Iterable[Informer[Any]]) -> None:
         recorder = EventRecorder(self.client, "hosted")
@@ -307,12 +243,9 @@ class Harness:
 
 async def _install(client: Client) -> None:
     for definition in definitions():
-        await client.create(DEFINITIONS, definition)
-    for name in (SYSTEM, TEAM):
-        await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-    async with asyncio.timeout(TIMEOUT_S):
-        while not await _are_served(client):  # noqa: ASYNC110 - polls the API server
-            await asyncio.sleep(POLL_INTERVAL_S)
+        await client.create(CRDS, definition)
+    await client.create(NAMESPACES, objects.new_namespace(SYSTEM))
+    await wait_until(lambda: _are_served(client), "the CRDs")
     await client.create(PROVIDERS, provider_manifest())
 
 

@@ -22,7 +22,8 @@ from controllers.providers.hosted.zoneunit.content import desired_entries
 from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet
 from kube.objects import ObjectKey
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY, build_items, header, text_item
-from tests.controllers.providers.hosted.harness import TEAM, TIMEOUT_S, item
+from tests.controllers.providers.hosted.harness import TEAM, item
+from tools.polling import TIMEOUT_S
 from zonemodel.hosted_zone import NameServer
 from zonemodel.name import Fqdn
 

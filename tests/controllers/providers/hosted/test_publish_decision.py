@@ -20,8 +20,9 @@ from controllers.providers.hosted.zoneunit.view import (
     decide_publication,
     find_replacement,
 )
-from tests.controllers.providers.hosted.builders import CONTROLLER, KEY, manifest, unit, zone_class
+from tests.controllers.providers.hosted.builders import KEY, manifest, unit, zone_class
 from tests.controllers.providers.hosted.harness import TEAM
+from tests.support.objects import CONTROLLER
 from zonemodel.hosted_zone import SOA
 
 OTHER = "other.example/controller"

@@ -61,7 +61,7 @@ async def test_zone_stays_published_until_its_stuck_replacement_is_deleted(
         raise Forbidden("exceeded quota")
 
     async def is_explained() -> bool:
-        return "HostedZoneRetained" in await env.events("old")
+        return "HostedZoneRetained" in await env.event_reasons("old")
 
     await env.start_servers("ns-a")
     await env.zone_class()

@@ -258,4 +258,4 @@ async def test_deleted_snapshot_is_republished(env: Harness) -> None:
 
 
 async def _has_events(env: Harness, reasons: set[str]) -> bool:
-    return reasons <= await env.events("zone")
+    return reasons <= await env.event_reasons("zone")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
-from tests.controllers.providers.route53.harness import Harness, run_harness, runtime_credentials
+from tests.controllers.providers.route53.harness import Harness, runtime_credentials
 
 
 @pytest.fixture
@@ -27,5 +27,5 @@ def runtime(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 async def env(tmp_path: Path, aws: FakeAws) -> AsyncIterator[Harness]:
-    async with run_harness(tmp_path, aws) as env:
+    async with Harness(tmp_path, aws) as env:
         yield env

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from tests.controllers.providers.route53.harness import DOMAIN, Harness, Object, a, alias, api_record_set, cname, record
+from tests.controllers.providers.route53.harness import DOMAIN, Harness, a, alias, api_record_set, cname, record
+from tests.support.objects import Object
 
 OWNERSHIP = {"ownership": {"mode": "Snapshot", "ownerID": "team"}}
 WEB_AAAA = record("web6", "web", "AAAA", {"addresses": ["2001:db8::1"]})

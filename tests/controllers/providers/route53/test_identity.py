@@ -20,12 +20,12 @@ from tests.controllers.providers.route53.fake.errors import FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import (
     ACCOUNT,
+    CONFIG,
     KEY_ID,
     OTHER_ACCOUNT,
     SECRET,
     Harness,
     identity,
-    run_harness,
     zone,
     zone_class,
 )
@@ -108,9 +108,8 @@ async def test_sts_failure_is_reported_and_recovers(env: Harness, fault_kind: Fa
 
 @pytest.mark.slow
 async def test_ready_identity_tolerates_two_failed_checks(tmp_path: Path, aws: FakeAws) -> None:
-    async with run_harness(tmp_path, aws, start=False) as env:
-        env.config = replace(env.config, intervals=replace(env.config.intervals, credential_check_s=0.2))
-        await env.start_manager()
+    config = replace(CONFIG, intervals=replace(CONFIG.intervals, credential_check_s=0.2))
+    async with Harness(tmp_path, aws, config) as env:
         await env.apply(identity())
         await ready(env, "True", "Ready")
         with aws.faults.persistent(FaultKind.UNAVAILABLE, "GetCallerIdentity"):

@@ -21,7 +21,6 @@ from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.controllers.providers.route53.harness import (
     KEY_ID,
     SECRET,
-    Object,
     a,
     alias,
     cname,
@@ -35,6 +34,7 @@ from tests.controllers.providers.route53.harness import (
 from tests.product.product import Up
 from tests.product.run import run_product
 from tests.standalone.kubectl.command import Command
+from tests.support.objects import Object
 
 pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 

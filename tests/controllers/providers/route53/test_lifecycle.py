@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from tests.controllers.providers.route53.harness import Harness, Object, a, alias, cname, record, txt
+from tests.controllers.providers.route53.harness import Harness, a, alias, cname, record, txt
+from tests.support.objects import Object
 
 LONG = "x" * 3953
 """The longest TXT value that Route 53 accepts: 4,000 characters including quotes and separators."""

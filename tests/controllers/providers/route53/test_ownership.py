@@ -32,18 +32,18 @@ from tests.controllers.providers.route53.harness import (
     ACCOUNT,
     DOMAIN,
     Harness,
-    Object,
     a,
     alias,
     api_record_set,
     identity,
     record,
-    run_harness,
     txt,
     zone,
     zone_class,
 )
 from tests.ownership.contract import mail_entry, write_standard_snapshot
+from tests.support.objects import Object
+from tools.polling import wait_until
 from zonemodel.name import Fqdn
 
 SNAPSHOT: Object = {"ownership": {"mode": "Snapshot", "ownerID": "team"}}
@@ -103,7 +103,7 @@ def user_records(env: Harness) -> dict[tuple[str, str], Object]:
 @asynccontextmanager
 async def rebuilt(folder: Path, aws: FakeAws, zone_id: str, records: Iterable[Object]) -> AsyncIterator[Harness]:
     """Start a new cluster with the same objects but no status."""
-    async with run_harness(folder, aws) as env:
+    async with Harness(folder, aws) as env:
         await env.apply(identity(), zone_class(**SNAPSHOT), zone(adopt=zone_id), *records)
         await env.wait_until_programmed(ZONES, "zone")
         yield env
@@ -118,7 +118,7 @@ async def test_no_ownership_records_are_written_when_disabled(env: Harness) -> N
 
 @pytest.mark.slow
 async def test_new_cluster_recovers_only_its_own_record_sets(tmp_path: Path, aws: FakeAws) -> None:
-    async with run_harness(tmp_path / "one", aws) as env:
+    async with Harness(tmp_path / "one", aws) as env:
         await env.set_up(*RECORDS, parameters=SNAPSHOT)
         put(
             env,
@@ -189,13 +189,13 @@ async def test_record_set_is_never_written_before_its_ownership_entry(env: Harne
     aws.faults.inject(*(Fault(fault_kind, CHANGE) for fault_kind in fault_kinds))
     await env.apply(a("www", "192.0.2.1"))
 
-    async def check() -> bool | None:
+    async def check() -> bool:
         found = await env.get(RECORD_SETS, "www")
         assert (WWW, "A") not in user_records(env) or await owned_names(aws) == {f"A www.{DOMAIN}"}
         conditions = {each["type"]: each["status"] for each in found.get("status", {}).get("conditions", ())}
-        return True if conditions.get("Programmed") == "True" else None
+        return conditions.get("Programmed") == "True"
 
-    await env.wait_until(check, lambda: f"www is not Programmed: {aws.calls[-12:]}")
+    await wait_until(check, "www to be Programmed")
     assert await owned_names(aws) == {f"A www.{DOMAIN}"}
 
 
@@ -215,10 +215,10 @@ async def test_ownership_can_be_enabled_later_and_adds_no_idle_requests(env: Har
     await env.set_up(*RECORDS[:2])
     await env.apply(zone_class(**SNAPSHOT))
 
-    async def check() -> bool | None:
-        return True if len(await owned_names(aws)) == 2 else None
+    async def check() -> bool:
+        return len(await owned_names(aws)) == 2
 
-    await env.wait_until(check, lambda: "ownership entries were not published")
+    await wait_until(check, "the ownership entries")
     await env.wait_until_idle()
     before = len(aws.calls)
     await env.wait_until_idle(1)

@@ -8,6 +8,7 @@ from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from kube import system
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.harness import DOMAIN, Harness, a, alias, api_record_set, cname, record, txt
+from tools.polling import wait_until
 
 WWW = f"www.{DOMAIN}."
 CHANGE = "ChangeResourceRecordSets"
@@ -159,7 +160,7 @@ async def test_changes_beyond_batch_limit_are_deferred(env: Harness) -> None:
     await env.apply(*(txt(f"t{number}", "x" * 3900, name=f"t{number}") for number in range(12)))
     await env.start_manager()
 
-    async def deferred() -> bool | None:
+    async def deferred() -> bool:
         listing = await env.client.list(RECORD_SETS, namespace="team")
         reasons = [
             each["reason"]
@@ -167,9 +168,9 @@ async def test_changes_beyond_batch_limit_are_deferred(env: Harness) -> None:
             for each in obj.get("status", {}).get("conditions", ())
             if each["type"] == "Programmed"
         ]
-        return True if {"ProviderChangeDeferred", "ProviderChangePending"} == set(reasons) else None
+        return {"ProviderChangeDeferred", "ProviderChangePending"} == set(reasons)
 
-    await env.wait_until(deferred, lambda: "no change was deferred")
+    await wait_until(deferred, "a deferred change")
     env.aws.route53.complete_changes()
     env.aws.route53.polls_until_insync = 1
     for number in range(12):
@@ -188,7 +189,8 @@ async def test_pending_change_defers_others_across_restart(env: Harness) -> None
         found: list[str] | None = state.get("pendingRecordSetChange", {}).get("changeIDs")
         return found
 
-    (change_id,) = await env.wait_until(submitted, lambda: "no change ID was saved")
+    await wait_until(submitted, "a saved change ID")
+    (change_id,) = await submitted() or []
     assert change_id in env.aws.route53.changes
     await env.restart_manager()
     await env.apply(a("api"))

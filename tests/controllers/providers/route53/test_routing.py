@@ -15,8 +15,9 @@ from controllers.providers.route53.state import Route53Format
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from tests.controllers.providers.route53.fake.server import FakeAws
-from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, Harness, Object, a
+from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, Harness, a
 from tests.controllers.providers.route53.in_memory_harness import InMemoryHarness, item
+from tests.support.objects import Object
 from zonemodel.name import Fqdn
 
 ONE, TWO = "192.0.2.1", "192.0.2.2"

@@ -11,8 +11,10 @@ import pytest
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.fake.zone import MAX_BATCH_VALUES
-from tests.controllers.providers.route53.harness import TEAM, Harness, Object, a, current_condition, run_harness
+from tests.controllers.providers.route53.harness import TEAM, Harness, a
 from tests.effort import effort
+from tests.support.installation import current_condition
+from tests.support.objects import Object
 
 CHANGE = "ChangeResourceRecordSets"
 CONCURRENCY = 32
@@ -61,7 +63,7 @@ async def converges(env: Harness, count: int) -> None:
 
 @pytest.mark.slow
 async def test_many_record_sets_converge_in_one_batch(tmp_path: Path, aws: FakeAws) -> None:
-    async with run_harness(tmp_path, aws) as env:
+    async with Harness(tmp_path, aws) as env:
         await converges(env, effort(40, full=300))
         assert env.aws.count(CHANGE) == 1
 
@@ -69,7 +71,7 @@ async def test_many_record_sets_converge_in_one_batch(tmp_path: Path, aws: FakeA
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 async def test_large_zone_converges_in_few_batches(tmp_path: Path, aws: FakeAws) -> None:
-    async with run_harness(tmp_path, aws) as env:
+    async with Harness(tmp_path, aws) as env:
         await converges(env, effort(1_200, full=5_000))
         units = await env.client.list(ZONE_UNITS, namespace=TEAM)
         assert len(units.items) > 1, "expected several ZoneUnit parts"

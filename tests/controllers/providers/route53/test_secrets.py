@@ -18,13 +18,13 @@ from tests.controllers.providers.route53.harness import (
     OTHER_ACCOUNT,
     TEAM,
     Harness,
-    Object,
     a,
     cname,
     identity,
     zone,
     zone_class,
 )
+from tests.support.objects import Object
 
 pytestmark = pytest.mark.slow
 

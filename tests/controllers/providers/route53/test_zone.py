@@ -23,6 +23,7 @@ from tests.controllers.providers.route53.harness import (
     zone,
     zone_class,
 )
+from tools.polling import wait_until
 
 ROLE = f"arn:aws:iam::{OTHER_ACCOUNT}:role/dns-api-route53"
 
@@ -180,11 +181,11 @@ async def test_externally_deleted_hosted_zone_is_recreated(env: Harness) -> None
         del env.aws.route53.zones[first.id]
     await env.request_reconcile("lost")
 
-    async def is_recreated() -> bool | None:
+    async def is_recreated() -> bool:
         zones = env.zones
-        return True if len(zones) == 1 and zones[0].id != first.id and env.records() else None
+        return bool(len(zones) == 1 and zones[0].id != first.id and env.records())
 
-    await env.wait_until(is_recreated, lambda: "the hosted zone was not recreated")
+    await wait_until(is_recreated, "a new hosted zone")
     await env.wait_until_programmed(RECORD_SETS, "www")
 
 
@@ -214,12 +215,12 @@ async def test_zone_deletion_waits_when_identity_is_for_another_account(env: Har
     await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceMismatch")
     await env.delete(ZONES, "zone")
 
-    async def is_reported() -> bool | None:
+    async def is_reported() -> bool:
         unit = await env.get(ZONE_UNITS, "zone")
         reasons = {each["reason"] for each in unit["status"]["zone"]["conditions"]}
-        return True if unit["metadata"].get("deletionTimestamp") and "ExternalResourceMismatch" in reasons else None
+        return bool(unit["metadata"].get("deletionTimestamp") and "ExternalResourceMismatch" in reasons)
 
-    await env.wait_until(is_reported, lambda: "the ZoneUnit does not report the account mismatch")
+    await wait_until(is_reported, "the ZoneUnit to report the account mismatch")
     assert env.zones == [created]
     await env.client.apply(
         ROUTE53_IDENTITIES,
@@ -329,13 +330,13 @@ async def test_invalid_identity_pauses_zone(env: Harness) -> None:
     await env.apply(identity(region="mars-north-1"))
     await env.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "False", "InvalidIdentityRef")
 
-    async def is_reported() -> bool | None:
+    async def is_reported() -> bool:
         unit = await env.get(ZONE_UNITS, "zone")
         results = [unit["status"]["zone"], *unit["status"]["recordSets"]]
         found = {each["reason"] for result in results for each in result["conditions"] if each["type"] == "Accepted"}
-        return True if found == {"InvalidIdentityRef"} else None
+        return found == {"InvalidIdentityRef"}
 
-    await env.wait_until(is_reported, lambda: "the ZoneUnit does not report InvalidIdentityRef")
+    await wait_until(is_reported, "the ZoneUnit to report InvalidIdentityRef")
     await env.apply(a("www", "192.0.2.99"))
     await env.wait_for_condition(ZONES, "zone", "Accepted", "False", "ZoneClassNotAccepted")
     assert env.aws.count() == writes
@@ -351,12 +352,12 @@ async def test_deleted_identity_leaves_hosted_zone_unchanged(env: Harness) -> No
     await env.delete(ROUTE53_IDENTITIES, "identity")
     await env.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "Unknown", "IdentityNotResolved")
 
-    async def is_reported() -> bool | None:
+    async def is_reported() -> bool:
         unit = await env.get(ZONE_UNITS, "zone")
         conditions = {each["type"]: each for each in unit["status"]["zone"]["conditions"]}
-        return True if conditions["Accepted"]["reason"] == "IdentityNotResolved" else None
+        return bool(conditions["Accepted"]["reason"] == "IdentityNotResolved")
 
-    await env.wait_until(is_reported, lambda: "the ZoneUnit does not report IdentityNotResolved")
+    await wait_until(is_reported, "the ZoneUnit to report IdentityNotResolved")
     assert len(env.aws.calls) == calls
     assert env.records()
     await env.apply(identity())

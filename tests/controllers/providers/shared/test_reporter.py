@@ -28,6 +28,7 @@ from kube.errors import Conflict, Invalid, NotFound, StatusCause, TooLarge
 from kube.informer import Informer
 from kube.transport import ClientConfig
 from tests.standalone.preinstalled import preinstalled_api
+from tests.support.objects import new_namespace
 
 NAMESPACE = "team"
 BINDING = ProviderBinding.for_provider("notebook.test")
@@ -51,7 +52,7 @@ async def client(tmp_path: Path) -> AsyncIterator[Client]:
         preinstalled_api(tmp_path / "data") as api,
         Client(ClientConfig(api.url), field_manager="test") as client,
     ):
-        await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}})
+        await client.create(NAMESPACES, new_namespace(NAMESPACE))
         yield client
 
 
