@@ -49,7 +49,7 @@ test-%: export PYTHONHASHSEED ?= $(or $(DNS_API_SEED),0)
 # A seed also shuffles the modules of `make test`, and the tests in each. xdist would otherwise sort the modules by size.
 SHUFFLE := $(if $(DNS_API_SEED),-p randomly --randomly-seed=$(DNS_API_SEED) --no-loadscope-reorder)
 
-.PHONY: help setup tools lock upgrade run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format bench bench-qps bench-summary bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint bench-cluster bench-coredns manifests sbom clean
+.PHONY: help setup tools lock upgrade run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format manifests sbom clean
 
 help: ## List the available targets
 	@grep -hE '^[a-z0-9 -]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{n = split($$1, t, " "); for (i = 1; i <= n; i++) printf "%-18s %s\n", t[i], $$2}'
@@ -237,22 +237,9 @@ sbom: setup ## Write a CycloneDX SBOM of .venv to sbom.json
 	@$(UV) tool run --quiet --python $(BIN)/python --constraints constraints.txt --from cyclonedx-bom \
 		cyclonedx-py environment $(VENV) --pyproject pyproject.toml --mc-type application --of JSON -o sbom.json
 
-bench-qps: setup ## Compare query throughput with NSD, Knot, BIND and PowerDNS, if installed (needs cargo and two cores)
-	@$(BIN)/python -m bench qps
-
-.PHONY: bench-tools bench-admission bench-dnssec bench-edit
-bench-tools: setup
-	@tools/system-packages bench/system-packages.txt
-
-bench-summary bench-admission bench-command bench-dnssec bench-edit bench-rfc2136 bench-routing bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: bench-tools ## Run one benchmark
-	@$(BIN)/python -m bench $*
-
-.PHONY: bench-cluster-edit bench-sizing bench-command bench-peers
-bench-cluster bench-cluster-edit bench-sizing: bench-%: setup ## Run one benchmark on a real kube-apiserver
-	@tools/with-netns $(BIN)/python -m bench $*
-
 # An earlier version gets its own environment and Rust extension, because both can differ from the current ones.
-BASELINE ?= 49709d51
+# The default is the commit that the benchmark's targets refer to.
+BASELINE ?= $(if $(filter everyday,$(NAME)),ece69299,49709d51)
 BASELINE_DIR := .tools/baselines/$(BASELINE)
 $(BASELINE_DIR)/.ready: | $(UV)
 	@echo "==> dns-api $(BASELINE) in $(@D)"
@@ -261,16 +248,15 @@ $(BASELINE_DIR)/.ready: | $(UV)
 	@cd $(@D) && $(CURDIR)/$(PIP_INSTALL) --python .venv/bin/python --editable '.[standalone]'
 	@touch $@
 
-.PHONY: bench-baseline bench-alternatives bench-inputs
-bench-inputs: bench-tools # Download what the benchmarks need, because their namespace has no network access
-	@cargo fetch --quiet --locked --manifest-path bench/generator/Cargo.toml
+COMPARES_VERSIONS := $(filter baseline everyday,$(NAME))
 
-bench-baseline: bench-inputs $(BASELINE_DIR)/.ready ## Compare the cost of changes with the commit in BASELINE (needs cargo)
-	@tools/with-netns $(BIN)/python -m bench baseline --checkout $(BASELINE_DIR)
-
-bench-alternatives: bench-tools ## Compare changes with external-dns and PowerDNS (needs Go)
-	@$(BIN)/python -m bench.external_dns
-	@tools/with-netns $(BIN)/python -m bench alternatives
+.PHONY: bench bench-peers bench-coredns
+# Downloads come first, because the namespace has no network access.
+bench: setup $(if $(COMPARES_VERSIONS),$(BASELINE_DIR)/.ready) ## Run all benchmarks, or the one in NAME; accepts OPTIONS and BASELINE
+	@tools/system-packages bench/system-packages.txt
+	@$(if $(CARGO_VERSION),cargo fetch --quiet --locked --manifest-path bench/generator/Cargo.toml)
+	@$(if $(filter alternatives,$(NAME)),$(BIN)/python -m bench.external_dns)
+	@tools/with-netns $(BIN)/python -m bench $(NAME) $(if $(COMPARES_VERSIONS),--checkout $(BASELINE_DIR)) $(OPTIONS)
 
 bench-peers: setup ## Build current versions of NSD and Knot for the comparisons
 	@tools/system-packages bench/peer-packages.txt
@@ -278,9 +264,6 @@ bench-peers: setup ## Build current versions of NSD and Knot for the comparisons
 
 bench-coredns: setup ## Build CoreDNS to include it in the comparisons (needs Go)
 	@$(BIN)/python -m bench.coredns
-
-bench: bench-inputs ## Run all benchmarks and compare the results with their targets
-	@tools/with-netns $(BIN)/python -m bench
 
 clean: ## Remove build outputs and caches
 	rm -rf $(VENV) .tools $(DATA) build dist *.egg-info server/native/target bench/generator/target server/*.so .mypy_cache .ruff_cache .pytest_cache .hypothesis

@@ -26,6 +26,7 @@ from bench import (
     dnssec,
     edit,
     endpoint,
+    everyday,
     ownership,
     probe,
     qps,
@@ -53,6 +54,7 @@ _MODULES: Final[dict[str, ModuleType]] = {
     "dnssec": dnssec,
     "edit": edit,
     "endpoint": endpoint,
+    "everyday": everyday,
     "ownership": ownership,
     "probe": probe,
     "qps": qps,
@@ -73,7 +75,11 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"Any of {', '.join(_MODULES)}. Default: all.")
     parser.add_argument("--records", type=int, help="Number of RecordSets, for a shorter run of one benchmark.")
     parser.add_argument("--rounds", type=int, help="Number of runs for each result.")
-    parser.add_argument("--checkout", type=Path, help="For baseline: an earlier version, installed in its .venv.")
+    parser.add_argument("--checkout", type=Path, help="An earlier version to compare with, installed in its .venv.")
+    parser.add_argument("--zones", type=int, nargs="+", help="For everyday: the numbers of zones. Default: 10 300.")
+    parser.add_argument(
+        "--seconds", type=float, help="Duration of a query sample in summary, or of idling in everyday."
+    )
     parser.add_argument("--parts", nargs="+", choices=baseline.PARTS, help="For baseline: what to run. Default: all.")
     parser.add_argument(
         "--peer-dir",
@@ -84,12 +90,14 @@ def main() -> int:
     group = parser.add_argument_group("summary options", "With --workloads or --peers, the chart is not redrawn.")
     group.add_argument("--workloads", dest="patterns", nargs="+", help=f"Globs for {', '.join(summary.WORKLOADS)}.")
     group.add_argument("--peers", nargs="+", choices=_PEERS, help="Servers to compare with. Default: nsd knot.")
-    group.add_argument("--seconds", type=float, help="Duration of each query sample.")
     options = vars(parser.parse_args())
     names = options.pop("names", list(_MODULES))
     directories = options.pop("peer_dir", [])
     if missing := [each for each in directories if not each.is_dir()]:
         parser.error(f"--peer-dir: {missing[0]} is not a directory")
+    zones = list(options.get("zones", everyday.ZONES))
+    if len(zones) < 2 or zones != sorted(set(zones)):
+        parser.error("--zones: give at least two numbers in ascending order")
     prefer_programs_in(directories)
     unknown = [name for name in names if name not in _MODULES]
     unknown += (each for each in options.get("patterns", ()) if not fnmatch.filter(summary.WORKLOADS, each))

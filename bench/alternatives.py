@@ -101,11 +101,11 @@ def run_powerdns() -> Iterator[PowerDns]:
 
 def measure(records: int = RECORDS, rounds: int = 3) -> Iterator[Measurement]:
     if not SCHEMA.exists():
-        print("  skipped: PowerDNS or its SQLite backend is missing; run `make bench-alternatives`", flush=True)
+        print("  skipped: PowerDNS or its SQLite backend is missing; run `make bench NAME=alternatives`", flush=True)
         return
     yield from _compare_with_powerdns(records, rounds)
     if not external_dns.binary_path().exists():
-        print("  skipped: external-dns is not built; run `make bench-alternatives`", flush=True)
+        print("  skipped: external-dns is not built; run `make bench NAME=alternatives`", flush=True)
     elif is_available():
         with run_cluster() as cluster, run_powerdns() as powerdns:
             yield from asyncio.run(_compare_with_external_dns(cluster, powerdns, rounds))

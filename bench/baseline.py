@@ -61,9 +61,9 @@ def measure(
     checkout: Path | None = None, records: int = RECORDS, rounds: int = 3, parts: Sequence[str] = PARTS
 ) -> Iterator[Measurement]:
     if checkout is None:
-        print("  skipped: run `make bench-baseline`, or pass --checkout", flush=True)
+        print("  skipped: run `make bench NAME=baseline`, or pass --checkout", flush=True)
         return
-    versions = (THIS, Checkout("baseline", checkout.resolve(), checkout.resolve() / ".venv/bin/python"))
+    versions = (THIS, Checkout.baseline(checkout))
     if "import" in parts:
         yield from _measure_import_and_restart(versions, records, rounds)
     if "update" in parts:

@@ -28,14 +28,17 @@ def measure() -> Iterator[Measurement]:
             "`record list`": (sys.executable, "-m", "dns_api", "record", "list", target),
             "`kubectl get`": (find_kubectl(), "get", "recordsets", target, cache),
         }
-        rounds = [{name: _cpu_ms(command) for name, command in commands.items()} for _ in range(ROUNDS)]
+        rounds = [{name: 1000 * command_cpu_s(command) for name, command in commands.items()} for _ in range(ROUNDS)]
     yield from compare("CPU", {name: [each[name] for each in rounds] for name in commands}, "ms", MAX_RATIO)
 
 
-def _cpu_ms(command: Sequence[str]) -> float:
+def command_cpu_s(command: Sequence[str], exit_code: int = 0) -> float:
+    """Run a command and return its CPU time. Raises RuntimeError if it exits with another code."""
     # An installed package has its bytecode. Without a cache, every run would compile the sources.
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, env=environment)
+    result = subprocess.run(command, check=False, capture_output=True, text=True, env=environment)
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return 1000 * (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime)
+    if result.returncode != exit_code:
+        raise RuntimeError(f"`{' '.join(command)}` exited with {result.returncode}: {result.stdout}{result.stderr}")
+    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime

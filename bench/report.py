@@ -74,12 +74,19 @@ def compare(
 ) -> list[Measurement]:
     """Return two named results, and the median ratio of the first to the second. Their runs are paired in order."""
     (name, runs), (base_name, base_runs) = results.items()
-    ratios = [run / base for run, base in zip(runs, base_runs, strict=True)]
     return [
         repeated(f"{title}: {name}", runs, unit),
         repeated(f"{title}: {base_name}", base_runs, unit),
-        Measurement(f"{title}: {name} / {base_name}", median(ratios), "x", at_most, at_least, runs=ratios),
+        ratio(f"{title}: {name} / {base_name}", runs, base_runs, at_most, at_least),
     ]
+
+
+def ratio(
+    name: str, runs: Sequence[float], base_runs: Sequence[float], at_most: float | None, at_least: float | None = None
+) -> Measurement:
+    """Return the median ratio of runs that are paired in order."""
+    ratios = [run / base for run, base in zip(runs, base_runs, strict=True)]
+    return Measurement(name, median(ratios), "x", at_most, at_least, runs=ratios)
 
 
 def percentile(values: Sequence[float], fraction: float) -> float:

@@ -25,6 +25,11 @@ class Checkout:
     root: Path
     python: Path
 
+    @classmethod
+    def baseline(cls, root: Path) -> Checkout:
+        """Return an earlier version that is installed in its own .venv."""
+        return cls("baseline", root.resolve(), root.resolve() / ".venv/bin/python")
+
     @property
     def command(self) -> tuple[str, str]:
         """The `dns-api` command. Unlike `python -m`, it does not depend on the working directory."""
@@ -56,11 +61,11 @@ class StandaloneProcess:
 
 @contextmanager
 def run_standalone(
-    *manifests: Path, options: Sequence[str] = (), checkout: Checkout = THIS
+    *manifests: Path, options: Sequence[str] = (), checkout: Checkout = THIS, directory: Path | None = None
 ) -> Iterator[StandaloneProcess]:
-    """Run `dns-api up` on free ports with a temporary data directory."""
+    """Run `dns-api up` on free ports with its data under `directory`, which defaults to a temporary one."""
     with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name:
-        directory = Path(name)
+        directory = directory or Path(name)
         command = [*checkout.command, "up", "--data-dir", str(directory / "data")]
         command += ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0", "--console=off", *options]
         for path in manifests:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import math
-import os
 import time
 import urllib.request
 from pathlib import Path
 from typing import Final
 
 _TIMEOUT_S: Final = 30.0
+_CPUCLOCK_SCHED: Final = 2
 
 
 def with_children(pid: int) -> list[int]:
@@ -23,8 +23,9 @@ def cpu_s(pid: int) -> float:
 
 
 def _own_cpu_s(pid: int) -> float:
-    fields = Path(f"/proc/{pid}/stat").read_text(encoding="ascii").rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    # /proc counts in steps of 10 ms, which is too coarse for one change. Python lacks clock_getcpuclockid(3), so this
+    # builds the ID of the process's CPU clock as Linux defines it.
+    return time.clock_gettime(~pid << 3 | _CPUCLOCK_SCHED)
 
 
 def wait_until_idle(pid: int) -> None:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from bench import report
+from pathlib import Path
+
+from bench import everyday, report
 from bench.name_server import describe_build
 from bench.report import Measurement, compare
+from bench.standalone_process import THIS, Checkout
 
 
 def test_comparison_shows_the_median_and_range_of_paired_runs() -> None:
@@ -15,6 +18,17 @@ def test_comparison_shows_the_median_and_range_of_paired_runs() -> None:
         "| bytes: large / small | 6.00 x | 4.00 to 9.00 | at most 5 x | FAIL |",
     ]
     assert "runs: 9.00 4.00 6.00" in measurements[-1].format_line()
+
+
+def test_each_everyday_target_applies_to_its_own_ratio() -> None:
+    cases = [everyday.Case(version, zones) for version in (THIS, Checkout.baseline(Path())) for zones in (10, 300)]
+    runs = dict(zip(cases, ([1.0], [3.0], [2.0], [12.0]), strict=True))
+    measurements = everyday.summarize(everyday.Row("CPU", growth=1.2, small=0.6, large=0.4), runs)
+    assert [(each.name, each.value, each.at_most) for each in measurements if each.target] == [
+        ("CPU: this at 300 / this at 10", 3, 1.2),
+        ("CPU: this at 10 / baseline at 10", 0.5, 0.6),
+        ("CPU: this at 300 / baseline at 300", 0.25, 0.4),
+    ]
 
 
 def test_negative_ratio_misses_its_target() -> None:
