@@ -124,8 +124,7 @@ class Installation:
         print(f"  warning: {self.up.checkout.name} is still busy after {SETTLE_TIMEOUT_S:g} s", flush=True)
 
     def _start(self, checkout: Checkout, directory: Path) -> StandaloneProcess:
-        options = ["--log-level=error"]  # A line for each dynamic update would bury the results.
-        return self._running.enter_context(run_standalone(options=options, checkout=checkout, directory=directory))
+        return self._running.enter_context(run_standalone(checkout=checkout, directory=directory))
 
     def _add_zones(self, count: int, class_name: str, records: int) -> range:
         numbers = range(self._next_zone, self._next_zone + count)
