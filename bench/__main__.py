@@ -10,7 +10,7 @@ import fnmatch
 import inspect
 import os
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Final
@@ -95,10 +95,20 @@ def main() -> int:
     directories = options.pop("peer_dir", [])
     if missing := [each for each in directories if not each.is_dir()]:
         parser.error(f"--peer-dir: {missing[0]} is not a directory")
+    prefer_programs_in(directories)
+    _validate(parser, names, options)
+    if "peers" in options:
+        options["peers"] = [_PEERS[name] for name in options["peers"]]
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # An installed package has its bytecode.
+    print(f"machine: {describe_machine()}", flush=True)
+    results = [_run(name, options) for name in names]
+    return 0 if all(results) else 1
+
+
+def _validate(parser: argparse.ArgumentParser, names: Sequence[str], options: Mapping[str, Any]) -> None:
     zones = list(options.get("zones", everyday.ZONES))
     if len(zones) < 2 or zones != sorted(set(zones)):
         parser.error("--zones: give at least two numbers in ascending order")
-    prefer_programs_in(directories)
     unknown = [name for name in names if name not in _MODULES]
     unknown += (each for each in options.get("patterns", ()) if not fnmatch.filter(summary.WORKLOADS, each))
     if unknown:
@@ -106,12 +116,6 @@ def main() -> int:
     for name in names:
         if not options.keys() <= inspect.signature(_MODULES[name].measure).parameters.keys():
             parser.error(f"an option does not apply to the benchmark {name}; see --help")
-    if "peers" in options:
-        options["peers"] = [_PEERS[name] for name in options["peers"]]
-    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # An installed package has its bytecode.
-    print(f"machine: {describe_machine()}", flush=True)
-    results = [_run(name, options) for name in names]
-    return 0 if all(results) else 1
 
 
 def _run(name: str, options: Mapping[str, Any]) -> bool:
