@@ -36,9 +36,13 @@ class WorkQueue(Generic[K]):
 
     At most `namespace_limit` ObjectKeys of one namespace are ready or being processed. The rest wait in that
     namespace's backlog, so they delay nobody else. Keys of other types count as one namespace.
+
+    Adding a key ends its cooldown, up to `cooldown_skips` times. It regains them when a cooldown passes without an addition.
     """
 
-    def __init__(self, retry: Backoff = DEFAULT_BACKOFF, namespace_limit: float = math.inf) -> None:
+    def __init__(
+        self, retry: Backoff = DEFAULT_BACKOFF, namespace_limit: float = math.inf, cooldown_skips: int = 0
+    ) -> None:
         self._retry = retry
         self._namespace_limit = namespace_limit
         self._admitted: Counter[str] = Counter()
@@ -47,6 +51,9 @@ class WorkQueue(Generic[K]):
         self._queued: set[K] = set()
         self._processing: set[K] = set()
         self._dirty: set[K] = set()
+        self._cooldown_skips = cooldown_skips
+        self._cooldowns: dict[K, asyncio.TimerHandle] = {}
+        self._skipped: Counter[K] = Counter()
         self._due: dict[K, float] = {}
         self._heap: list[tuple[float, int, K]] = []
         self._sequence = count()
@@ -72,6 +79,7 @@ class WorkQueue(Generic[K]):
         """Enqueue a key unless it is already queued."""
         if key in self._processing:
             self._dirty.add(key)
+            self._try_skip_cooldown(key)
         elif key not in self._queued:
             self._queued.add(key)
             self._admit(key)
@@ -133,18 +141,29 @@ class WorkQueue(Generic[K]):
         return key
 
     def done(self, key: K, *, cooldown_s: float = 0.0) -> None:
-        """Finish processing a key. `get` does not return it again for at least `cooldown_s`."""
+        """Finish processing a key. `get` does not return it again for `cooldown_s`, unless it may skip that."""
         self._admit_next(_namespace_of(key))
         if cooldown_s > 0:
-            asyncio.get_running_loop().call_later(cooldown_s, self._release, key)
+            self._cooldowns[key] = asyncio.get_running_loop().call_later(cooldown_s, self._release, key)
+            self._try_skip_cooldown(key)
         else:
             self._release(key)
 
+    def _try_skip_cooldown(self, key: K) -> None:
+        is_waiting = key in self._dirty and key in self._cooldowns
+        if is_waiting and self._skipped[key] < self._cooldown_skips:
+            self._skipped[key] += 1
+            self._cooldowns[key].cancel()
+            self._release(key)
+
     def _release(self, key: K) -> None:
+        self._cooldowns.pop(key, None)
         self._processing.discard(key)
         if key in self._dirty:
             self._dirty.discard(key)
             self.add(key)
+        else:
+            self._skipped.pop(key, None)
         self._ready.task_done()
 
     async def join(self) -> None:

@@ -22,7 +22,9 @@ _log = structlog.get_logger(__name__)
 K = TypeVar("K", bound=Hashable)
 
 BATCH_DELAY_S: Final = 0.05
-"""The pause between two reconciles of a zone. It is short, because one edit can wait for it in each controller."""
+"""The pause between two reconciles of a busy zone. It is short, because an edit can wait for it in each controller."""
+FOLLOW_UPS: Final = 3
+"""The further reconciles that one change needs in a controller, to see its own writes and the results of the next one."""
 _SPARE_WORKERS: Final = 2
 _MAX_CONFLICT_RETRY_S: Final = 0.5
 _TRANSIENT_ERRORS: Final = (Forbidden, ResourceNotServed, Unauthorized)
@@ -46,7 +48,7 @@ class Controller(Generic[K]):
     One namespace can occupy `workers` workers. A few more serve the other namespaces meanwhile.
 
     After a reconcile, its key waits `batch_delay_s`, so that the events of a burst share the next one. An idle key
-    is reconciled at once.
+    is reconciled at once, and so are its next `follow_ups` events. A lone change therefore never waits.
 
     Set `replaces_requeues` if every reconcile returns the time of all work that is still due. It then cancels the
     requeue of an earlier reconcile, whose work it has done.
@@ -60,13 +62,14 @@ class Controller(Generic[K]):
         workers: int = 4,
         retry: Backoff = DEFAULT_BACKOFF,
         batch_delay_s: float = 0.0,
+        follow_ups: int = 0,
         replaces_requeues: bool = False,
         stop_grace_s: float = 3.0,
     ) -> None:
         if workers < 1:
             raise ValueError(f"workers must be at least 1, got {workers}")
         self.name = name
-        self.queue: WorkQueue[K] = WorkQueue(retry, namespace_limit=workers)
+        self.queue: WorkQueue[K] = WorkQueue(retry, namespace_limit=workers, cooldown_skips=follow_ups)
         self._reconcile = reconcile
         self._workers = workers
         self._batch_delay_s = batch_delay_s

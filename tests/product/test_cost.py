@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Hashable
+from collections.abc import Awaitable, Hashable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from controllers.api.group import CORE_FINALIZER, LEASES, RECORD_SETS
-from controllers.runtime.controller import Controller
+from controllers.runtime.controller import BATCH_DELAY_S, Controller
 from controllers.runtime.recorder import EVENTS
 from kube import system
 from tests.cli.command import Cli
@@ -145,6 +145,22 @@ async def test_cost_of_a_dynamic_update(harness: Harness, work: Work) -> None:
     assert work.writes <= 8
     assert work.reconciles.pop("audit") <= 2  # It writes nothing, and nothing waits for it.
     assert work.reconciles.total() <= 6, work.reconciles
+
+
+async def test_lone_change_waits_for_no_timer(harness: Harness) -> None:
+    await harness.set_up()
+    updater = await create_key(harness)
+
+    async def run_alone(change: Awaitable[object]) -> object:
+        await asyncio.sleep(SETTLED_S)
+        async with asyncio.timeout(BATCH_DELAY_S / 3):  # Each packet takes up to 1 ms.
+            return await change
+
+    assert await run_alone(updater.send("add one 60 A 192.0.2.1")) == "NOERROR"
+    assert await run_alone(updater.send("add two 60 A 192.0.2.2", "add two 60 TXT owner")) == "NOERROR"
+    assert await run_alone(updater.send("delete one A")) == "NOERROR"
+    for address in ("192.0.2.3", "192.0.2.4"):
+        await run_alone(harness.publish(claim("three", "A", address)))
 
 
 @pytest.mark.slow

@@ -74,7 +74,7 @@ from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, build_status
 from controllers.apps.endpoint.writer import AddressRetirer, RecordSetWriter
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.deletion_delay import DeletionDelay
-from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new
+from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventType
 from controllers.runtime.unprogrammed import UnprogrammedGauges
 from kube.errors import NotFound
@@ -138,7 +138,7 @@ class EndpointController:
         retirement = AddressRetirer(context)
         self._writer = RecordSetWriter(context.client, retirement)
         self.controller: Controller[ObjectKey] = Controller(
-            "endpoint", self.reconcile, workers=WORKERS, batch_delay_s=BATCH_DELAY_S
+            "endpoint", self.reconcile, workers=WORKERS, batch_delay_s=BATCH_DELAY_S, follow_ups=FOLLOW_UPS
         )
         self._gauges = UnprogrammedGauges(lambda: context.wall_clock().timestamp())
         self._watches = Watches()

@@ -21,7 +21,7 @@ from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.derived import is_spec_change, report_problems
 from controllers.generated.derived import DerivedPlan, apply_derived, plan_removal
 from controllers.generated.writes import REJECTION_ERRORS
-from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new
+from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Controller, Requeue, Watches, old_and_new
 from kube.informer import Change
 from kube.objects import ObjectKey
 
@@ -38,7 +38,9 @@ def attach(context: AppContext, endpoint_namespace: str | None = None) -> Attach
     @contextmanager
     def lead() -> Iterator[Sequence[Controller[Any]]]:
         reconciler = IncludeReconciler(context, endpoint_namespace)
-        controller = Controller("zone-include", reconciler.reconcile, workers=2, batch_delay_s=BATCH_DELAY_S)
+        controller = Controller(
+            "zone-include", reconciler.reconcile, workers=2, batch_delay_s=BATCH_DELAY_S, follow_ups=FOLLOW_UPS
+        )
         with closing(Watches()) as watches:
             watches.watch(context.zones, reconciler.zones_for_zone, controller)
             watches.watch(context.record_sets, reconciler.zones_for_record_set, controller)

@@ -89,7 +89,7 @@ from controllers.core.zoneunit.rename import find_replacement_zone
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
 from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter, find_plain_edits
 from controllers.runtime import metrics
-from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new
+from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import RejectionCache, run_concurrently, send_patch, status_patch
 from kube import system
@@ -213,7 +213,12 @@ class CoreReconciler:
         self._batch_window = BatchWindow(clock)
         self._rejections: RejectionCache[tuple[str, ObjectKey]] = RejectionCache(clock)
         self.controller = Controller(
-            "core", self.reconcile, workers=4, batch_delay_s=BATCH_DELAY_S, replaces_requeues=True
+            "core",
+            self.reconcile,
+            workers=4,
+            batch_delay_s=BATCH_DELAY_S,
+            follow_ups=FOLLOW_UPS,
+            replaces_requeues=True,
         )
         self.conversions = ConversionQueue(converter or ConversionClient(), self.controller.enqueue)
         self.delegations = DelegationReconciler(client, informers, self.controller.enqueue, wall_clock)

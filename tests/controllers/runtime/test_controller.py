@@ -269,6 +269,18 @@ async def test_burst_shares_one_reconcile_after_a_fixed_delay(duration_s: float)
         assert work.gaps() == [pytest.approx(duration_s + 2, abs=0.005)]
 
 
+async def test_only_the_first_events_of_each_burst_skip_the_delay() -> None:
+    work = FakeReconciler(duration_s=0)
+    async with running(work, batch_delay_s=2.0, follow_ups=2) as controller:
+        for _ in range(2):
+            work.started.clear()
+            for _ in range(50):
+                controller.enqueue("a")
+                await asyncio.sleep(0.1)
+            await asyncio.sleep(10)
+            assert work.gaps() == pytest.approx([0.1, 0.1, 2, 2, 2], abs=0.005)
+
+
 # Shutdown
 
 

@@ -71,7 +71,7 @@ from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.places import zones_for_other_place
 from controllers.providers.shared.reporter import MIN_REQUEUE_S, StatusReporter
 from controllers.providers.shared.status import StatusDelay
-from controllers.runtime.controller import BATCH_DELAY_S, Channel, Controller, Requeue, Watches, old_and_new
+from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Channel, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventType
 from controllers.runtime.writes import send_patches
 from kube.client import Client
@@ -447,7 +447,11 @@ def setup_zone_unit_controller(
     aliases = AliasResolver(NetworkDnsClient(), informers.published_zones, probed.publish, intervals)
     reconciler = ZoneUnitReconciler(client, context, informers, intervals, scheduler, aliases, dnssec)
     controller = Controller(
-        "hosted-zone-unit", reconciler.reconcile, batch_delay_s=BATCH_DELAY_S, replaces_requeues=True
+        "hosted-zone-unit",
+        reconciler.reconcile,
+        batch_delay_s=BATCH_DELAY_S,
+        follow_ups=FOLLOW_UPS,
+        replaces_requeues=True,
     )
     keys = KeyMapper(context, by_domain=True)
     watches.on_delete(context.informers.zone_units, reconciler.forget_unit)
