@@ -34,7 +34,7 @@ TIMEOUT_S: Final = 3.0
 BUDGET_S: Final = 30.0
 WORKERS: Final = 16
 STEADY_FACTOR: Final = 10
-"""A parent that has the right records is checked less often."""
+"""A parent that has the right records is checked less often. The backoff from a silent one ends there too."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +74,7 @@ class ParentCheck:
         found: The DS records, or None unless all servers answered.
         saw_ds: Whether any server returned a DS record or is about to, even if others did not answer.
         note: Text for the zone's status.
+        failures: The number of consecutive checks in which a server did not answer.
     """
 
     request: ParentRequest
@@ -81,6 +82,16 @@ class ParentCheck:
     found: ParentDS | None = None
     saw_ds: bool = False
     note: str = ""
+    failures: int = 0
+
+    def interval_s(self, *, is_managed: bool) -> int:
+        """Return the time until the next check. `is_managed` means that dns-api itself keeps the parent's DS records."""
+        factor = 1
+        if self.failures and not is_managed:  # The parent of a private domain never answers.
+            factor = min(1 << self.failures, STEADY_FACTOR)
+        elif self.found is not None and not self.request.waiting:
+            factor = STEADY_FACTOR
+        return self.request.interval_s * factor
 
 
 class Incomplete(NamedTuple):
@@ -150,6 +161,7 @@ class ParentMonitor:
         # The endpoints in the request are those of the zone's own server group.
         parent_in_group = parent if parent is not None and parent.unit.spec.zone.group == group else None
         found = await self.observe(domain, request, _hosted_name_servers(parent_in_group, unit))
+        check.failures = check.failures + 1 if isinstance(found, Incomplete) else 0
         check.is_done = True
         check.saw_ds = found.has_records
         if isinstance(found, Incomplete):
@@ -162,10 +174,7 @@ class ParentMonitor:
             check.found = found
         check.note = note.strip()
         self.checked.publish(key)
-
-        if check.found is None or request.waiting:
-            return Requeue(request.interval_s)
-        return Requeue(request.interval_s * STEADY_FACTOR)
+        return Requeue(check.interval_s(is_managed=parent is not None))
 
     async def observe(self, domain: str, request: ParentRequest, own_names: Collection[str]) -> ParentDS | Incomplete:
         """Query the parent's servers, or return why that failed. `own_names` are the name servers of a hosted parent."""

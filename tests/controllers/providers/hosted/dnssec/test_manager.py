@@ -354,8 +354,10 @@ async def test_parent_is_polled_often_only_while_a_step_waits_for_it(secure: Rig
 
     ds = secure.ds
     assert await interval_s() == 600
-    for secure.ds in (None, []):
-        assert await interval_s() == 60
+    secure.ds = None
+    assert await interval_s() == 600  # After several failures.
+    secure.ds = []
+    assert await interval_s() == 60
     secure.ds = ds
     assert await interval_s() == 600
     secure.configure(enabled=False)

@@ -158,3 +158,19 @@ async def test_our_servers_do_not_answer_for_a_parent_in_another_server_group(pa
     found = (await parents.check(parent)).found
     assert found is not None
     assert any(found.answers)
+
+
+async def test_silent_parent_is_asked_less_often_until_something_changes(parents: Parents) -> None:
+    async def intervals(count: int, request: ParentRequest) -> list[float]:
+        parents.monitor.request(CHILD.key, request)
+        requeues = [await parents.monitor.check(CHILD.key) for _ in range(count)]
+        return [each.after_s / request.interval_s for each in requeues if each]
+
+    parents.units.units = [CHILD]
+    answering, parents.public.return_value = parents.public.return_value, ("", ())
+    assert await intervals(5, REQUEST) == [2, 4, 8, 10, 10]
+
+    rollover = replace(REQUEST, ds=frozenset({"new"}), waiting=True)
+    assert await intervals(2, rollover) == [2, 4]
+    parents.public.return_value = answering
+    assert await intervals(2, rollover) == [1, 1]
