@@ -64,7 +64,7 @@ class Origins:
 
     def _views_of(self, spec: ZoneUnitSpec) -> Iterator[tuple[str, object] | None]:
         """Yield a zone's current and earlier views. That of a hosted class is unknown once the class is deleted."""
-        yield _view_of(spec)
+        yield view_of(spec)
         zone = self.zone(spec.zone.ref.key)
         if zone is None or not zone.spec.moves:
             return
@@ -108,7 +108,7 @@ def select_forward_zones(reverse: Zone, main_units: Sequence[ZoneUnit], origins:
     return Selection(tuple(zones), tuple(problems))
 
 
-def _view_of(spec: ZoneUnitSpec) -> tuple[str, object] | None:
+def view_of(spec: ZoneUnitSpec) -> tuple[str, object] | None:
     """Return a value that is equal for zones with the same audience, or None if the ZoneUnit does not record it."""
     if spec.has_unknown_group:
         return None
@@ -120,7 +120,7 @@ def _view_of(spec: ZoneUnitSpec) -> tuple[str, object] | None:
 
 def _may_be_internal(spec: ZoneUnitSpec, views_per_domain: Mapping[str, int]) -> bool:
     """Return whether a zone can be the internal view of its domain. Nothing says which of several views is public."""
-    is_in_group = spec.zone.server_group is not None or _view_of(spec) is None
+    is_in_group = spec.zone.server_group is not None or view_of(spec) is None
     return is_in_group or views_per_domain[spec.zone.domain_name] > 1
 
 

@@ -94,8 +94,8 @@ def test_pointers_agree_with_octodns_except_for_wildcards_and_glue(path: Path) -
     for domain in ("in-addr.arpa", "ip6.arpa"):
         reverse = zone.Zone(f"{domain}.", [])
         generator.populate(reverse, lenient=True)
-        index = AddressIndex(ObjectKey("n", domain), domain, [ForwardZone(key, Fqdn("z.test"))])
-        index.update([ApiObject(ObjectMeta("z"), spec, ZoneUnitStatus())])
+        index = AddressIndex(ObjectKey("n", domain), domain)
+        index.update_forward(ForwardZone(key, Fqdn("z.test")), [ApiObject(ObjectMeta("z"), spec, ZoneUnitStatus())])
         theirs = {
             each.name: [str(value).removesuffix("z.test.").rstrip(".") or "@" for value in each.values]
             for each in reverse.records

@@ -23,6 +23,7 @@ from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.reverse import is_reverse_domain
 
 NAMESPACE_INDEX: Final = "reverse/namespace"
+CLASS_INDEX: Final = "reverse/class"
 POINTER_INDEX: Final = "reverse/pointer"
 
 
@@ -30,6 +31,7 @@ def attach(context: AppContext) -> AttachedApp:
     """Create the app. Call this before starting any informer."""
     context.zones.add_index(NAMESPACE_INDEX, lambda zone: [zone.meta.namespace] if zone.spec.reverse else [])
     context.zone_units.add_index(NAMESPACE_INDEX, lambda unit: [] if unit.spec.part else [unit.meta.namespace])
+    context.zones.add_index(CLASS_INDEX, _class_keys)
     context.record_sets.add_index(POINTER_INDEX, _pointer_keys)
 
     @contextmanager
@@ -37,11 +39,7 @@ def attach(context: AppContext) -> AttachedApp:
         reconciler = ReverseReconciler(context)
         controller = Controller("zone-reverse", reconciler.reconcile, workers=2, batch_delay_s=BATCH_DELAY_S)
         with closing(Watches()) as watches:
-            watches.watch(context.zones, reconciler.zones_for_zone, controller)
-            watches.watch(context.zone_classes, reconciler.zones_for_zone_class, controller)
-            watches.watch(context.record_sets, reconciler.zones_for_record_set, controller)
-            watches.watch(context.zone_units, reconciler.zones_for_zone_unit, controller)
-            watches.watch(context.namespaces, reconciler.zones_for_namespace, controller)
+            reconciler.register_watches(watches, controller)
             yield (controller,)
 
     return AttachedApp(lead)
@@ -70,6 +68,14 @@ class ReverseReconciler:
             main_units=lambda namespace: context.zone_units.by_index(NAMESPACE_INDEX, namespace),
             pointers_at=lambda zone, name: context.record_sets.by_index(POINTER_INDEX, (zone, name)),
         )
+
+    def register_watches(self, watches: Watches, controller: Controller[ObjectKey]) -> None:
+        context = self._context
+        watches.watch(context.zones, self.zones_for_zone, controller)
+        watches.watch(context.zone_classes, self.zones_for_zone_class, controller)
+        watches.watch(context.record_sets, self.zones_for_record_set, controller)
+        watches.watch(context.zone_units, self.zones_for_zone_unit, controller)
+        watches.watch(context.namespaces, self.zones_for_namespace, controller)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Write and delete the automatic PTR records of a Zone. Raises KubeError for retryable errors."""
@@ -109,18 +115,28 @@ class ReverseReconciler:
     def _reverse_zones(self, namespace: str) -> list[ObjectKey]:
         return self._context.zones.keys_by_index(NAMESPACE_INDEX, namespace)
 
+    def _touch_zone(self, forward: ObjectKey) -> list[ObjectKey]:
+        """Have the reverse Zones that could select a zone read it again, and return their keys."""
+        keys = self._reverse_zones(forward.namespace)
+        for key in keys:
+            if key in self._states:
+                self._states[key].planner.touch_zone(forward)
+        return keys
+
     def zones_for_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
+        affected = self._touch_zone(change.key)  # Its status shows where it was served before a move.
         if not is_spec_change(change):
             return
         if any(each.spec.reverse for each in old_and_new(change)):
             yield change.key
         elif change.new is None:  # Its PTR records were kept if it had lost its ZoneUnits.
-            yield from self._reverse_zones(change.key.namespace)
+            yield from affected
 
     def zones_for_zone_class(self, change: Change[ZoneClass]) -> Iterator[ObjectKey]:
         """Follow the addresses of name servers. The class can be in any namespace."""
         if is_spec_change(change):
-            yield from list(self._states)
+            for zone in self._context.zones.keys_by_index(CLASS_INDEX, change.key):
+                yield from self._touch_zone(zone)
 
     def zones_for_namespace(self, change: Change[ObjectMeta]) -> Iterator[ObjectKey]:
         """Follow the labels that grants select."""
@@ -131,7 +147,7 @@ class ReverseReconciler:
         if not is_spec_change(change):
             return
         zone = old_and_new(change)[-1].spec.zone
-        affected = self._reverse_zones(zone.ref.namespace)
+        affected = self._touch_zone(zone.ref.key)
         if not is_reverse_domain(zone.domain_name):
             yield from affected
         elif zone.ref.key in affected:
@@ -150,6 +166,10 @@ class ReverseReconciler:
             index = self._states[key].planner.index if key in self._states else None
             if index is not None and index.touch(change.key):
                 yield key
+
+
+def _class_keys(zone: Zone) -> list[ObjectKey]:
+    return [place.zone_class_ref.resolve_key(zone.meta.namespace) for place in zone.spec.places]
 
 
 def _zone_of(record_set: RecordSet) -> ObjectKey:

@@ -8,8 +8,8 @@ from ipaddress import ip_address
 from typing import Any, Final, NamedTuple, TypeVar
 
 from controllers.api.routing import ROUTING
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec
-from controllers.generated.forward_zones import ForwardZone
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, items_of
+from controllers.generated.forward_zones import ForwardZone, ServerAddress
 from kube.objects import ObjectKey
 from zonemodel.name import APEX, OwnerName, ancestors
 from zonemodel.records import RecordType
@@ -18,6 +18,7 @@ from zonemodel.reverse import reverse_owner
 _CUT_TYPES: Final = (RecordType.NS, RecordType.DNAME)
 
 K = TypeVar("K")
+S = TypeVar("S")
 V = TypeVar("V")
 
 
@@ -32,40 +33,58 @@ class AddressRecord(NamedTuple):
 class _Slot(NamedTuple):
     """The place of an item. One that is moving between parts has two."""
 
+    zone: ObjectKey
     unit: ObjectKey
     item: ObjectKey
 
 
 class AddressIndex:
-    """What the ZoneUnits of one reverse zone and of its forward `zones` publish.
+    """What the ZoneUnits of one reverse zone and of its forward zones publish.
 
     Attributes:
         changed: The reverse names whose PTR record may be out of date. The caller removes those that it has handled.
     """
 
-    def __init__(self, key: ObjectKey, domain: str, zones: Iterable[ForwardZone]) -> None:
+    def __init__(self, key: ObjectKey, domain: str) -> None:
         self._key, self._domain = key, domain
-        self._zones = {zone.key: zone for zone in zones}
-        self._specs: dict[ObjectKey, ZoneUnitSpec] = {}
+        self._zones: dict[ObjectKey, ForwardZone] = {}
+        self._specs: dict[ObjectKey, dict[ObjectKey, ZoneUnitSpec]] = {}
         self._records: dict[str, dict[_Slot, AddressRecord]] = {}
         self._nodes: dict[tuple[ObjectKey, str], dict[_Slot, UnitRecordSet]] = {}
         self._names_by_item: dict[ObjectKey, dict[_Slot, Collection[str]]] = {}
-        self._servers: dict[str, list[tuple[AddressRecord, RecordType]]] = {}
-        for zone in self._zones.values():
-            for server in zone.servers:
-                record_type = RecordType.AAAA if ":" in server.address else RecordType.A
-                for name in self._reverse_names([server.address]):
-                    self._servers.setdefault(name, []).append((AddressRecord(zone, server.name), record_type))
-        self.changed: set[str] = set(self._servers)
+        self._servers: dict[str, dict[tuple[ObjectKey, ServerAddress], AddressRecord]] = {}
+        self.changed: set[str] = set()
 
-    def update(self, units: Iterable[ZoneUnit]) -> None:
-        """Follow the ZoneUnits, which must be all those of the reverse zone and of its forward zones."""
-        current = {unit.key: unit.spec for unit in units}
-        for key in sorted(self._specs.keys() | current.keys()):
-            old, new = self._specs.get(key), current.get(key)
-            if old is not new:
-                self._update_part(key, old, new)
-        self._specs = current
+    @property
+    def forward_zones(self) -> Collection[ObjectKey]:
+        return self._zones.keys()
+
+    def update_reverse(self, units: Iterable[ZoneUnit]) -> None:
+        """Follow the reverse zone, given all its ZoneUnits."""
+        items = self._update_parts(self._key, units)
+        if any(item.type in _CUT_TYPES for item in items):  # It can hide or reveal any name.
+            self.changed.update(self._records, self._servers)
+
+    def update_forward(self, zone: ForwardZone, units: Collection[ZoneUnit]) -> None:
+        """Add or follow a forward zone, given all its ZoneUnits."""
+        if self._zones.get(zone.key) != zone:
+            self.remove_forward(zone.key)
+            self._zones[zone.key] = zone
+            self._set_servers(zone, is_present=True)
+        items = self._update_parts(zone.key, units)
+        has_changed_cut = any(item.type in _CUT_TYPES for item in items)
+        if has_changed_cut:
+            for item in items_of(units):
+                self.touch(item.key)
+        if has_changed_cut or any(_is_at_server(zone, item) for item in items):
+            self.changed |= self._reverse_names(server.address for server in zone.servers)
+
+    def remove_forward(self, key: ObjectKey) -> None:
+        """Forget a forward zone, if it is known."""
+        if key in self._zones:
+            self._update_parts(key, ())
+            self._set_servers(self._zones.pop(key), is_present=False)
+            del self._specs[key]
 
     def touch(self, record_set: ObjectKey) -> bool:
         """Mark the addresses of a forward RecordSet as changed, and return whether it has any in the reverse zone."""
@@ -76,10 +95,11 @@ class AddressIndex:
     def records_at(self, name: str) -> Iterator[AddressRecord]:
         """Yield the served names that have the address of a reverse name."""
         records = list(self._records.get(name, {}).values())
-        for server, record_type in self._servers.get(name, ()):
-            is_replaced = any(item.type is record_type for item in self.items_at(server.zone.key, server.name))
+        for (zone, server), record in self._servers.get(name, {}).items():
+            record_type = RecordType.AAAA if ":" in server.address else RecordType.A
+            is_replaced = any(item.type is record_type for item in self.items_at(zone, server.name))
             if not is_replaced:
-                records.append(server)
+                records.append(record)
         return (each for each in records if not self.is_below_cut(each.zone.key, each.name))
 
     def items_at(self, zone: ObjectKey, name: str) -> Iterable[UnitRecordSet]:
@@ -95,28 +115,42 @@ class AddressIndex:
         above = (item for each in (*ancestors(name), APEX) for item in self.items_at(zone, each))
         return any(item.type in _CUT_TYPES for item in above)
 
-    def _update_part(self, unit: ObjectKey, old: ZoneUnitSpec | None, new: ZoneUnitSpec | None) -> None:
+    def _set_servers(self, zone: ForwardZone, *, is_present: bool) -> None:
+        for server in zone.servers:
+            record = AddressRecord(zone, server.name) if is_present else None
+            for name in self._reverse_names([server.address]):
+                _store(self._servers, name, (zone.key, server), record)
+                self.changed.add(name)
+
+    def _update_parts(self, zone: ObjectKey, units: Iterable[ZoneUnit]) -> list[UnitRecordSet]:
+        """Replace the parts of a zone, and return the items that came or went."""
+        old, new = self._specs.get(zone, {}), {unit.key: unit.spec for unit in units}
+        self._specs[zone] = new
+        items = []
+        for unit in old | new:
+            if old.get(unit) is not new.get(unit):
+                items += self._update_part(zone, unit, old.get(unit), new.get(unit))
+        return items
+
+    def _update_part(
+        self, zone: ObjectKey, unit: ObjectKey, old: ZoneUnitSpec | None, new: ZoneUnitSpec | None
+    ) -> list[UnitRecordSet]:
         # The parser reuses unchanged items, so comparing their identities is enough.
         before, after = ({id(item): item for item in spec.record_sets} if spec else {} for spec in (old, new))
-        if old is not None:
-            for identity in before.keys() - after.keys():
-                self._set_item(old.zone.ref.key, unit, before[identity], is_present=False)
-        if new is not None:
-            for identity in after.keys() - before.keys():
-                self._set_item(new.zone.ref.key, unit, after[identity], is_present=True)
+        removed = [item for identity, item in before.items() if identity not in after]
+        added = [item for identity, item in after.items() if identity not in before]
+        for item in removed:
+            self._set_item(zone, unit, item, is_present=False)
+        for item in added:
+            self._set_item(zone, unit, item, is_present=True)
+        return removed + added
 
     def _set_item(self, zone_key: ObjectKey, unit: ObjectKey, item: UnitRecordSet, *, is_present: bool) -> None:
-        is_cut = item.type in _CUT_TYPES
         if item.deletion_requested or (item.type is RecordType.NS and item.name == APEX):
             return
-        slot, zone = _Slot(unit, item.key), self._zones.get(zone_key)
-        is_at_server = zone is not None and any(server.name == item.name for server in zone.servers)
-        if zone is None or is_cut or is_at_server:
+        slot, zone = _Slot(zone_key, unit, item.key), self._zones.get(zone_key)
+        if zone is None or item.type in _CUT_TYPES or _is_at_server(zone, item):
             _store(self._nodes, (zone_key, item.name), slot, item if is_present else None)
-        if is_cut:  # It can hide or reveal any name.
-            self.changed.update(self._records)
-        if is_cut or is_at_server:
-            self.changed.update(self._servers)
         if zone is None:  # The item is in the reverse zone itself.
             self.changed.add(item.name)
         else:
@@ -142,7 +176,11 @@ class AddressIndex:
         return names
 
 
-def _store(index: dict[K, dict[_Slot, V]], key: K, slot: _Slot, value: V | None) -> None:
+def _is_at_server(zone: ForwardZone, item: UnitRecordSet) -> bool:
+    return any(server.name == item.name for server in zone.servers)
+
+
+def _store(index: dict[K, dict[S, V]], key: K, slot: S, value: V | None) -> None:
     """Set or remove an entry, without leaving an empty dictionary behind."""
     entries = index.setdefault(key, {})
     if value is None:

@@ -26,7 +26,7 @@ from controllers.apps.endpoint.plan import hashed_name
 from controllers.apps.reverse.index import AddressIndex
 from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
 from controllers.generated.derived import DerivedPlan, DerivedRecord, plan_derived
-from controllers.generated.forward_zones import Origins, Selection, select_forward_zones
+from controllers.generated.forward_zones import Origins, select_forward_zones, view_of
 from kube.objects import ObjectKey
 from kube.text import format_list
 from zonemodel.name import owner_fqdn
@@ -121,11 +121,15 @@ def _target_of(pointer: RecordSet | None) -> str | None:
 
 @dataclass(slots=True)
 class ReversePlanner:
-    """The planner of one reverse Zone. Each plan covers only the addresses that have changed since the previous one."""
+    """The planner of one reverse Zone. Each plan covers only the addresses that have changed since the previous one.
+
+    The first plan reads all forward zones. Later ones read those that were passed to `touch_zone`.
+    """
 
     lookups: Lookups
     index: AddressIndex | None = None
     _inputs: tuple[object, ...] = ()
+    _touched: set[ObjectKey] = field(default_factory=set)
     _problems: list[str] = field(default_factory=list)
     _budget: DerivedBudget = field(init=False)
     _over_budget: dict[str, set[str]] = field(default_factory=dict)
@@ -134,13 +138,10 @@ class ReversePlanner:
     def plan(self, zone: Zone) -> DerivedPlan:
         """Plan the changes. If some of them fail, pass their names to `retry`."""
         lookups = self.lookups
-        origins = Origins(lookups.zone, lookups.zone_class, partial(self._has_pointers, zone.key))
-        selection = select_forward_zones(zone, lookups.main_units(zone.meta.namespace), origins)
-        if selection is None or self._is_unknown(zone.key):
+        index = self._update_index(zone)
+        if index is None:
             return DerivedPlan()
-        index = self._update_index(zone, selection)
         names, index.changed = index.changed, set()
-        self._problems = list(selection.problems)
         desired, existing = [], []
         for name in self._in_budget_order(names):
             pointers = [each for each in lookups.pointers_at(zone.key, name) if not each.deleting]
@@ -160,6 +161,10 @@ class ReversePlanner:
         if self.index is not None:
             self.index.changed.update(names)
 
+    def touch_zone(self, key: ObjectKey) -> None:
+        """Have the next plan read a zone of this namespace, whose Zone, ZoneClass or ZoneUnits have changed."""
+        self._touched.add(key)
+
     def _has_pointers(self, reverse: ObjectKey, forward: str) -> bool:
         pointers = (each for each in self.lookups.record_sets_of(reverse) if derivation_of(each) is REVERSE)
         return any(source_of(each) == forward and not each.deleting for each in pointers)
@@ -174,19 +179,50 @@ class ReversePlanner:
                 others |= self._over_budget.pop(payer, set())
         yield from sorted(others.difference(charged))
 
-    def _update_index(self, zone: Zone, selection: Selection) -> AddressIndex:
-        inputs = (zone.meta.uid, zone.meta.generation, selection.zones)
+    def _update_index(self, zone: Zone) -> AddressIndex | None:
+        """Return the current index, or None while it is unknown where the reverse zone is served or what it contains."""
+        lookups = self.lookups
+        own_units = lookups.units_of(zone.key)
+        main = next((unit for unit in own_units if not unit.spec.part), None)
+        if main is None or self._is_unknown(zone.key):
+            return None
+        inputs = (zone.meta.uid, zone.meta.generation, view_of(main.spec))
         if self.index is None or inputs != self._inputs or self._budget.is_outdated():
-            self._inputs, self.index = inputs, AddressIndex(zone.key, zone.spec.domain_name, selection.zones)
-            self._budget = DerivedBudget(zone, self.lookups.namespace)
-            self._over_budget = {}
-            for each in self.lookups.record_sets_of(zone.key):
-                if derivation_of(each) is REVERSE and not each.deleting:
-                    self.retry([each.spec.name])
-                    self._charge(each.spec.name, tenant_of(each))
-        keys = (zone.key, *(each.key for each in selection.zones))
-        self.index.update(unit for key in keys for unit in self.lookups.units_of(key))
+            self._inputs, self.index = inputs, self._start_index(zone)
+
+        if _selects_zones_independently(zone):
+            main_units = [
+                main,
+                *(unit for key in self._touched for unit in lookups.units_of(key) if not unit.spec.part),
+            ]
+        else:
+            main_units = list(lookups.main_units(zone.meta.namespace))
+            self._touched.update(self.index.forward_zones)
+        origins = Origins(lookups.zone, lookups.zone_class, partial(self._has_pointers, zone.key))
+        selection = select_forward_zones(zone, main_units, origins)
+        if selection is None:
+            return None
+
+        self.index.update_reverse(own_units)
+        for forward in selection.zones:
+            self.index.update_forward(forward, lookups.units_of(forward.key))
+            self._touched.discard(forward.key)
+        while self._touched:
+            self.index.remove_forward(self._touched.pop())
+        self._problems = list(selection.problems)
         return self.index
+
+    def _start_index(self, zone: Zone) -> AddressIndex:
+        """Return an empty index, and mark every forward zone and existing PTR record as changed."""
+        index = AddressIndex(zone.key, zone.spec.domain_name)
+        self._touched = {unit.spec.zone.ref.key for unit in self.lookups.main_units(zone.meta.namespace)}
+        self._budget = DerivedBudget(zone, self.lookups.namespace)
+        self._over_budget = {}
+        for each in self.lookups.record_sets_of(zone.key):
+            if derivation_of(each) is REVERSE and not each.deleting:
+                index.changed.add(each.spec.name)
+                self._charge(each.spec.name, tenant_of(each))
+        return index
 
     def _is_unknown(self, key: ObjectKey) -> bool:
         """Return whether ZoneUnits of a zone are missing, for example during a restore. It is then not empty."""
@@ -281,6 +317,15 @@ class ReversePlanner:
                 f"The annotation {PTR_ANNOTATION} of RecordSet {claim.key} is ignored. Set it to prefer, never or auto."
             )
         return choice or PtrChoice.AUTO
+
+
+def _selects_zones_independently(reverse: Zone) -> bool:
+    """Return whether only a change to a forward zone can select or deselect it.
+
+    A named zone depends on the other views of its domain. After a move, all depend on the reverse Zone's earlier places.
+    """
+    has_names = reverse.spec.reverse is not None and reverse.spec.reverse.zones is not None
+    return not has_names and not reverse.spec.moves
 
 
 def _seniority(pointer: RecordSet) -> tuple[bool, str, ObjectKey]:

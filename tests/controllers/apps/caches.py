@@ -145,7 +145,7 @@ class Caches:
             "zone": unit_zone,
             "recordSets": [each.dump() for each in items.values()],
         }
-        store(self._all_units, zone.name, {"spec": spec | more}, namespace=zone.namespace)
+        store(self._all_units, zone.name, {"spec": spec | more}, namespace=zone.namespace, generation=next(_VERSIONS))
 
     def inputs(self, endpoint: str = "one") -> EndpointInputs:
         return gather(self.context, self.informers, ObjectKey(NAMESPACE, endpoint), None)

@@ -4,21 +4,23 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 from typing import Any
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 
 from controllers.api.derived import DERIVED_FROM_ANNOTATION, REVERSE, TENANT_LABEL
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.apps.reverse import index
-from controllers.apps.reverse.controller import ReverseReconciler, attach
+from controllers.apps.reverse.controller import ReverseReconciler, _ZoneState, attach
 from controllers.apps.reverse.plan import ReversePlanner
 from controllers.core.webhook.zone_sources import validate_reverse
 from controllers.core.zoneunit.parts import build_item
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
+from controllers.runtime.controller import Watches
 from kube.errors import Forbidden
 from kube.objects import ObjectKey
 from tests.controllers.apps.caches import DELETING, NAMESPACE, Caches, store
+from tests.cost import CallCounter
 from zonemodel.field import Field
 from zonemodel.reverse import reverse_owner
 
@@ -45,6 +47,8 @@ class Zones(Caches):
         self.units: dict[ObjectKey, dict[str, Any]] = {}
         self.reconciler = ReverseReconciler(self.context)
         self.planner = ReversePlanner(self.reconciler._lookups)
+        self.reconciler._states[KEY] = _ZoneState(self.planner)
+        self.reconciler.register_watches(Watches(), Mock())
         self.zone()
         self.select({})
         self.place(FORWARD)
@@ -262,6 +266,43 @@ def test_edit_reads_only_the_addresses_that_it_changes(zones: Zones) -> None:
     with patch.object(index, "reverse_owner", wraps=reverse_owner) as parse:
         assert zones.outcome() == "200=host7"
     assert parse.call_count == 2
+
+
+def test_one_more_zone_costs_the_same_beside_many(zones: Zones) -> None:
+    def count_calls(number: int) -> int:
+        name = f"zone{number}"
+        zones.place(ObjectKey(NAMESPACE, name), domainName=f"{name}.test")
+        zones.add(name, {"zoneRef": {"name": name}, **addresses(number)})
+        delegation = {"type": "NS", "a": None, "ns": {"nameServers": ["ns.example.net"]}}
+        zones.add(f"cut{number}", {"zoneRef": {"name": name}, **delegation})
+        with CallCounter() as counter:
+            assert zones.outcome() == f"{number}={name}"
+        return counter.calls
+
+    calls = [count_calls(number) for number in range(10, 40)]
+    assert calls[-1] <= calls[2] + 10
+
+
+def test_pointer_follows_a_zone_that_leaves_the_view_and_returns(zones: Zones) -> None:
+    zones.add("app")
+    zones.pointer()
+    assert zones.outcome() == ""
+    for key, fields in ((FORWARD, {}), (KEY, {"domainName": DOMAIN})):
+        zones.place(key, serverGroup="internal", **fields)
+        assert zones.outcome() == "delete"
+        zones.place(key, **fields)
+        zones.planner.retry(["1"])
+        assert zones.outcome() == ""
+
+
+def test_pointer_follows_the_name_servers_of_a_zone_class(zones: Zones) -> None:
+    zone = zones.zone(spec={"zoneClassRef": {"name": "zone"}})
+    assert zones.outcome() == ""
+    for host in (1, 2):
+        servers = [{"name": "ns.example.test", **addresses(host)["a"]}]
+        spec = {"provider": zone.spec.provider.dump(), "controllerName": "any", "parameters": {"nameServers": servers}}
+        store(zones.context.zone_classes, "zone", {"spec": spec}, generation=host)
+        assert zones.outcome() == f"{host}=ns"
 
 
 async def test_failed_write_is_repeated_and_a_refused_one_waits(zones: Zones) -> None:
