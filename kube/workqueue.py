@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import heapq
 import math
-from collections import Counter, deque
+from collections import Counter, OrderedDict, deque
 from collections.abc import Awaitable, Callable, Hashable
 from itertools import count
 from typing import Final, Generic, TypeVar
@@ -22,6 +22,8 @@ K = TypeVar("K", bound=Hashable)
 
 DEFAULT_BACKOFF: Final = Backoff(first_s=0.2, base_s=1.0, cap_s=300.0)
 _POOL_BACKOFF: Final = Backoff(first_s=0.1, base_s=0.5, cap_s=60.0)
+BACKGROUND_LIMIT: Final = 2
+"""More background keys at once would slow every step of a change. With only one, a slow key would stop all others."""
 
 
 def _namespace_of(key: Hashable) -> str:
@@ -51,6 +53,8 @@ class WorkQueue(Generic[K]):
         self._queued: set[K] = set()
         self._processing: set[K] = set()
         self._dirty: set[K] = set()
+        self._background: OrderedDict[K, None] = OrderedDict()
+        self._started_background: set[K] = set()
         self._cooldown_skips = cooldown_skips
         self._cooldowns: dict[K, asyncio.TimerHandle] = {}
         self._skipped: Counter[K] = Counter()
@@ -63,7 +67,7 @@ class WorkQueue(Generic[K]):
 
     def __len__(self) -> int:
         """Return the number of keys awaiting processing, excluding delayed keys."""
-        return len(self._queued) + len(self._dirty)
+        return len(self._queued) + len(self._dirty) + len(self._background)
 
     @property
     def delayed(self) -> int:
@@ -75,20 +79,35 @@ class WorkQueue(Generic[K]):
         """Whether no key is queued or being processed."""
         return not self._queued and not self._processing
 
-    def add(self, key: K) -> None:
-        """Enqueue a key unless it is already queued."""
+    def add(self, key: K, *, is_urgent: bool = False) -> None:
+        """Enqueue a key unless it is already queued. An urgent one goes to the front of its namespace's backlog."""
+        self._background.pop(key, None)
         if key in self._processing:
             self._dirty.add(key)
             self._try_skip_cooldown(key)
         elif key not in self._queued:
             self._queued.add(key)
-            self._admit(key)
+            self._admit(key, is_urgent=is_urgent)
 
-    def _admit(self, key: K) -> None:
+    def add_background(self, key: K) -> None:
+        """Enqueue a key that probably needs no work. Such keys enter the queue a few at a time, so `add` overtakes them."""
+        if key not in self._queued:
+            self._background[key] = None
+            self._start_background()
+
+    def _start_background(self) -> None:
+        while self._background and len(self._started_background) < BACKGROUND_LIMIT:
+            key = next(iter(self._background))
+            self._started_background.add(key)
+            self.add(key)
+
+    def _admit(self, key: K, *, is_urgent: bool) -> None:
         namespace = _namespace_of(key)
         if self._admitted[namespace] < self._namespace_limit:
             self._admitted[namespace] += 1
             self._ready.put_nowait(key)
+        elif is_urgent:
+            self._backlogs.setdefault(namespace, deque()).appendleft(key)
         else:
             self._backlogs.setdefault(namespace, deque()).append(key)
 
@@ -143,6 +162,8 @@ class WorkQueue(Generic[K]):
     def done(self, key: K, *, cooldown_s: float = 0.0) -> None:
         """Finish processing a key. `get` does not return it again for `cooldown_s`, unless it may skip that."""
         self._admit_next(_namespace_of(key))
+        self._started_background.discard(key)
+        self._start_background()
         if cooldown_s > 0:
             self._cooldowns[key] = asyncio.get_running_loop().call_later(cooldown_s, self._release, key)
             self._try_skip_cooldown(key)

@@ -52,6 +52,9 @@ class Controller(Generic[K]):
 
     Set `replaces_requeues` if every reconcile returns the time of all work that is still due. It then cancels the
     requeue of an earlier reconcile, whose work it has done.
+
+    With `initial_cost`, the keys that are enqueued before `run` are reconciled in the background, the cheapest first.
+    A change then does not wait for the initial pass over every object. `queue.add` exempts a key from this.
     """
 
     def __init__(
@@ -64,6 +67,7 @@ class Controller(Generic[K]):
         batch_delay_s: float = 0.0,
         follow_ups: int = 0,
         replaces_requeues: bool = False,
+        initial_cost: Callable[[K], int] | None = None,
         stop_grace_s: float = 3.0,
     ) -> None:
         if workers < 1:
@@ -74,6 +78,8 @@ class Controller(Generic[K]):
         self._workers = workers
         self._batch_delay_s = batch_delay_s
         self._replaces_requeues = replaces_requeues
+        self._initial_cost = initial_cost
+        self._initial_keys: dict[K, None] = {}
         self._stop_grace_s = stop_grace_s
         self._stopping = False
         self._log = _log.bind(controller=name)
@@ -82,11 +88,23 @@ class Controller(Generic[K]):
         metrics.WORKQUEUE_DEPTH.labels(name).set_function(self.queue.__len__)
 
     def enqueue(self, key: K) -> None:
-        self.queue.add(key)
+        if self._initial_cost is not None:
+            self._initial_keys[key] = None
+        else:
+            self.queue.add(key)
+
+    def _start_initial_pass(self) -> None:
+        if self._initial_cost is None:
+            return
+        for key in sorted(self._initial_keys, key=self._initial_cost):
+            self.queue.add_background(key)
+        self._initial_cost = None
+        self._initial_keys.clear()
 
     async def run(self) -> None:
         """Process keys until cancelled, then give running reconciles `stop_grace_s` to finish."""
         self._stopping = False
+        self._start_initial_pass()
         running: set[asyncio.Task[None]] = set()
         semaphore = asyncio.Semaphore(self._workers + _SPARE_WORKERS)
         try:
@@ -222,6 +240,11 @@ class Watches:
         """Unsubscribe from all sources."""
         while self._unsubscribes:
             self._unsubscribes.pop()()
+
+
+def same_cost(_: object) -> int:
+    """The `initial_cost` of a controller whose keys need about the same work."""
+    return 1
 
 
 def own_key(change: Change[T]) -> tuple[ObjectKey]:

@@ -154,6 +154,28 @@ async def test_cooldown_delays_and_coalesces_additions() -> None:
     assert await drain(queue, 20) == []
 
 
+async def test_added_keys_overtake_background_keys() -> None:
+    queue: WorkQueue[str] = WorkQueue()
+    for key in "abcdef":
+        queue.add_background(key)
+    queue.add("f")
+    queue.add("x")
+    assert len(queue) == 7
+    order = ""
+    while not queue.idle:
+        order += await queue.get()
+        queue.done(order[-1])
+    assert order == "abfxcde"
+
+
+async def test_urgent_key_overtakes_the_backlog() -> None:
+    queue: WorkQueue[str] = WorkQueue(namespace_limit=1)
+    for key in "abc":
+        queue.add(key, is_urgent=key == "c")
+    queue.done(await queue.get())
+    assert await queue.get() == "c"
+
+
 STEPS = st.lists(
     st.one_of(
         st.tuples(st.sampled_from(["add", "retry"]), st.sampled_from("abc"), st.just(0.0)),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Hashable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -15,10 +15,12 @@ from controllers.api.group import CORE_FINALIZER, LEASES, RECORD_SETS
 from controllers.runtime.controller import BATCH_DELAY_S, Controller
 from controllers.runtime.recorder import EVENTS
 from kube import system
+from kube.config import connect
 from tests.cli.command import Cli
 from tests.cost import CallCounter
 from tests.product.api_requests import ApiRequests, Request
-from tests.product.claim import claim
+from tests.product.claim import claim, zone
+from tests.product.conftest import new_harness
 from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.update.client import create_key
@@ -161,6 +163,33 @@ async def test_lone_change_waits_for_no_timer(harness: Harness) -> None:
     assert await run_alone(updater.send("delete one A")) == "NOERROR"
     for address in ("192.0.2.3", "192.0.2.4"):
         await run_alone(harness.publish(claim("three", "A", address)))
+
+
+async def test_change_does_not_wait_for_the_initial_pass(product: Up, monkeypatch: pytest.MonkeyPatch) -> None:
+    others, duration_s = 16, 1.0
+    async with connect(product.kubeconfig) as client:
+        harness = await new_harness(product, client)
+        await harness.set_up()
+        for number in range(others):
+            await harness.apply(zone(f"other-{number}.test", f"other-{number}"))
+        await asyncio.sleep(SETTLED_S)
+
+    reconcile, finished = Controller._reconcile_once, Counter[str]()
+
+    async def reconcile_slowly(controller: Controller[Any], key: Hashable) -> None:
+        if "other-" in str(key):  # Computing takes no virtual time.
+            await asyncio.sleep(duration_s)
+            finished[controller.name] += 1
+        await reconcile(controller, key)
+
+    product.stop()
+    monkeypatch.setattr(Controller, "_reconcile_once", reconcile_slowly)
+    product.start()
+    async with connect(product.kubeconfig) as client:
+        await replace(harness, client=client).publish(claim("new", "A", "192.0.2.1"))
+    assert not finished
+    await asyncio.sleep(others * duration_s)
+    assert [finished[name] for name in ("core", "hosted-zone-unit", "history")] == [others] * 3
 
 
 @pytest.mark.slow

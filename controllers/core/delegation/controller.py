@@ -45,7 +45,7 @@ from controllers.core.zoneunit.inputs import (
     zone_key_of,
 )
 from controllers.generated.derived import apply_derived
-from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new
+from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new, same_cost
 from kube.client import Client
 from kube.errors import Conflict, NotFound
 from kube.informer import Change
@@ -87,7 +87,9 @@ class DelegationReconciler:
         self._reports: dict[ObjectKey, DelegationReport] = {}
         self._leaving: dict[ObjectKey, str] = {}
         self._awaited: set[ObjectKey] = set()
-        self.controller = Controller("delegation", self.reconcile, workers=2, batch_delay_s=BATCH_DELAY_S)
+        self.controller = Controller(
+            "delegation", self.reconcile, workers=2, batch_delay_s=BATCH_DELAY_S, initial_cost=same_cost
+        )
         self._watches = watches = Watches()
         watches.watch(informers.zones, self._keys_for_zone, self.controller)
         watches.watch(informers.zone_units, self._keys_for_unit, self.controller)

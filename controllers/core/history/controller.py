@@ -150,7 +150,13 @@ class HistoryRecorder:
         self._client, self._informers = client, informers
         self._zones: defaultdict[ObjectKey, _ZoneState] = defaultdict(_ZoneState)
         self._superseded: dict[tuple[ObjectKey, int], ObjectMeta] = {}
-        self._controller = Controller("history", self._reconcile, workers=2, stop_grace_s=SHUTDOWN_S)
+        self._controller = Controller(
+            "history",
+            self._reconcile,
+            workers=2,
+            initial_cost=lambda key: len(self._zones[key].items),
+            stop_grace_s=SHUTDOWN_S,
+        )
         self._is_recording = False
 
     async def run(self) -> None:
@@ -190,8 +196,10 @@ class HistoryRecorder:
         before, after = state.replace_items(
             change.old.spec.record_sets if change.old else (), change.new.spec.record_sets if change.new else ()
         )
-        # A subscription starts with the existing ZoneUnits, whose items are not changes.
-        changes = self._compare(before, after) if self._is_recording else {}
+        if not self._is_recording:  # A subscription starts with the existing ZoneUnits, whose items are not changes.
+            self._controller.enqueue(zone)
+            return
+        changes = self._compare(before, after)
         if changes:
             state.add(changes)
         if changes or change.old is None or change.new is None:

@@ -219,6 +219,7 @@ class CoreReconciler:
             batch_delay_s=BATCH_DELAY_S,
             follow_ups=FOLLOW_UPS,
             replaces_requeues=True,
+            initial_cost=lambda key: len(self._caches[key].pending),
         )
         self.conversions = ConversionQueue(converter or ConversionClient(), self.controller.enqueue)
         self.delegations = DelegationReconciler(client, informers, self.controller.enqueue, wall_clock)
@@ -226,6 +227,7 @@ class CoreReconciler:
         self._read_error = ""
         self._watches = Watches()
         self._register_watches()
+        self._enqueue_unfinished()
 
     def close(self) -> None:
         """Remove the informer event handlers and this reconciler's metrics."""
@@ -521,6 +523,13 @@ class CoreReconciler:
         if informers.withdrawals is not None:
             watches.watch(informers.withdrawals.claims, keys_for_withdrawal, self.controller)
             watches.watch(informers.withdrawals.waivers, self._keys_for_waiver, self.controller)
+
+    def _enqueue_unfinished(self) -> None:
+        """Put the zones that changed while no controller ran ahead of the initial pass."""
+        for key, zone in self._informers.zones.items():
+            claims: list[Zone | RecordSet] = [zone, *self._record_sets_of(key)]
+            if any(each.deleting or each.status.observed_generation != each.meta.generation for each in claims):
+                self.controller.queue.add(key)
 
     def _observe_record_set(self, change: Change[RecordSet]) -> Iterator[ObjectKey]:
         """Update the caches of the RecordSet's old and new Zone, and yield their keys."""

@@ -18,6 +18,7 @@ from controllers.runtime.recorder import EventRecorder
 from kube.informer import Informer
 from kube.objects import ObjectKey
 from kube.timestamp import format_time
+from zonemodel.name import ancestors
 
 ZONE_INDEX: Final = "zoneunit/zone"
 """All ZoneUnit parts by the key of part 0. A Zone that is moving has two such zones."""
@@ -29,6 +30,8 @@ CATALOG_INDEX: Final = "provider/catalog"
 """The same for catalog zones only."""
 DOMAIN_INDEX: Final = "zoneunit/domain"
 """Main ZoneUnits (part 0) by domain name."""
+ANCESTOR_INDEX: Final = "zoneunit/ancestor"
+"""Main ZoneUnits (part 0) by each name above their domain."""
 IDENTITY_INDEX: Final = "zoneclass/identity"
 """ZoneClasses by the key of their identity."""
 
@@ -52,6 +55,9 @@ class SharedInformers:
         self.zone_units.add_index(CLASS_NAMESPACE_INDEX, _class_namespace)
         self.zone_units.add_index(
             DOMAIN_INDEX, lambda unit: (unit.spec.zone.domain_name,) if unit.spec.part == 0 else ()
+        )
+        self.zone_units.add_index(
+            ANCESTOR_INDEX, lambda unit: ancestors(unit.spec.zone.domain_name) if unit.spec.part == 0 else ()
         )
 
 

@@ -64,7 +64,7 @@ from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATIO
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotHistory
 from controllers.providers.hosted.zoneunit.ttl_history import MAX_CACHE_TTL_S
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject, PublishAction, PublishDecision
-from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.context import ANCESTOR_INDEX, ControllerContext
 from controllers.providers.shared.gauges import DNSSEC_ERROR, SIGNATURE_EXPIRY
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, KubeError, RetryableError
@@ -471,7 +471,8 @@ class KeyManager:
         previous = zone.parent_check
         if previous is not None and not previous.request.has_same_parent(request):
             zone.ds_mismatch = False  # It outlasts failed checks, but says nothing about another parent.
-        zone.parent_check = self.parents.request(zone.key, request)
+        # A new zone is not served until its first check ends, and the checks of others can each take until their timeout.
+        zone.parent_check = self.parents.request(zone.key, request, is_urgent=not zone.ring.keys)
         parent = zone.parent_check.found
         if parent is not None:
             zone.ds_mismatch = parent.has_records and not parent.any_refers_to(*zone.ring.select(Role.KSK))
@@ -489,12 +490,10 @@ class KeyManager:
         domain, record_keys = inputs.domain, inputs.record_keys
         if record_keys is None:
             return None
-        for _, unit in self._context.informers.zone_units.items():  # noqa: PERF102 - not a dict
+        for unit in self._context.informers.zone_units.by_index(ANCESTOR_INDEX, domain):
+            if unit.spec.provider != self._context.binding.provider or unit.spec.zone.group != inputs.group:
+                continue
             child = unit.spec.zone.domain_name
-            if not child.endswith(f".{domain}") or unit.spec.provider != self._context.binding.provider:
-                continue
-            if unit.spec.zone.group != inputs.group:
-                continue
             name = child.removesuffix(f".{domain}")
             is_delegated = any(RecordKey(cut, RecordType.NS) in record_keys for cut in (name, *ancestors(name)))
             if not is_delegated:

@@ -126,12 +126,12 @@ class ParentMonitor:
         self.checked: Channel[ObjectKey] = Channel()
         self.controller = Controller("hosted-parent-ds", self.check, workers=WORKERS, stop_grace_s=0)
 
-    def request(self, key: ObjectKey, request: ParentRequest) -> ParentCheck:
+    def request(self, key: ObjectKey, request: ParentRequest, *, is_urgent: bool = False) -> ParentCheck:
         """Start polling, and return the result for this request. A result for an earlier one is not evidence."""
         check = self._checks.get(key)
         if check is None or check.request != request:
             check = self._checks[key] = ParentCheck(request)
-            self.controller.enqueue(key)
+            self.controller.queue.add(key, is_urgent=is_urgent)
         return check
 
     def forget(self, key: ObjectKey) -> None:

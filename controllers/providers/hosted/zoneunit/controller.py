@@ -64,7 +64,7 @@ from controllers.providers.hosted.zoneunit.view import (
 )
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedState, WithdrawalObserver
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter
-from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.context import ZONE_INDEX, ControllerContext
 from controllers.providers.shared.gauges import STALE_SERVERS
 from controllers.providers.shared.health.tracker import ItemCodec, ZoneHealth
 from controllers.providers.shared.keys import KeyMapper
@@ -452,6 +452,7 @@ def setup_zone_unit_controller(
         batch_delay_s=BATCH_DELAY_S,
         follow_ups=FOLLOW_UPS,
         replaces_requeues=True,
+        initial_cost=lambda key: len(context.informers.zone_units.keys_by_index(ZONE_INDEX, key)),
     )
     keys = KeyMapper(context, by_domain=True)
     watches.on_delete(context.informers.zone_units, reconciler.forget_unit)

@@ -161,6 +161,7 @@ class Harness:
 
     async def drain_queue(self) -> set[ObjectKey]:
         """Empty the work queue and return its keys."""
+        self._composer.controller._start_initial_pass()
         queue, found = self._composer.controller.queue, set()
         while len(queue):
             found.add(key := await queue.get())

@@ -23,7 +23,7 @@ from controllers.providers.hosted.dnssec.manager import KeyManager
 from controllers.providers.hosted.dnssec.parent import ParentMonitor
 from controllers.providers.hosted.dnssec.secret import KeySecret, secret_name
 from controllers.providers.hosted.parameters import DnssecPolicy
-from controllers.providers.shared.context import DOMAIN_INDEX
+from controllers.providers.shared.context import ANCESTOR_INDEX, DOMAIN_INDEX
 from kube.errors import KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY, header, unit
@@ -64,6 +64,8 @@ class FakeUnits:
         return ((each.key, each) for each in self.units)
 
     def by_index(self, index: str, value: Hashable) -> list[ZoneUnit]:
+        if index == ANCESTOR_INDEX:
+            return [each for each in self.units if each.spec.zone.domain_name.endswith(f".{value}")]
         if index == DOMAIN_INDEX:
             return [each for each in self.units if each.spec.zone.domain_name == value]
         return [each for each in self.units if each.key == value]
