@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import ItemsView, Iterator, Mapping, MutableMapping, ValuesView
+from collections.abc import ItemsView, Iterable, Iterator, Mapping, MutableMapping, ValuesView
 from typing import Any, Final, Generic, NamedTuple, TypeVar
 
 K = TypeVar("K")
@@ -87,6 +87,15 @@ class OverlayDict(MutableMapping[K, V]):
                 merged[key] = value
         self._layers = _Layers(merged, {})  # One assignment, so that a reader in another thread sees matching layers.
         return merged
+
+
+def keys_to_compare(old: Mapping[K, V], new: Mapping[K, V]) -> Iterable[K]:
+    """Return the keys of `old` that `new` may lack or have another value for. They are few if the two share their entries."""
+    if isinstance(old, OverlayDict) and isinstance(new, OverlayDict):
+        before, after = old._layers, new._layers
+        if before.base is after.base:
+            return [key for key in before.overlay | after.overlay if key in old]
+    return old
 
 
 class _Items(ItemsView[K, V]):

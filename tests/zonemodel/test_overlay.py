@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from itertools import product
+
 from hypothesis import given
 from hypothesis import strategies as st
 
-from zonemodel.overlay import MAX_OVERLAY_ENTRIES, OverlayDict
+from zonemodel.overlay import MAX_OVERLAY_ENTRIES, OverlayDict, keys_to_compare
 
 STEPS = st.tuples(st.sampled_from(["set", "delete", "copy", "iterate"]), st.integers(0, 9), st.integers(0, 5))
 
@@ -23,10 +25,21 @@ def test_copies_match_independent_dicts(steps: list[tuple[str, int, int]]) -> No
             pairs.append((OverlayDict(actual), dict(expected)))
         else:
             assert set(actual) == set(expected)
+    for (old, before), (new, after) in product(pairs, repeat=2):
+        compared = keys_to_compare(old, new)
+        assert all(key in compared for key in before if before[key] != after.get(key))
     for actual, expected in pairs:
         assert [actual.get(key) for key in range(6)] == [expected.get(key) for key in range(6)]
         assert len(actual) == len(expected)
         assert actual == expected
+
+
+def test_only_the_edited_keys_of_a_copy_are_compared() -> None:
+    old = OverlayDict(dict.fromkeys("abc", 1))
+    new = OverlayDict(old)
+    del new["a"]
+    new.update(b=2, d=2)
+    assert list(keys_to_compare(old, new)) == ["a", "b"]
 
 
 def test_values_is_a_live_view() -> None:

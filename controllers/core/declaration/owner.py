@@ -382,19 +382,25 @@ def sort_by_age(claims: Iterable[RecordSet]) -> list[RecordSet]:
 
 
 def find_related(
-    items: Collection[ObjectKey], keys_at: Mapping[str, Collection[ObjectKey]], claims: Collection[RecordSet]
+    items: Collection[ObjectKey],
+    keys_at: Mapping[str, Collection[ObjectKey]],
+    claims: Collection[RecordSet],
+    *,
+    are_from_owner: bool = False,
 ) -> list[ObjectKey]:
     """Return the items that OwnerIndex and OcclusionIndex need in order to check `claims`, sorted by key.
 
     These are the items at or above each name, those below a new NS or DNAME, the wildcards, and one item below each
     ancestor to show that the ancestor exists. `keys_at` has the keys of `items` by name, and may have others too.
+    Claims that `are_from_owner` of the Zone may mask any wildcard, which saves scanning for the last two.
     """
     above = {name for claim in claims for name in ancestors(claim.spec.name)}
     cuts = {claim.spec.name for claim in claims if claim.spec.type in (RecordType.NS, RecordType.DNAME)}
-    if APEX in cuts or len(above) + len(cuts) > _MAX_SUBTREE_SCANS:
+    masking = set() if are_from_owner else above
+    if APEX in cuts or len(masking) + len(cuts) > _MAX_SUBTREE_SCANS:
         return sorted(items)
     related = {APEX, *above, *(claim.spec.name for claim in claims)}
-    related.update(_names_that_decide_masking(above, items, keys_at))
+    related.update(_names_that_decide_masking(masking, items, keys_at))
     for cut in cuts:
         related.update(_names_below(cut, keys_at))
     return sorted(key for name in related for key in keys_at.get(name, ()) if key in items)

@@ -704,7 +704,8 @@ class _ZoneComposer:
 
     def _find_related(self, claims: Sequence[RecordSet]) -> list[ObjectKey]:
         """Return the items that can conflict with `claims`. Call this before any item is added to the draft."""
-        return find_related(self.draft.items, self.current.keys_at, claims)
+        are_from_owner = all(self.draft.inputs.tenant_of(claim) == self.zone.meta.namespace for claim in claims)
+        return find_related(self.draft.items, self.current.keys_at, claims, are_from_owner=are_from_owner)
 
     def _find_claim(self, key: ObjectKey) -> RecordSet | None:
         return self.draft.claims.get(key) or self.cache.converged.get(key)

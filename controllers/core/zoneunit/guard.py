@@ -39,6 +39,7 @@ from kube.text import format_list
 from zonemodel.field import Field
 from zonemodel.hostname import is_challenge
 from zonemodel.model import encode_canonical
+from zonemodel.overlay import keys_to_compare
 from zonemodel.records import RecordBodies, RecordType
 
 HASH_CHARS: Final = 16
@@ -147,8 +148,8 @@ def find_changes(
 ) -> Changes:
     """Return the record sets that `desired` would delete or modify. Items already pending deletion are ignored."""
     changes = []
-    for key, old in current.items.items():
-        new = desired.get(key)
+    for key in keys_to_compare(current.items, desired):
+        old, new = current.items[key], desired.get(key)
         if new is old or old.deletion_requested:
             continue
         if new is None or new.deletion_requested:

@@ -92,3 +92,10 @@ def test_related_items_are_those_that_can_conflict(texts: list[str], expected: l
     items = {each.key: each for each in (item(f"a {name} A") for name in NAMES)}
     related = find_related(items, {each.name: [key] for key, each in items.items()}, [claim(text) for text in texts])
     assert sorted(items[key].name for key in related) == sorted(expected)
+
+
+def test_records_of_the_owner_need_only_the_items_above_them() -> None:
+    items = {each.key: each for each in (item(f"a {name} A") for name in NAMES)}
+    claims = [claim(f"a new.branch{number}.apps A") for number in range(40)]
+    related = find_related(items, {each.name: [key] for key, each in items.items()}, claims, are_from_owner=True)
+    assert sorted(items[key].name for key in related) == ["@", "apps"]
