@@ -281,6 +281,13 @@ async def test_hosted_zone_is_kept_when_adoption_never_completed(env: Harness) -
     await env.apply(identity(accountID="222222222222"), zone_class(zoneDeletionPolicy="Delete"), zone(adopt=other.id))
     await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderIdentityNotReady")
     await env.delete(ZONES, "zone")
+
+    async def provider_sees_deletion() -> bool:
+        unit = await env.find(ZONE_UNITS, "zone")
+        return unit is None or "deletionTimestamp" in unit["metadata"]
+
+    # Until then, a ready identity would let the adoption complete.
+    await wait_until(provider_sees_deletion, "the deletion to reach the ZoneUnit")
     await env.apply(identity())
     await env.wait_for_deletion(ZONES, "zone")
     assert env.zones == [other]
