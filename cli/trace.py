@@ -13,7 +13,7 @@ from cli.verify import parse_resolvers
 from kube.client import Client
 from operations.diagnose.finding import Status
 from operations.diagnose.trace.run import TraceRequest, trace_name
-from operations.read.reader import Reader
+from operations.read.reader import CachingReader
 
 EXIT_CODES: Final = {Status.PROBLEM: 1, Status.UNKNOWN: 3}
 
@@ -55,7 +55,7 @@ def trace_command(
 
     async def work(client: Client) -> int:
         with show_progress() as on_progress:
-            trace = await trace_name(Reader(client, connection.namespace), request, on_progress)
+            trace = await trace_name(CachingReader(client, connection.namespace), request, on_progress)
         if output is OutputFormat.TABLE:
             typer.echo("\n".join(trace.format_lines()))
         else:

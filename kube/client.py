@@ -31,6 +31,12 @@ MAX_PAGE_BYTES: Final = 4 * 1024 * 1024
 """The largest list page with more than one object. Decoding can take 20 times as much memory."""
 FILTERED_FIELD: Final = "filtered"
 """The list metadata with which the embedded API server explains that it has left out other users' namespaces."""
+SEARCH_PARAMETER: Final = "search"
+"""The list parameter, with one text per line, by which the embedded API server filters objects.
+
+The server confirms it in the list metadata. Kubernetes ignores it.
+"""
+MAX_SEARCH_TEXTS: Final = 32
 
 
 class WatchEventType(StrEnum):
@@ -173,6 +179,7 @@ class ListOptions(TypedDict, total=False):
     namespace: str
     label_selector: str | None
     field_selector: str | None
+    search: Sequence[str]
     limit: int
     allow_filtered: bool
 
@@ -196,6 +203,8 @@ class ObjectList:
     items: list[dict[str, Any]]
     resource_version: str
     unreadable: Sequence[UnreadableObject] = ()
+    is_searched: bool = False
+    """Whether the server has applied `search`."""
 
 
 class Client:
@@ -284,12 +293,12 @@ class Client:
         """List all objects in pages of `limit`. Raises Gone if the continue token expires."""
         items: list[dict[str, Any]] = []
         unreadable: list[UnreadableObject] = []
-        version = ""
+        version, is_searched = "", False
         async for page in self.list_pages(ref, **options):
             items += page.items
             unreadable += page.unreadable
-            version = page.resource_version
-        return ObjectList(items, version, unreadable)
+            version, is_searched = page.resource_version, page.is_searched
+        return ObjectList(items, version, unreadable, is_searched)
 
     async def list_pages(
         self,
@@ -298,6 +307,7 @@ class Client:
         namespace: str = "",
         label_selector: str | None = None,
         field_selector: str | None = None,
+        search: Sequence[str] = (),
         limit: int = 500,
         allow_filtered: bool = False,
     ) -> AsyncGenerator[ObjectList]:
@@ -306,11 +316,15 @@ class Client:
         A list of all namespaces that has only the user's raises Forbidden, as it does in Kubernetes, unless
         `allow_filtered` is set. A backup or a safety check would otherwise take it for complete.
 
+        With `search`, a server may leave out the objects whose JSON, in lowercase, contains none of these texts.
+
         A page has at most `limit` objects, and fewer if they would exceed MAX_PAGE_BYTES. The API cannot limit a page by
         size, so an oversized one is abandoned and requested again with fewer objects. A `limit` of 0 disables pagination.
         """
         path = ref.path(namespace)
         query = _build_query(labelSelector=label_selector, fieldSelector=field_selector)
+        if search:
+            query[SEARCH_PARAMETER] = "\n".join(search)
         page_limit = limit
         while True:
             if limit:
@@ -340,7 +354,8 @@ class Client:
             salvaged = [self._salvage(ref.kind, item) for item in items]
             items = [item for item in salvaged if not isinstance(item, UnreadableObject)]
             unreadable = [item for item in salvaged if isinstance(item, UnreadableObject)]
-        return ObjectList(items, metadata["resourceVersion"], unreadable), metadata.get("continue")
+        page = ObjectList(items, metadata["resourceVersion"], unreadable, SEARCH_PARAMETER in metadata)
+        return page, metadata.get("continue")
 
     def _salvage(self, kind: str, obj: Any) -> Any:
         """Return what can be read of an object, and name the object in a warning if that is not all of it."""

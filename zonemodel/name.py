@@ -59,6 +59,11 @@ def ancestors(name: str) -> list[str]:
     return found
 
 
+def with_ancestors(names: Iterable[str]) -> set[str]:
+    """Return the names and all their ancestors, which are the domains of the zones that can contain them."""
+    return {each for name in names for each in (name, *ancestors(name))}
+
+
 def is_at_or_below(name: str, origin: str) -> bool:
     """Return whether `name` is `origin` or lies below it."""
     return name == origin or name.endswith(f".{origin}")

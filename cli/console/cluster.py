@@ -16,9 +16,9 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.zone import BlockCause
-from kube.errors import Forbidden, KubeError
+from kube.errors import KubeError
 from kube.informer import Informer
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import ObjectKey
 from operations.diagnose.finding import Finding, Status
 from operations.diagnose.health import Health, read_health
 from operations.diagnose.runbook import explain_reason
@@ -29,6 +29,7 @@ from operations.read.identity import Identity, read_identity
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
+from operations.read.selection import ListRequest, in_zones
 from operations.read.store import DISABLED, LIVE, NEEDS_CONFIRMATION, Record, list_records, summarize_status
 from operations.read.switches import describe_denied_checks
 from operations.zones.secondary import secondary_status
@@ -36,6 +37,9 @@ from standalone.tokens import Role
 from zonemodel.name import is_at_or_below
 
 IN_PROGRESS: Final = frozenset({"Pending", "Deleting", "Reconciling", "ProviderChangePending"})
+MAX_WATCHES_PER_KIND: Final = 4
+"""Each watch holds a connection. Someone who visits more zones gets one watch for all of them."""
+_WATCHED: Final = (RECORD_SETS, ZONE_UNITS, ENDPOINT_RECORD_SETS)
 
 
 class Cluster(Reader):
@@ -53,16 +57,25 @@ class Cluster(Reader):
         self._changes = 0
         self._health: tuple[object, Health] | None = None
         self._copy: dict[tuple[str, int, int], list[ApexRecord]] = {}
-        self._watches: dict[tuple[ResourceRef, str], tuple[Informer[Manifest], asyncio.Task[KubeError | None]]] = {}
+        self._watches: dict[ListRequest, tuple[Informer[Manifest], asyncio.Task[KubeError | None]]] = {}
 
-    async def list_objects(self, ref: ResourceRef, namespace: str = "") -> list[Manifest]:
-        if ref not in (RECORD_SETS, ZONE_UNITS, ENDPOINT_RECORD_SETS):
-            return await super().list_objects(ref, namespace)
-        if (ref, namespace) not in self._watches or self._watches[ref, namespace][1].done():
-            informer = Informer[Manifest](self.client, ref, dict, namespace=namespace, on_status=_raise_error)
+    def _prefers_full_list(self, full: ListRequest, requests: Sequence[ListRequest]) -> bool:
+        running = {request for request, (_, task) in self._watches.items() if not task.done()}
+        needed = {each for each in (*running, *requests) if each.ref == full.ref}
+        return full.ref in _WATCHED and (full in running or len(needed) > MAX_WATCHES_PER_KIND)
+
+    async def _send(self, request: ListRequest) -> list[Manifest]:
+        ref, namespace, selector, search = request
+        if ref not in _WATCHED or (search and self._can_search):
+            return await super()._send(request)
+        request = request._replace(search=())
+        if request not in self._watches or self._watches[request][1].done():
+            informer = Informer[Manifest](
+                self.client, ref, dict, namespace=namespace, field_selector=selector, on_status=_raise_error
+            )
             informer.subscribe(lambda change: self._forget(change.key))
-            self._watches[ref, namespace] = informer, asyncio.create_task(_run_until_error(informer))
-        informer, task = self._watches[ref, namespace]
+            self._watches[request] = informer, asyncio.create_task(_run_until_error(informer))
+        informer, task = self._watches[request]
         await informer.attempted.wait()
         if not informer.synced.is_set() and (error := await task):
             raise error
@@ -119,19 +132,22 @@ class Cluster(Reader):
 
     async def health(self, zones: Sequence[StoredZone]) -> Health:
         """Check the records of Zones again only after a change, because pages refresh every few seconds."""
-        versions = []
-        with suppress(Forbidden):
-            versions = [each.meta.resource_version for each in await self.list_zones()]
         keys = [each.key for each in zones]
-        members = await self.list_record_sets(keys)  # This restarts a watch that has failed.
-        version = keys, versions, len(members), self._changes
-        if self._health is None or self._health[0] != version:
-            self._health = version, await read_health(self, zones, await self.records(*zones))
-        return self._health[1]
+        if self._health is not None and self._health[0] == await self._read_version(keys, self._health[1]):
+            return self._health[1]
+        await self.list_record_sets(keys)  # A new watch counts its objects as changes.
+        changes = self._changes
+        health = await read_health(self, zones, await self.records(*zones))
+        self._health = (keys, health.inputs.versions, health.inputs.record_count, changes), health
+        return health
+
+    async def _read_version(self, keys: list[ObjectKey], health: Health) -> object:
+        members = await self.list_record_sets(health.inputs.read)  # This restarts a watch that has failed.
+        return keys, await health.inputs.read_versions(self), len(members), self._changes
 
     async def has_withdrawals(self, zone: StoredZone) -> bool:
         with suppress(KubeError):
-            listed = await self.list_visible(RECORD_WITHDRAWALS, zone.meta.namespace)
+            listed = await self.list_visible(RECORD_WITHDRAWALS, zone.meta.namespace, where=in_zones([zone.key]))
             return any(zone_ref_key(each) == zone.key for each in listed)
         return False
 
@@ -141,7 +157,7 @@ class Cluster(Reader):
         Those in `shown` are not repeated. A RecordSet's own problem has the details that a hostname's state leaves out.
         """
         known = {(each.name, each.finding.cause) for each in shown}
-        requested = (each for endpoint in await list_endpoints(self) for each in requested_hostnames(endpoint))
+        requested = (each for endpoint in await list_endpoints(self, domain) for each in requested_hostnames(endpoint))
         found = [each for each in requested if each.needs_action or each.reason == EndpointReason.NO_TARGETS]
         found = [each for each in found if (each.hostname, each.reason) not in known]
         found.sort(key=lambda each: (each.state == HostnameState.WAITING, each.hostname))

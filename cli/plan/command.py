@@ -17,7 +17,7 @@ from kube.errors import Forbidden
 from kube.timestamp import format_now
 from operations.change.manifests import ApplyOptions
 from operations.change.predict.dry_run import DryRun
-from operations.change.predict.manifests import build_report, find_unserved, list_objects
+from operations.change.predict.manifests import build_report, find_unserved, list_objects, list_related
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 
@@ -64,7 +64,7 @@ async def _plan(
     output: PlanFormat,
 ) -> int:
     try:
-        dry_run = DryRun(await list_objects(client), settings, format_now())
+        dry_run = DryRun(await list_related(client, documents, settings.namespace), settings, format_now())
     except Forbidden:
         dry_run = DryRun(await list_objects(client, allow_filtered=True), settings, format_now(), is_filtered=True)
     for ref, message in dry_run.unreadable:

@@ -34,9 +34,10 @@ from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.glue import glue_of, read_zone_class
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
-from operations.read.reader import Reader
+from operations.read.reader import CachingReader, Reader
 from operations.read.routing import NO_EDIT, RoutingEdit, routing_of
 from operations.read.search import has_value
+from operations.read.selection import with_domain
 from operations.read.store import (
     Record,
     get_zone,
@@ -351,7 +352,7 @@ def list_command(
             return in_subtree and in_namespace and has_type and (value is None or has_value(record, value))
 
         listed = await list_records(client, zones, own)
-        health = Health() if objects else await read_health(Reader(client, own), zones, listed)
+        health = Health() if objects else await read_health(CachingReader(client, own), zones, listed)
         records = [each for each in listed if is_selected(each, each.manifest)]
         apex = [] if objects else await _list_apex_records(client, zones, listed)
         apex = [each for each in apex if is_selected(each, each.zone.manifest)]
@@ -383,8 +384,8 @@ async def _select_scope(
         return [found], relative_name(name or APEX, found)
     if not name:
         return await Reader(client, namespace).list_zones(), APEX
-    visible = [] if "/" in name else await Reader(client, namespace).list_zones()
-    if sum(each.domain == name for each in visible) > 1:  # The table tells the views apart.
+    visible = [] if "/" in name else await Reader(client, namespace).list_zones(with_domain([name]))
+    if len(visible) > 1:  # The table tells the views apart.
         return await infer_zones(client, name, namespace), APEX
     try:
         return [await get_zone(client, name, namespace, partial=True)], APEX

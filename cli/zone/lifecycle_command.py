@@ -35,6 +35,7 @@ from operations.read.moves import describe_move, is_moving
 from operations.read.objects import StoredZone, parse_each
 from operations.read.published import is_generated
 from operations.read.reader import CachingReader, Reader, fetch_zone
+from operations.read.selection import with_domain
 from operations.read.setting import DNSSEC
 from operations.read.store import describe_delegation, dnssec_status, get_zone, list_records, short_name
 from operations.read.values import parse_domain
@@ -140,8 +141,10 @@ def create_command(
         return with_primaries(request, source.primary or (), key_text)
 
     async def propose(reader: Reader) -> Proposal:
-        zones, steps = parse_each(StoredZone.parse, await reader.list_visible(ZONES)), list[Step]()
-        for request in (build_request(each, reader.namespace) for each in names):
+        requests = [build_request(each, reader.namespace) for each in names]
+        listed = await reader.list_visible(ZONES, where=with_domain(each.domain for each in requests))
+        zones, steps = parse_each(StoredZone.parse, listed), list[Step]()
+        for request in requests:
             if zone := next((each for each in zones if is_requested_zone(each, request)), None):
                 steps += await _continue_creation(reader, zone, request, delegate)
             else:

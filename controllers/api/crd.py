@@ -60,6 +60,8 @@ class KindDefinition:
     immutable: tuple[str, ...] = ()
     movable: tuple[str, ...] = ()
     atomic: tuple[str, ...] = ()
+    selectable: tuple[str, ...] = ()
+    """The spec fields that a field selector can name, by dotted path."""
 
 
 def condition_column(kind: str) -> PrinterColumn:
@@ -112,6 +114,7 @@ KINDS = (
         strict=False,
         immutable=("domainName", "zoneClassRef", "provider"),
         movable=("zoneClassRef", "provider"),
+        selectable=("domainName", "catalog"),
     ),
     KindDefinition(
         RECORD_SETS,
@@ -130,6 +133,7 @@ KINDS = (
         strict=False,
         immutable=("zoneRef", "provider", "type", "name"),
         atomic=("status",),
+        selectable=("zoneRef.name", "type"),
     ),
     KindDefinition(
         ZONE_UNITS,
@@ -145,6 +149,7 @@ KINDS = (
             *STATUS_COLUMNS,
         ),
         immutable=("zone.ref", "zone.domainName", "provider.name", "part"),
+        selectable=("zone.ref.name",),
     ),
     KindDefinition(
         RECORD_WITHDRAWALS,
@@ -163,6 +168,7 @@ KINDS = (
         short_names=("rwd",),
         strict=False,
         immutable=("zoneRef", "provider", "name", "address"),
+        selectable=("zoneRef.name",),
     ),
     KindDefinition(
         RECORD_WITHDRAWAL_WAIVERS,
@@ -194,6 +200,7 @@ KINDS = (
         UpdateKeySpec,
         UpdateKeyStatus,
         (PrinterColumn("Zone", ".spec.zoneRef.name"), ACCEPTED, *STATUS_COLUMNS),
+        selectable=("zoneRef.name",),
     ),
 )
 
@@ -222,6 +229,8 @@ def build_crd(kind: KindDefinition) -> dict[str, Any]:
         "schema": {"openAPIV3Schema": _root_schema(kind)},
         "additionalPrinterColumns": [_printer_column(column) for column in kind.columns],
     }
+    if kind.selectable:
+        version["selectableFields"] = [{"jsonPath": f".spec.{path}"} for path in kind.selectable]
     if kind.status is not None:
         version["subresources"] = {"status": {}}
     return {

@@ -177,5 +177,7 @@ spec:
       type: string
       jsonPath: .status.conditions[?(@.status!="True")].message
       priority: 1
+    selectableFields:
+    - jsonPath: .spec.zoneRef.name
     subresources:
       status: {}

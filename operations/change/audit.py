@@ -7,7 +7,6 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
-from controllers.api.group import RECORD_SETS, ZONES
 from controllers.audit.findings import AuditedZone, AuditFinding, audit_change
 from controllers.audit.records import check_alone, describe_failure, read_manifest
 from kube.errors import Forbidden, KubeError
@@ -20,7 +19,8 @@ from operations.diagnose.audit import (
     read_audited_zones,
     read_audited_zones_as_tenant,
 )
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.diagnose.references import Neighborhood
+from operations.read.manifests import Manifest, in_list_order, zone_ref_key
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
 from operations.read.store import is_for_child_zone
@@ -38,8 +38,7 @@ async def find_change_warnings(
     relevant = [each for each in changes if _is_relevant(each)]
     if not relevant:
         return []
-    written = {each.record.key: _as_pending(each.new.manifest) if each.new else None for each in relevant}
-    return await _preview(reader, written, (), after_admission=after_admission)
+    return await _preview(reader, relevant, (), after_admission=after_admission)
 
 
 def _is_relevant(change: Change) -> bool:
@@ -59,18 +58,19 @@ def _as_pending(manifest: Manifest) -> Manifest:
 
 async def find_deletion_warnings(reader: Reader, *, zones: Collection[ObjectKey]) -> list[str]:
     """Return the other records that would stop working if these Zones were deleted. This never fails."""
-    return await _preview(reader, {}, zones, after_admission=False)
+    return await _preview(reader, (), zones, after_admission=False)
 
 
 async def _preview(
     reader: Reader,
-    written: Mapping[ObjectKey, Manifest | None],
+    changes: Sequence[Change],
     deleted_zones: Collection[ObjectKey],
     *,
     after_admission: bool,
 ) -> list[str]:
+    written = {each.record.key: _as_pending(each.new.manifest) if each.new else None for each in changes}
     try:
-        zones, listed = await _read_all(reader)
+        zones, listed = await _read_related(reader, changes, deleted_zones)
         if not deleted_zones:
             listed = select_related(zones, listed, written)
         own, others = compare_change(zones, listed, written, deleted_zones)
@@ -119,10 +119,15 @@ def _restore_overridden(
             after[zone.key] += (each for each in before[zone.key] if each.name in vacated)
 
 
-async def _read_all(reader: Reader) -> tuple[dict[ObjectKey, AuditedZone], list[Manifest]]:
+async def _read_related(
+    reader: Reader, changes: Sequence[Change], deleted_zones: Collection[ObjectKey]
+) -> tuple[dict[ObjectKey, AuditedZone], list[Manifest]]:
     with suppress(Forbidden):
-        listed = parse_each(StoredZone.parse, await reader.list_objects(ZONES))
-        return read_audited_zones(listed), await reader.list_objects(RECORD_SETS)
+        near = Neighborhood(reader)
+        old = [each.old.manifest for each in changes if each.old]
+        await near.add_change(old, [each.new.manifest for each in changes if each.new], deleted_zones)
+        listed = parse_each(StoredZone.parse, in_list_order(near.zones.values()))
+        return read_audited_zones(listed), in_list_order(near.record_sets.values())
     zones = await read_audited_zones_as_tenant(reader, await reader.list_zones())
     return zones, await reader.list_record_sets(list(zones))
 

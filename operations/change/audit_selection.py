@@ -5,35 +5,19 @@ The selection can be too large, but never too small. It therefore compares only 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from contextlib import suppress
-from typing import Final, NamedTuple
+from typing import Final
 
 from controllers.audit.findings import AuditedZone
-from controllers.audit.records import read_manifest
 from kube.objects import ObjectKey
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.diagnose.references import Entry, read_entries
+from operations.read.manifests import Manifest
 from operations.read.store import is_unpublished
-from zonemodel.audit import CHECKED_TYPES
-from zonemodel.name import Fqdn, ancestors, is_at_or_below, owner_fqdn
-from zonemodel.policies import MAX_POLICY_CHARS, SPF_POLICY, parse_spf
+from zonemodel.name import Fqdn, ancestors, is_at_or_below
 
 _MAX_WILDCARDS: Final = 32
 """Each wildcard on the way costs a pass over all targets. With more of them, everything is selected."""
-
-
-class _Entry(NamedTuple):
-    """What can be read from a RecordSet without parsing it."""
-
-    name: str
-    zone: tuple[str, str]
-    manifest: Manifest
-    targets: Sequence[str]
-
-    @property
-    def type(self) -> str:
-        return str(self.manifest["spec"]["type"])
 
 
 def select_related(
@@ -44,8 +28,8 @@ def select_related(
     `written` has the new manifests, and None for a deletion.
     """
     domains: dict[tuple[str, str], Fqdn] = {key: Fqdn(zone.domain) for key, zone in zones.items()}
-    kept, changed = list[_Entry](), list(_read_entries(filter(None, written.values()), domains))
-    for entry in _read_entries(listed, domains):
+    kept, changed = list[Entry](), list(read_entries(filter(None, written.values()), domains))
+    for entry in read_entries(listed, domains):
         metadata = entry.manifest["metadata"]
         (changed if (metadata["namespace"], metadata["name"]) in written else kept).append(entry)
 
@@ -59,47 +43,15 @@ def select_related(
     return [each for each in listed if id(each) in selected]
 
 
-def _read_entries(manifests: Iterable[Manifest], domains: Mapping[tuple[str, str], Fqdn]) -> Iterator[_Entry]:
-    for manifest in manifests:
-        try:
-            zone = zone_ref_key(manifest)
-            name = owner_fqdn(manifest["spec"]["name"], domains[zone])
-            entry = _Entry(name, zone, manifest, _read_targets(manifest, domains[zone]))
-        except (KeyError, ValueError):  # It is in no audited zone, or has bypassed admission.
-            continue
-        yield entry
-
-
-def _read_targets(manifest: Manifest, domain: str) -> Sequence[str]:
-    """Return the names that a RecordSet's check starts from. Only the most common forms are read without parsing."""
-    spec = manifest["spec"]
-    kind, texts = spec["type"], None
-    if "options" not in spec:
-        if kind not in CHECKED_TYPES or kind == "PTR":
-            return ()
-        with suppress(KeyError):
-            if kind == "CNAME":
-                return (spec["cname"]["target"].lower().removesuffix("."),)
-            if kind == "TXT":
-                texts = spec["txt"]["values"]
-    if texts is None:
-        record = read_manifest(manifest, domain)
-        if kind != "TXT" or record.alias:
-            return record.targets
-        texts = record.values
-    policies = (each for each in texts if SPF_POLICY.match(each) and len(each) <= MAX_POLICY_CHARS)
-    return [name for each in policies for name in parse_spf(each).references]
-
-
-def _is_published(entry: _Entry) -> bool:
+def _is_published(entry: Entry) -> bool:
     return not is_unpublished(entry.manifest) and "deletionTimestamp" not in entry.manifest["metadata"]
 
 
 def _find_affected(
-    changed: Sequence[_Entry], kept: Sequence[_Entry], domains: Mapping[tuple[str, str], Fqdn]
-) -> list[_Entry]:
+    changed: Sequence[Entry], kept: Sequence[Entry], domains: Mapping[tuple[str, str], Fqdn]
+) -> list[Entry]:
     """Return the records that lead to a changed name, directly or through others."""
-    referrers: dict[str, list[_Entry]] = {}
+    referrers: dict[str, list[Entry]] = {}
     for entry in kept:
         for target in entry.targets:
             referrers.setdefault(target, []).append(entry)
@@ -107,7 +59,7 @@ def _find_affected(
     pending = [each.name for each in changed]
     for zone in {each.zone for each in changed}:
         pending += _find_indirect_targets(referrers.keys(), kept, zone, domains[zone])
-    affected: list[_Entry] = []
+    affected: list[Entry] = []
     if barriers := {each.name for each in changed if each.type in ("NS", "DNAME")}:
         pending += (name for name in referrers if not barriers.isdisjoint(ancestors(name)))
         affected += (each for each in kept if not barriers.isdisjoint((each.name, *ancestors(each.name))))
@@ -116,16 +68,16 @@ def _find_affected(
 
 
 def _find_indirect_targets(
-    targets: AbstractSet[str], kept: Sequence[_Entry], zone: tuple[str, str], domain: Fqdn
+    targets: AbstractSet[str], kept: Sequence[Entry], zone: tuple[str, str], domain: Fqdn
 ) -> list[str]:
     """Return the targets in a zone that have no records. They depend on wildcards, and on which other names exist."""
     solid = {each.name for each in kept if each.name in targets and each.zone == zone and _is_published(each)}
     return [name for name in targets - solid if is_at_or_below(name, domain)]
 
 
-def _follow_referrers(referrers: dict[str, list[_Entry]], pending: list[str]) -> list[_Entry] | None:
+def _follow_referrers(referrers: dict[str, list[Entry]], pending: list[str]) -> list[Entry] | None:
     """Return the records that lead to the pending names, or None if too many wildcards do. Changes its arguments."""
-    affected: list[_Entry] = []
+    affected: list[Entry] = []
     expanded: set[str] = set()
     while pending:
         name = pending.pop()
@@ -140,20 +92,20 @@ def _follow_referrers(referrers: dict[str, list[_Entry]], pending: list[str]) ->
     return affected
 
 
-def _find_needed(starts: Sequence[_Entry], kept: Sequence[_Entry]) -> list[_Entry]:
+def _find_needed(starts: Sequence[Entry], kept: Sequence[Entry]) -> list[Entry]:
     """Return the records that decide how the names and targets of `starts` resolve."""
-    by_name: dict[str, list[_Entry]] = {}
+    by_name: dict[str, list[Entry]] = {}
     for entry in kept:
         by_name.setdefault(entry.name, []).append(entry)
     # A name without records exists if its zone has any record below it, so one of them is enough.
-    witnesses: dict[str, dict[tuple[str, str], _Entry]] = {}
+    witnesses: dict[str, dict[tuple[str, str], Entry]] = {}
     for entry in kept:
         above = entry.name.partition(".")[2]
         if entry.zone not in witnesses.get(above, ()) and _is_published(entry):
             for each in ancestors(entry.name):
                 witnesses.setdefault(each, {}).setdefault(entry.zone, entry)
 
-    needed, seen = list[_Entry](), set[str]()
+    needed, seen = list[Entry](), set[str]()
     pending = [name for each in starts for name in (each.name, *each.targets)]
     while pending:
         if (name := pending.pop()) in seen:

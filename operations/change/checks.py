@@ -25,6 +25,7 @@ from operations.read.classless import is_private_reverse_zone
 from operations.read.glue import read_zone_class, retains_records
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
+from operations.read.selection import MAX_REQUESTS, Selection, with_domain
 from operations.read.store import (
     Owner,
     Record,
@@ -36,7 +37,7 @@ from operations.read.store import (
     short_name,
 )
 from operations.read.switches import find_health_warnings
-from zonemodel.name import is_at_or_below
+from zonemodel.name import is_at_or_below, with_ancestors
 from zonemodel.records import RecordType
 
 _MAX_LISTED: Final = 20
@@ -76,11 +77,14 @@ class Evidence:
     def changes(self) -> list[Change]:
         return [change for effect in self.effects for change in effect.changes]
 
-    async def read_zones(self) -> list[StoredZone]:
+    async def read_zones(self, where: Selection) -> list[StoredZone]:
         """Return the Zones that the user can see. A check must not need more permissions than the change does."""
         with suppress(Forbidden):
-            return await self.reader.list_zones()
+            return await self.reader.list_zones(where)
         return []
+
+    async def read_parents(self, child: Effect) -> list[StoredZone]:
+        return find_parents(child, await self.read_zones(with_domain(with_ancestors([child.zone.domain]))))
 
     async def read_records(self, zone: StoredZone) -> list[Record]:
         """Return the records that a zone publishes now, as far as the user can see them."""
@@ -149,12 +153,14 @@ async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 async def _read_children(evidence: Evidence, parent: Effect) -> list[StoredZone]:
-    """Return the Zones for subdomains that the name servers of a hosted zone have too."""
+    """Return the Zones that contain written names, and that the name servers of their hosted parent have too."""
     zone = parent.zone
     if not is_hosted(zone) or not zone.is_readable:
         return []
+    domains = with_ancestors(each.record.fqdn for each in parent.changes) - with_ancestors([zone.domain])
+    where = with_domain(domains) if len(domains) <= MAX_REQUESTS else Selection(search=[f'.{zone.domain}"'])
     try:
-        zones = parse_each(StoredZone.parse, await evidence.reader.list_visible(ZONES))
+        zones = parse_each(StoredZone.parse, await evidence.reader.list_visible(ZONES, where=where))
     except Forbidden:
         return []
     group = parent.server_group or group_in(zone.provider_data)
@@ -168,7 +174,7 @@ async def names_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
     for child in evidence.having(Fate.CREATED):
         own = (change for each in evidence.effects if each.zone.key == child.zone.key for change in each.changes)
         taken_over = {str(each.new) for each in own if each.new and not each.new.disabled}
-        for parent in find_parents(child, await evidence.read_zones()):
+        for parent in await evidence.read_parents(child):
             below = find_answered_below(await evidence.read_records(parent), child.zone.domain)
             staying = [each for each in below if not _follows_source(each, child.zone)]
             if hidden := [each for each in staying if str(each) not in taken_over]:
@@ -186,7 +192,7 @@ async def wildcards_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
     """Report a wildcard that stops answering for a new zone's names. Nothing tells whether any of them is in use."""
     for child in evidence.having(Fate.CREATED):
         domain = child.zone.domain
-        for parent in find_parents(child, await evidence.read_zones()):
+        for parent in await evidence.read_parents(child):
             if found := find_wildcard_above(await evidence.read_records(parent), parent.domain, domain):
                 problem = f"{format_list(found, _MAX_LISTED)} will no longer answer for {domain} and the names below it"
                 yield Concern(f"{problem}; the new zone needs its own records for those that are in use")
@@ -244,7 +250,7 @@ async def managed_records(evidence: Evidence) -> AsyncIterator[Concern]:
 async def public_reverse_zones(evidence: Evidence) -> AsyncIterator[Concern]:
     """Report that the default server group still answers for private addresses when an internal view is added."""
     for group in sorted({each.server_group for each in evidence.having(Fate.CREATED)} - {""}):
-        for zone in await evidence.read_zones():
+        for zone in await evidence.read_zones(Selection(search=['.arpa"'])):
             is_public = is_hosted(zone) and zone.is_readable and not group_in(zone.provider_data)
             if is_public and is_private_reverse_zone(zone.domain):
                 fix = f"if those are public, move it to the server group {group}"

@@ -15,6 +15,7 @@ from operations.change.records import Change
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.reader import Reader
+from operations.read.selection import named
 from operations.read.store import Record
 
 
@@ -38,11 +39,12 @@ async def _read_effects(
     reader: Reader, record_sets: Collection[ObjectKey], zones: Collection[ObjectKey]
 ) -> list[Effect]:
     deleted: dict[tuple[str, str], list[Manifest]] = defaultdict(list)
-    for manifest in await reader.list_visible(RECORD_SETS, *sorted({key.namespace for key in record_sets})):
+    namespaces = sorted({key.namespace for key in record_sets})
+    for manifest in await reader.list_visible(RECORD_SETS, *namespaces, where=named(key.name for key in record_sets)):
         if ObjectKey.parse(manifest) in record_sets:
             deleted[zone_ref_key(manifest)].append(manifest)
     effects = []
-    for zone in await reader.list_zones():
+    for zone in await reader.list_zones(named(name for _, name in (*deleted, *zones))):
         changes = [Change(Record(each, zone.domain), None) for each in deleted[zone.key]]
         if zone.key in zones:
             effects.append(Effect(zone, changes, Fate.DELETED))

@@ -41,12 +41,15 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
     # These are slow to import, and most commands do not predict.
     from controllers.core.zoneunit.dry_run import make_plan
     from operations.change.predict.derived import has_followers, predict_derived
-    from operations.change.predict.dry_run import PARSERS, parse_state
+    from operations.change.predict.dry_run import parse_state
     from operations.change.predict.name_servers import reject_name_server_redirects
     from operations.change.predict.report import PlanReport
+    from operations.change.predict.scope import read_scope
 
     try:
-        objects = {ref: await reader.list_objects(ref) for ref in PARSERS}
+        objects = await read_scope(
+            reader, [record.manifest for each in changes for record in (each.old, each.new) if record]
+        )
     except Forbidden:
         return Prediction(is_denied=True)
     stored = objects[RECORD_SETS]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from contextlib import aclosing, suppress
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
@@ -15,6 +15,7 @@ from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
+from operations.diagnose.references import Neighborhood
 from operations.output.notices import warn
 from operations.output.ordering import name_order
 from operations.read.manifests import Manifest, zone_ref_key
@@ -39,6 +40,23 @@ RecordsByZone = dict[ObjectKey, list[AuditedRecord]]
 async def audit_zones(reader: Reader) -> list[AuditFinding]:
     """Return the findings that the user can see and that are not dismissed. Raises KubeError or LowMemoryError."""
     return [each for each in await list_findings(reader) if not each.is_dismissed]
+
+
+async def audit_names(reader: Reader, names: Collection[str]) -> list[AuditFinding]:
+    """Like `audit_zones`, for the records at `names`."""
+    near = Neighborhood(reader)
+    try:
+        await near.follow(names)
+    except Forbidden:
+        zones = await read_all_zones(reader)
+    else:
+        empty = read_audited_zones(parse_each(StoredZone.parse, near.zones.values()))
+        records: RecordsByZone = {key: [] for key in empty}
+        for obj in near.record_sets.values():
+            if (record := read_audited_record(obj, empty)) is not None:
+                records[ObjectKey(*zone_ref_key(obj))].append(record)
+        zones = [replace(zone, records=records[key]) for key, zone in empty.items()]
+    return [each for each in await run_audit(reader, zones) if each.record.name in names and not each.is_dismissed]
 
 
 async def list_findings(reader: Reader) -> list[AuditFinding]:
@@ -76,13 +94,7 @@ async def run_audit(reader: Reader, zones: Sequence[AuditedZone]) -> list[AuditF
 
 
 async def _can_list_everything(reader: Reader) -> bool:
-    try:
-        for ref in (ZONES, RECORD_SETS):
-            async with aclosing(reader.client.list_pages(ref, namespace="", limit=1)) as pages:
-                await anext(pages, None)
-    except Forbidden:
-        return False
-    return True
+    return await reader.can_list_all(ZONES) and await reader.can_list_all(RECORD_SETS)
 
 
 async def _audit_with_resolver(zones: Sequence[AuditedZone], config: AuditConfig) -> list[AuditFinding]:

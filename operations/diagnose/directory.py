@@ -77,13 +77,16 @@ class ZoneRecords:
 
 
 class Directory:
-    """All Zones that the user can read."""
+    """Zones that the user can read, with all views of their domains."""
 
     def __init__(self, zones: Sequence[StoredZone], records: Iterable[Record]) -> None:
+        self._by_domain: dict[str, list[ZoneRecords]] = {}
+        self.add(zones, records)
+
+    def add(self, zones: Sequence[StoredZone], records: Iterable[Record]) -> None:
         members: dict[tuple[str, str], list[Record]] = {}
         for record in records:
             members.setdefault(record.zone_key, []).append(record)
-        self._by_domain: dict[str, list[ZoneRecords]] = {}
         for zone in zones:
             indexed = ZoneRecords(zone, members.get(zone.key, ()))
             self._by_domain.setdefault(indexed.domain, []).append(indexed)

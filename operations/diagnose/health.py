@@ -5,7 +5,7 @@ This sends no DNS query, so it knows only what follows from the records that the
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Final
@@ -20,8 +20,9 @@ from operations.diagnose.finding import Finding, Status
 from operations.diagnose.hidden import HIDDEN, Barrier, explain_barrier, find_barriers
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
+from operations.read.selection import with_domain
 from operations.read.store import LIVE, Record, list_records, summarize_status
-from zonemodel.name import ancestors
+from zonemodel.name import ancestors, with_ancestors
 
 BROKEN: Final = "Broken"
 DEGRADED: Final = "Degraded"
@@ -30,10 +31,41 @@ MAX_ZONE_HOPS: Final = 3
 
 
 @dataclass(frozen=True, slots=True)
+class HealthInputs:
+    """What a check has read, so that a caller can tell whether its result still holds.
+
+    Attributes:
+        versions: The resource versions of the Zones at `domains` and below `parents`.
+        read: The Zones whose records, `record_count` in all, were read.
+    """
+
+    domains: Collection[str] = ()
+    parents: Collection[str] = ()
+    versions: Mapping[ObjectKey, str] = field(default_factory=dict)
+    read: Sequence[ObjectKey] = ()
+    record_count: int = 0
+
+    async def read_versions(self, reader: Reader) -> Mapping[ObjectKey, str]:
+        """Return the current value of `versions`. Raises KubeError."""
+        return _versions_of(await _list_zones(reader, self.domains, self.parents))
+
+
+def _versions_of(zones: Iterable[StoredZone]) -> dict[ObjectKey, str]:
+    return {each.key: each.meta.resource_version for each in zones}
+
+
+async def _list_zones(reader: Reader, domains: Collection[str], parents: Collection[str] = ()) -> list[StoredZone]:
+    with suppress(Forbidden):
+        return [*await reader.list_zones(with_domain(domains)), *await reader.list_zones_below(parents)]
+    return []
+
+
+@dataclass(frozen=True, slots=True)
 class Health:
     """The first fault of each RecordSet that is published but does not work, by the keys of its Zone and itself."""
 
     faults: Mapping[ObjectKey, Mapping[ObjectKey, Finding]] = field(default_factory=dict)
+    inputs: HealthInputs = field(default_factory=HealthInputs)
 
     def fault_of(self, record: Record) -> Finding | None:
         return self.faults.get(record.zone_key, {}).get(record.key)
@@ -55,21 +87,65 @@ async def read_health(reader: Reader, listed: Sequence[StoredZone], records: Seq
 
     The records of another Zone are read only if one of these leads there.
     """
-    zones = {each.key: each for each in listed}
-    with suppress(Forbidden):
-        zones = {each.key: each for each in await reader.list_zones()} | zones
-    empty = await read_empty_zones(reader, list(zones.values()))
-    known, read = list(records), {each.key for each in listed}
-    result = _check(records, _fill(empty, read, known))
+    survey = _Survey(reader, listed, records)
+    await survey.add_relatives()
+    result = await survey.check()
     for _ in range(MAX_ZONE_HOPS):
-        reached = [each for each in zones.values() if each.domain in result.domains and each.key not in read]
-        if not reached:
+        if not await survey.read_records_in(result.domains):
             break
+        result = await survey.check()
+    return Health(_explain(records, result, survey.zones, survey.known), survey.inputs)
+
+
+class _Survey:
+    """The Zones and records that the check of `records` has met so far."""
+
+    def __init__(self, reader: Reader, listed: Sequence[StoredZone], records: Sequence[Record]) -> None:
+        self.zones = {each.key: each for each in listed}
+        self.known = list(records)
+        self._reader, self._records = reader, records
+        self._read = set(self.zones)
+        self._listed_domains: set[str] = {each.domain for each in listed}
+        self._searched: set[str] = set()
+        self._empty: dict[ObjectKey, AuditedZone] = {}
+
+    @property
+    def inputs(self) -> HealthInputs:
+        versions = _versions_of(self.zones.values())
+        return HealthInputs(self._searched, self._listed_domains, versions, sorted(self._read), len(self.known))
+
+    async def add_relatives(self) -> None:
+        """Add the Zones at, above and below the listed ones."""
+        self._searched = with_ancestors(self._listed_domains)
+        found = await _list_zones(self._reader, self._searched, self._listed_domains)
+        self.zones = {each.key: each for each in found} | self.zones
+        self._empty = await read_empty_zones(self._reader, list(self.zones.values()))
+
+    async def check(self) -> _Result:
+        """Check the records, and again if the names that they lead to have further Zones."""
+        while True:
+            result = _check(self._records, _fill(self._empty, self._read, self.known))
+            if not await self._add_zones_above(result.names):
+                return result
+
+    async def _add_zones_above(self, names: Iterable[str]) -> bool:
+        outside = (each for each in names if self._listed_domains.isdisjoint(ancestors(each)))
+        domains = with_ancestors(outside) - self._searched
+        self._searched |= domains
+        found = await _list_zones(self._reader, domains)
+        if found:
+            self.zones |= {each.key: each for each in found}
+            self._empty |= await read_empty_zones(self._reader, found)
+        return bool(found)
+
+    async def read_records_in(self, domains: frozenset[str]) -> bool:
+        """Read the records of the Zones for `domains`, and return whether any of those was still unread."""
+        reader = self._reader
+        reached = [each for each in self.zones.values() if each.domain in domains and each.key not in self._read]
         keys = [each.key for each in reached]
-        known += await list_records(reader.client, reached, reader.namespace, await reader.list_record_sets(keys))
-        read.update(keys)
-        result = _check(records, _fill(empty, read, known))
-    return _explain(records, result, zones, known)
+        self.known += await list_records(reader.client, reached, reader.namespace, await reader.list_record_sets(keys))
+        self._read.update(keys)
+        return bool(reached)
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +155,8 @@ class _Result:
     broken: Mapping[ObjectKey, AuditFinding]
     hidden: Mapping[ObjectKey, Barrier]
     domains: frozenset[str]
+    names: frozenset[str]
+    """The names that the checks have looked up."""
 
 
 def _fill(empty: Mapping[ObjectKey, AuditedZone], read: set[ObjectKey], records: Iterable[Record]) -> list[AuditedZone]:
@@ -101,12 +179,12 @@ def _check(records: Sequence[Record], zones: Sequence[AuditedZone]) -> _Result:
         if found := next((each for each in checked.findings if not each.is_dismissed), None):
             broken[record.key] = found
     closest = (next(filter(index.zones_at, (name, *ancestors(name))), "") for name in names)
-    return _Result(broken, hidden, frozenset(closest))
+    return _Result(broken, hidden, frozenset(closest), frozenset(names))
 
 
 def _explain(
     records: Sequence[Record], result: _Result, zones: Mapping[ObjectKey, StoredZone], known: Sequence[Record]
-) -> Health:
+) -> dict[ObjectKey, dict[ObjectKey, Finding]]:
     directory = Directory(list(zones.values()), known if result.hidden else ())
     faults: dict[ObjectKey, dict[ObjectKey, Finding]] = {}
     for record in records:
@@ -118,7 +196,7 @@ def _explain(
             continue
         if record.status == LIVE:  # Any other status already says that the record does not work, and why.
             faults.setdefault(record.zone_key, {})[record.key] = fault
-    return Health(faults)
+    return faults
 
 
 def report_broken(found: AuditFinding) -> Finding:

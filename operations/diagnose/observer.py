@@ -23,7 +23,6 @@ from controllers.probe.answer import Answer, AnswerKind, Question, is_within, pa
 from controllers.probe.delegation import MAX_SERVERS, DelegationResolver, HostAddresses, parse_glue
 from controllers.providers.hosted.served.validate import ExpectedZone, find_problem
 from kube import system
-from kube.errors import Forbidden
 from operations.diagnose.directory import Directory, ZoneRecords
 from operations.diagnose.observation import Authority, DnssecState, Referral, ZoneObservation
 from operations.diagnose.zone_servers import (
@@ -53,13 +52,7 @@ T = TypeVar("T")
 
 async def is_confined(reader: Reader) -> bool:
     """Return whether a user must be kept from this machine's resolver and private networks. Raises KubeError."""
-    if not reader.is_remote:
-        return False
-    try:
-        await reader.list_objects(ZONES)
-    except Forbidden:
-        return True
-    return False
+    return reader.is_remote and not await reader.can_list_all(ZONES)
 
 
 class _Once(Generic[T]):

@@ -282,13 +282,18 @@ class ServerFinder:
         self.dns_client = dns_client
         self.resolvers = tuple(resolvers) or system_resolvers()
         self._reader, self._system_namespace = reader, system_namespace
-        self._domains: set[str] = {each.domain for each in zones if published_names(each)}
+        self._domains: set[str] = set()
         self._lock = asyncio.Lock()
         self._registered: dict[str, tuple[Server, ...]] = {}
         self._joined: list[NameServerInfo] | None = None
         self._classes: dict[ObjectKey, ZoneClass | None] = {}
-        self._declared = _index_addresses(zones, records)
+        self._declared: dict[tuple[str, str], set[str]] = {}
         self._resolved: dict[tuple[str, tuple[Address, ...]], HostAddresses] = {}
+        self.set_zones(zones, records)
+
+    def set_zones(self, zones: Sequence[StoredZone], records: Iterable[Record]) -> None:
+        self._domains = {each.domain for each in zones if published_names(each)}
+        self._declared = _index_addresses(zones, records)
 
     @property
     def joined(self) -> tuple[NameServerInfo, ...]:

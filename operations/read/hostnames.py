@@ -13,6 +13,7 @@ from kube.errors import Forbidden, ResourceNotServed
 from operations.output.escaping import escape_line
 from operations.read.manifests import Manifest
 from operations.read.reader import Reader
+from operations.read.selection import Selection
 from operations.read.store import describe_source
 
 _LEFT_OUT_BY_CHOICE: Final = (EndpointReason.NOT_SELECTED, EndpointReason.ADDRESSES_EXCLUDED)
@@ -45,10 +46,10 @@ class RequestedHostname:
         return "live" if self.is_live else f"{self.state.lower()} ({self.reason}): {self.message.removesuffix('.')}"
 
 
-async def list_endpoints(reader: Reader) -> list[Manifest]:
-    """Return the EndpointRecordSets that the user can read."""
+async def list_endpoints(reader: Reader, name: str | None = None) -> list[Manifest]:
+    """Return the EndpointRecordSets that the user can read. With a `name`, only those at or below it are needed."""
     with suppress(Forbidden, ResourceNotServed):
-        return await reader.list_visible(ENDPOINT_RECORD_SETS)
+        return await reader.list_visible(ENDPOINT_RECORD_SETS, where=Selection(search=[name] if name else ()))
     return []
 
 

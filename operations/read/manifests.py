@@ -11,6 +11,7 @@ import orjson
 import yaml
 
 from kube.documents import DocumentError, parse_sources
+from kube.objects import ObjectKey
 
 Manifest = dict[str, Any]
 
@@ -69,6 +70,17 @@ def _represent_text(dumper: yaml.CSafeDumper, text: str) -> yaml.ScalarNode:
 
 
 _Dumper.add_representer(str, _represent_text)
+
+
+def in_list_order(objects: Iterable[Manifest]) -> list[Manifest]:
+    """Sort objects of one kind by namespace and name, and drop repeats."""
+    by_key = {ObjectKey.parse(each): each for each in objects}
+    return [by_key[key] for key in sorted(by_key)]
+
+
+def domain_of(zone: Mapping[str, Any]) -> str:
+    """Return the domain in a Zone's manifest. It can be empty if the Zone has bypassed admission."""
+    return str(zone["spec"].get("domainName", ""))
 
 
 def zone_ref_key(record_set: Mapping[str, Any]) -> tuple[str, str]:

@@ -6,18 +6,20 @@ Partial manifests are never written or printed. Such a Zone is a SharedZone.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import nullcontext, suppress
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import aclosing, nullcontext, suppress
 from typing import Any
 
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.zone import parse_provider_hint
 from kube.client import Client
-from kube.errors import Forbidden, Invalid, KubeError, NotFound, ResourceNotServed
+from kube.errors import BadRequest, Forbidden, Invalid, KubeError, NotFound, ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
 from operations.output.notices import warn
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import Manifest, domain_of, in_list_order, zone_ref_key
 from operations.read.objects import SharedZone, StoredZone, parse_each, parse_required, select_active_units
+from operations.read.selection import EVERYTHING, ListRequest, Selection, in_zones, units_of, with_domain
+from zonemodel.name import ancestors, with_ancestors
 
 
 def is_partial(obj: Mapping[str, Any]) -> bool:
@@ -29,9 +31,9 @@ async def fetch_zone(client: Client, key: ObjectKey) -> StoredZone:
     return parse_required(StoredZone.parse, await client.get(ZONES, **key._asdict()))
 
 
-async def fetch_zones(client: Client, namespace: str = "") -> list[StoredZone]:
+async def fetch_zones(client: Client, namespace: str = "", where: Selection = EVERYTHING) -> list[StoredZone]:
     """List the Zones of one namespace, or of all. Raises KubeError."""
-    return parse_each(StoredZone.parse, (await client.list(ZONES, namespace=namespace)).items)
+    return parse_each(StoredZone.parse, await Reader(client, namespace).list_objects(ZONES, namespace, where))
 
 
 class Reader:
@@ -45,34 +47,94 @@ class Reader:
         self.other_namespaces: tuple[str, ...] = ()
         """Further namespaces of a person who is in several groups."""
         self.partial_zones: dict[ObjectKey, StoredZone] = {}
+        self._can_search = True
 
-    async def list_objects(self, ref: ResourceRef, namespace: str = "") -> list[Manifest]:
-        return list((await self.client.list(ref, namespace=namespace)).items)
+    async def list_objects(
+        self, ref: ResourceRef, namespace: str = "", where: Selection = EVERYTHING
+    ) -> list[Manifest]:
+        """List the selected objects of one namespace, or of all. Raises KubeError."""
+        full, requests = ListRequest(ref, namespace), where.requests(ref, namespace)
+        if requests and self._prefers_full_list(full, requests):
+            requests = [full]
+        listed: list[Manifest] = []
+        try:
+            for request in requests:
+                listed += await self._send(request)
+        except BadRequest:  # Kubernetes 1.30 has no selectable fields by default, and older CRDs declare none.
+            listed = await self._send(full)
+        selected = list(filter(where.matches, listed) if where.fields else listed)
+        return in_list_order(selected) if len(requests) > 1 else selected
 
-    async def list_visible(self, ref: ResourceRef, *namespaces: str) -> list[Manifest]:
+    def _prefers_full_list(self, full: ListRequest, requests: Sequence[ListRequest]) -> bool:
+        """Return whether a cache makes it cheaper to filter the `full` list than to send `requests`."""
+        return False
+
+    async def _send(self, request: ListRequest) -> list[Manifest]:
+        ref, namespace, selector, search = request
+        listed = await self.client.list(ref, namespace=namespace, field_selector=selector, search=search)
+        if search:
+            self._can_search = listed.is_searched
+        return listed.items
+
+    async def can_list_all(self, ref: ResourceRef) -> bool:
+        """Return whether the user can list a kind in all namespaces. Raises KubeError."""
+        try:
+            async with aclosing(self.client.list_pages(ref, namespace="", limit=1)) as pages:
+                await anext(pages, None)
+        except Forbidden:
+            return False
+        return True
+
+    async def list_visible(self, ref: ResourceRef, *namespaces: str, where: Selection = EVERYTHING) -> list[Manifest]:
         """List objects in all namespaces or, without that permission, in the user's own and in `namespaces`."""
         with suppress(Forbidden):
-            return await self.list_objects(ref)
-        return await self._list_own(ref, *namespaces)
+            return await self.list_objects(ref, where=where)
+        return await self._list_own(ref, *namespaces, where=where)
 
-    async def _list_own(self, ref: ResourceRef, *namespaces: str) -> list[Manifest]:
-        return [item for items in (await self._list_each(ref, namespaces)).values() for item in items]
+    async def _list_own(self, ref: ResourceRef, *namespaces: str, where: Selection = EVERYTHING) -> list[Manifest]:
+        return [item for items in (await self._list_each(ref, namespaces, where)).values() for item in items]
 
-    async def _list_each(self, ref: ResourceRef, namespaces: Sequence[str]) -> dict[str, list[Manifest]]:
+    async def _list_each(
+        self, ref: ResourceRef, namespaces: Sequence[str], where: Selection
+    ) -> dict[str, list[Manifest]]:
         lists, errors = {}, []
         for namespace in dict.fromkeys((self.namespace, *self.other_namespaces, *namespaces)):
             try:
-                lists[namespace] = await self.list_objects(ref, namespace)
+                lists[namespace] = await self.list_objects(ref, namespace, where)
             except Forbidden as error:
                 errors.append(error)
         if not lists:
             raise errors[0]
         return lists
 
-    async def list_zones(self) -> list[StoredZone]:
-        """List all Zones or, without that permission, those that the user's namespace contains or has a part in."""
+    async def list_zones(self, *alternatives: Selection) -> list[StoredZone]:
+        """List all Zones or, without that permission, those that the user's namespace contains or has a part in.
+
+        With `alternatives`, a Zone must be in one of them.
+        """
+        alternatives = alternatives or (EVERYTHING,)
         with suppress(Forbidden):
-            return parse_each(StoredZone.parse, await self.list_objects(ZONES))
+            listed = [zone for each in alternatives for zone in await self.list_objects(ZONES, where=each)]
+            return parse_each(StoredZone.parse, in_list_order(listed))
+        zones = await self._list_tenant_zones()
+        return [zone for zone in zones if any(each.matches(zone.manifest) for each in alternatives)]
+
+    async def list_zones_above(self, names: Iterable[str]) -> list[StoredZone]:
+        """Like `list_zones`, for those whose domain is or contains one of `names`."""
+        return await self.list_zones(with_domain(with_ancestors(names)))
+
+    async def list_zones_below(self, domains: Collection[str]) -> list[StoredZone]:
+        """Like `list_zones`, for the subdomains of `domains`."""
+        parents = set(domains)
+        if not parents:
+            return []
+        with suppress(Forbidden):
+            listed = await self.list_objects(ZONES, where=Selection(search=[f'.{each}"' for each in parents]))
+            below = (each for each in listed if not parents.isdisjoint(ancestors(domain_of(each))))
+            return parse_each(StoredZone.parse, below)
+        return [each for each in await self._list_tenant_zones() if not parents.isdisjoint(ancestors(each.domain))]
+
+    async def _list_tenant_zones(self) -> list[StoredZone]:
         zones, used = dict[ObjectKey, StoredZone](), set[ObjectKey]()
         with suppress(Forbidden):
             zones = {each.key: each for each in parse_each(StoredZone.parse, await self._list_own(ZONES))}
@@ -154,15 +216,15 @@ class Reader:
         If the ZoneUnits are unreadable too, they are omitted or, with `complete`, Forbidden is raised.
         """
         try:
-            listed = await self.list_objects(RECORD_SETS)
+            listed = await self.list_objects(RECORD_SETS, where=in_zones(zones))
         except Forbidden:
             namespaces, published = {key.namespace for key in zones}, list[Manifest]()
             for namespace in sorted(namespaces):
                 with nullcontext() if complete else suppress(Forbidden):
-                    for unit in select_active_units(await self.list_objects(ZONE_UNITS, namespace)):
+                    for unit in select_active_units(await self.list_objects(ZONE_UNITS, namespace, units_of(zones))):
                         published += _partial_record_sets(unit)
             namespaces |= {each["metadata"]["namespace"] for each in published}
-            lists = await self._list_each(RECORD_SETS, sorted(namespaces))
+            lists = await self._list_each(RECORD_SETS, sorted(namespaces), in_zones(zones))
             listed = [each for each in published if each["metadata"]["namespace"] not in lists]
             listed += (each for items in lists.values() for each in items)
         keys = set(zones)
@@ -174,12 +236,33 @@ class CachingReader(Reader):
 
     def __init__(self, client: Client, namespace: str) -> None:
         super().__init__(client, namespace)
-        self._lists: dict[tuple[ResourceRef, str], list[Manifest]] = {}
+        self._lists: dict[ListRequest, list[Manifest]] = {}
+        self._denials: dict[tuple[ResourceRef, str], Forbidden] = {}
+        self._tenant_zones: list[StoredZone] | None = None
 
-    async def list_objects(self, ref: ResourceRef, namespace: str = "") -> list[Manifest]:
-        if (ref, namespace) not in self._lists:
-            self._lists[ref, namespace] = await super().list_objects(ref, namespace)
-        return list(self._lists[ref, namespace])
+    def _prefers_full_list(self, full: ListRequest, requests: Sequence[ListRequest]) -> bool:
+        return full in self._lists
+
+    async def _send(self, request: ListRequest) -> list[Manifest]:
+        wider = request._replace(search=())
+        for each in (request, wider):
+            if each in self._lists:
+                return self._lists[each]
+        if denial := self._denials.get((request.ref, request.namespace)):
+            raise denial
+        try:
+            listed = await super()._send(request)
+        except Forbidden as error:
+            self._denials[request.ref, request.namespace] = error
+            raise
+        # Kubernetes ignores a search, so it would send the same objects for the next one.
+        self._lists[request if self._can_search else wider] = listed
+        return listed
+
+    async def _list_tenant_zones(self) -> list[StoredZone]:
+        if self._tenant_zones is None:
+            self._tenant_zones = await super()._list_tenant_zones()
+        return self._tenant_zones
 
 
 def _partial_record_sets(unit: Manifest) -> Iterator[Manifest]:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import chain
 from typing import Any, Final
 
 from controllers.api.condition import AdvisoryType
@@ -32,10 +33,11 @@ from operations.output.notices import warn
 from operations.output.ordering import name_order
 from operations.read.classless import classless_name
 from operations.read.conditions import find_condition, is_current
-from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.objects import SharedZone, StoredZone, at_active_place, parse_meta, select_active_units
-from operations.read.reader import Reader, fetch_zones, is_partial
+from operations.read.manifests import Manifest, in_list_order, zone_ref_key
+from operations.read.objects import SharedZone, StoredZone, at_active_place, parse_each, parse_meta, select_active_units
+from operations.read.reader import CachingReader, Reader, is_partial
 from operations.read.routing import format_health, format_routing, weighted_values
+from operations.read.selection import EVERYTHING, Selection, named, units_of, with_domain
 from operations.read.values import REVERSE_SUFFIXES, InputError, parse_domain, parse_name
 from zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn, relative_to, validate_owner_name
 from zonemodel.records import RecordBodies, RecordType, encode_bodies
@@ -315,9 +317,10 @@ async def list_records(
     domains = {zone.key: zone.domain for zone in zones}
     members = await Reader(client, namespace).list_record_sets(list(domains)) if listed is None else listed
     sources = {}
-    if any(OWNER_NAME_LABEL in each["metadata"].get("labels", {}) for each in members):
+    labels = (each["metadata"].get("labels", {}) for each in members)
+    if owners := {each[OWNER_NAME_LABEL] for each in labels if OWNER_NAME_LABEL in each}:
         with suppress(Forbidden, ResourceNotServed):
-            for each in await Reader(client, namespace).list_visible(ENDPOINT_RECORD_SETS):
+            for each in await Reader(client, namespace).list_visible(ENDPOINT_RECORD_SETS, where=named(owners)):
                 sources[ObjectKey.parse(each)] = describe_source(each)
     records = [Record(each, domains[ObjectKey(*zone_ref_key(each))], find_owner(each, sources)) for each in members]
     return sorted(records, key=lambda each: (name_order(each.fqdn), each.type))
@@ -382,12 +385,13 @@ async def get_zone(
     client: Client, text: str, namespace: str, *, partial: bool = False, destructive: bool = False
 ) -> StoredZone:
     """Find a Zone as `choose_zone` does. With `partial`, the user need not be allowed to read it. Raises CommandError."""
-    reader, key = Reader(client, namespace), _parse_qualified(text)
+    reader, key = CachingReader(client, namespace), _parse_qualified(text)
     if key is None:
-        zones = await reader.list_zones()
+        zones = await reader.list_zones(*_select_called(text))
     else:
         try:
-            zones = await fetch_zones(client, key.namespace)
+            lists = [await reader.list_objects(ZONES, key.namespace, each) for each in _select_called(key.name)]
+            zones = parse_each(StoredZone.parse, in_list_order(chain.from_iterable(lists)))
         except Forbidden:
             key = key._replace(name=parse_name(key.name))
             text, zones = str(key), [await reader.read_zone(key)]
@@ -401,9 +405,15 @@ async def get_zone(
     return zone
 
 
+def _select_called(text: str) -> list[Selection]:
+    """Select the Zones that `_is_called` accepts. Text that is not a domain is left for it to reject."""
+    with suppress(InputError):
+        return [with_domain([parse_domain(text)]), named([text])]
+    return [EVERYTHING]
+
+
 async def _access_hint(client: Client) -> str:
-    with suppress(Forbidden):
-        await client.list(ZONES)
+    if await Reader(client, "").can_list_all(ZONES):
         return ""
     return "\n  you cannot list all Zones; specify another team's zone as NAMESPACE/NAME"
 
@@ -416,7 +426,11 @@ async def infer_zone(client: Client, text: str, namespace: str, kind: RecordType
 
 async def infer_zones(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> list[StoredZone]:
     """Find the Zones with the longest domain that contains a name or address, preferring `namespace`."""
-    name, zones = parse_name(text), await Reader(client, namespace).list_zones()
+    name, reader = parse_name(text), CachingReader(client, namespace)
+    zones = await reader.list_zones_above([name])
+    if name.endswith(".in-addr.arpa"):  # An RFC 2317 zone is beside the reverse name, not above it.
+        siblings = await reader.list_zones_below([name.partition(".")[2]])
+        zones += [each for each in siblings if each.domain != name]
     zones = [each for each in zones if _contains(each.domain, text, kind)]
     # Another tenant must not be able to attract records by declaring a Zone that is refused.
     zones = [each for each in zones if each.meta.namespace == namespace or not is_refused(each)] or zones
@@ -497,8 +511,8 @@ def dnssec_status(zone: Mapping[str, Any]) -> dict[str, Any]:
 
 async def list_units(client: Client, zone: ObjectKey) -> list[Manifest]:
     """Return the ZoneUnits of a Zone's active place. Raises KubeError."""
-    listed = await client.list(ZONE_UNITS, namespace=zone.namespace)
-    return select_active_units([unit for unit in listed.items if unit["spec"]["zone"]["ref"] == zone._asdict()])
+    listed = await Reader(client, zone.namespace).list_objects(ZONE_UNITS, zone.namespace, units_of([zone]))
+    return select_active_units([unit for unit in listed if unit["spec"]["zone"]["ref"] == zone._asdict()])
 
 
 def describe_delegation(zone: StoredZone) -> str:

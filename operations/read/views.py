@@ -24,6 +24,7 @@ from operations.output.errors import CommandError
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, fetch_zones
+from operations.read.selection import with_domain
 from operations.read.store import LIVE, derivation_in, list_units, summarize_status
 from operations.read.values import InputError
 
@@ -122,9 +123,8 @@ async def build_include_patch(client: Client, zone: StoredZone, name: str | None
 
 async def list_other_views(client: Client, zone: StoredZone) -> list[StoredZone]:
     """Return the other Zones that have a Zone's namespace and domain."""
-    key, domain = zone.key, zone.domain
-    zones = await fetch_zones(client, key.namespace)
-    return [each for each in zones if each.domain == domain and each.key != key]
+    zones = await fetch_zones(client, zone.key.namespace, with_domain([zone.domain]))
+    return [each for each in zones if each.key != zone.key]
 
 
 async def wait_for_included_records(client: Client, zone: StoredZone, timeout_s: float) -> list[str]:

@@ -5,13 +5,17 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import aclosing, suppress
+from dataclasses import replace
 
+from controllers.api.group import RECORD_SETS
 from kube.client import Client
+from kube.errors import BadRequest
 from kube.objects import ObjectKey, ResourceRef
 from kube.watch import WatchScope, list_and_watch
 from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.conditions import WaitState
-from operations.read.manifests import Manifest
+from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.selection import in_zones
 from operations.read.store import short_name
 
 
@@ -32,6 +36,12 @@ async def wait_for(
     async def watch(namespace: str) -> None:
         keys = {key for key in uids if key.namespace == namespace}
         scope = WatchScope(ref, namespace, next(iter(keys)).name if len(keys) == 1 else "")
+        try:
+            await follow(replace(scope, field_selector=_select_zone(ref, objects)), keys)
+        except BadRequest:  # See `Reader.list_objects`.
+            await follow(scope, keys)
+
+    async def follow(scope: WatchScope, keys: set[ObjectKey]) -> None:
         # An object that the first list lacks is already gone. After that, only what has changed is checked again.
         changed: dict[ObjectKey, Manifest | None] = dict.fromkeys(keys)
         async with aclosing(list_and_watch(client, scope)) as batches:
@@ -52,3 +62,11 @@ async def wait_for(
         async with asyncio.timeout(timeout_s):
             await asyncio.gather(*map(watch, {key.namespace for key in uids}))
     return [f"{ref.kind} {short_name(key)}: {state.message}" for key, state in states.items() if not state.reached]
+
+
+def _select_zone(ref: ResourceRef, objects: Sequence[Manifest]) -> str | None:
+    """Return the field selector for RecordSets that all belong to one Zone."""
+    if ref != RECORD_SETS:
+        return None
+    requests = in_zones(ObjectKey(*zone_ref_key(each)) for each in objects).requests(ref, "")
+    return requests[0].field_selector if len(requests) == 1 else None

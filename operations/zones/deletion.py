@@ -31,6 +31,7 @@ from operations.read.location import describe_location, provider_of
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, is_partial
+from operations.read.selection import in_zones
 from operations.read.store import (
     Owner,
     Record,
@@ -216,7 +217,7 @@ def _find_dependents(zone: StoredZone, views: Sequence[StoredZone], keys: Sequen
 
 async def _list_keys(client: Client, zone: StoredZone) -> list[ObjectKey]:
     with suppress(Forbidden, ResourceNotServed):
-        keys = await Reader(client, zone.key.namespace).list_visible(UPDATE_KEYS)
+        keys = await Reader(client, zone.key.namespace).list_visible(UPDATE_KEYS, where=in_zones([zone.key]))
         return [ObjectKey.parse(each) for each in keys if zone_ref_key(each) == zone.key]
     return []
 
@@ -225,7 +226,7 @@ async def _list_withdrawals(client: Client, zone: StoredZone) -> list[ObjectKey]
     """Return a Zone's accepted RecordWithdrawals that the user can read. Anyone can create one that is not accepted."""
     listed: list[Manifest] = []
     with suppress(Forbidden, ResourceNotServed):
-        listed = await Reader(client, zone.meta.namespace).list_visible(RECORD_WITHDRAWALS)
+        listed = await Reader(client, zone.meta.namespace).list_visible(RECORD_WITHDRAWALS, where=in_zones([zone.key]))
     own = (each for each in listed if zone_ref_key(each) == zone.key)
     accepted = (each for each in own if (find_condition(each, "Accepted") or {}).get("status") == "True")
     return sorted(map(ObjectKey.parse, accepted))

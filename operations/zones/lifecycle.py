@@ -35,6 +35,7 @@ from operations.read.manifests import Manifest
 from operations.read.moves import classes_in_use
 from operations.read.objects import StoredZone, parse_each, parse_required
 from operations.read.reader import Reader, fetch_zones
+from operations.read.selection import Selection, named, with_domain
 from operations.read.setting import NAME_SERVERS, edit_spec, validate_hosted
 from operations.read.store import choose_zone
 from operations.read.switches import read_switches
@@ -123,7 +124,7 @@ async def find_zone(
 
     Raises CommandError if `name` is needed or has another domain.
     """
-    zones = await fetch_zones(client, namespace)
+    zones = await fetch_zones(client, namespace, named([name]) if name else with_domain([domain]))
     if name:
         return _find_named_zone(zones, name, domain)
     matches = [each for each in zones if each.domain == domain and server_group in ("", server_group_of(each))]
@@ -502,7 +503,8 @@ async def zones_of_class(client: Client, zone_class: Manifest) -> list[StoredZon
     """Return every Zone that uses a class. Raises Forbidden if the user cannot see all of them."""
     parsed = parse_required(parse_zone_class, zone_class)
     scope = parsed.meta.namespace if parsed.spec.allowed_zones.namespaces.from_ == "Same" else ""
-    return [each for each in await fetch_zones(client, scope) if parsed.key in classes_in_use(each)]
+    zones = await fetch_zones(client, scope, Selection(search=[f'"{parsed.meta.name}"']))
+    return [each for each in zones if parsed.key in classes_in_use(each)]
 
 
 async def delete_dedicated_class(client: Client, zone: StoredZone) -> None:

@@ -22,6 +22,7 @@ from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
 from operations.read.reader import Reader
+from operations.read.selection import with_domain
 from operations.read.setting import DEFAULT, parse_seconds
 from operations.read.store import describe_delegation
 from operations.read.values import InputError
@@ -47,11 +48,9 @@ async def _has_parent(client: Client, zone: StoredZone, new_classes: Sequence[Ma
 
     Its grants need no check. Without one, only a hand-written delegation gets the Zone accepted, and that stays.
     """
-    zones: list[StoredZone] = []
+    enclosing: list[StoredZone] = []
     with suppress(Forbidden):
-        zones = await Reader(client, zone.meta.namespace).list_zones()
-    above = ancestors(zone.domain)
-    enclosing = [each for each in zones if each.domain in above]
+        enclosing = await Reader(client, zone.meta.namespace).list_zones(with_domain(ancestors(zone.domain)))
     if not enclosing:
         return False
     group = await read_future_group(client, zone, new_classes)

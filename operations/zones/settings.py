@@ -32,6 +32,7 @@ from operations.read.moves import is_moving
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
 from operations.read.reader import fetch_zones
+from operations.read.selection import Selection
 from operations.read.setting import (
     ALLOW_TRANSFER,
     DNSSEC,
@@ -351,7 +352,7 @@ async def read_catalog_rules(client: Client, zone: StoredZone) -> list[Transfer]
     if zone.spec.catalog:
         return rules
     with suppress(Forbidden):
-        for other in await fetch_zones(client, zone.class_key.namespace):
+        for other in await fetch_zones(client, zone.class_key.namespace, Selection({"spec.catalog": {"true"}})):
             is_catalog = other.spec.catalog and server_group_of(other) == server_group_of(zone)
             if is_catalog and (snapshot := await read_snapshot(client, other)):
                 rules.append(Transfer.model_validate(snapshot["spec"].get("transfer", {})))

@@ -91,7 +91,7 @@ async def with_parents_records(reader: Reader, step: CreateZone | AwaitZone) -> 
 async def _plan(reader: Reader, step: CreateZone | AwaitZone) -> TakeRecords | None:
     child = step.zone
     group = step.server_group if isinstance(step, CreateZone) else group_in(child.provider_data)
-    others = [each for each in await reader.list_zones() if each.key != child.key]
+    others = [each for each in await reader.list_zones_above([child.domain]) if each.key != child.key]
     parents = find_parents(Effect(child, server_group=group), others)
     if len(parents) != 1 or child.spec.read_only_reason:  # Records of several views must not be mixed.
         return None

@@ -8,12 +8,12 @@ from dataclasses import dataclass
 
 import orjson
 
-from kube.client import FILTERED_FIELD
+from kube.client import FILTERED_FIELD, SEARCH_PARAMETER
 from kube.untrusted import decode_json
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.request import ListOptions, RequestTarget
 from standalone.apiserver.scheduling import TimeSlice
-from standalone.apiserver.selector import Matcher, build_matcher, get_selected_name, restrict
+from standalone.apiserver.selector import Matcher, build_matcher, build_search, get_selected_name, restrict
 from standalone.resource import JsonObject, Resource
 from standalone.schema.errors import forbidden, not_supported
 from standalone.status import (
@@ -43,6 +43,7 @@ class Page:
     remaining: int | None = None
     filtered: str = ""
     """Why the list lacks the objects of some namespaces. Kubernetes would deny such a list instead."""
+    is_searched: bool = False
 
     @property
     def metadata(self) -> JsonObject:
@@ -53,6 +54,8 @@ class Page:
             metadata["remainingItemCount"] = self.remaining
         if self.filtered:
             metadata[FILTERED_FIELD] = self.filtered
+        if self.is_searched:
+            metadata[SEARCH_PARAMETER] = True
         return metadata
 
 
@@ -91,17 +94,18 @@ async def list_page(api: ApiContext, target: RequestTarget, options: ListOptions
     _check_options(options)
     position = _ContinueToken.decode(options.continue_token) if options.continue_token else None
     matches = build_matcher(target.resource, options.label_selector, options.field_selector)
+    matches = restrict(build_search(options.search), matches)
     matches = restrict(matches, options.is_permitted)
     records, version = _read_snapshot(api, target, options, position)
     if matches is not None:
         records = await _filter_records(records, matches, options.limit + 1 if options.limit else None)
     if not options.limit or len(records) <= options.limit:
-        return Page(records, version)
+        return Page(records, version, is_searched=bool(options.search))
     page = records[: options.limit]
     last = page[-1].key
     token = _ContinueToken(version, (last.namespace, last.name)).encode()
     remaining = len(records) - len(page) if matches is None else None
-    return Page(page, version, token, remaining)
+    return Page(page, version, token, remaining, is_searched=bool(options.search))
 
 
 async def _filter_records(records: list[Record], matches: Matcher, limit: int | None) -> list[Record]:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol
 
+from kube.client import SEARCH_PARAMETER
 from standalone.printing.table import IncludeObject
 from standalone.resource import Resource
 from standalone.schema.errors import FieldError, invalid, not_supported, too_long
@@ -122,6 +123,8 @@ class ListOptions:
 
     label_selector: str = ""
     field_selector: str = ""
+    search: str = ""
+    """See `SEARCH_PARAMETER`. It does not apply to a watch."""
     limit: int = 0
     continue_token: str = ""
     version: int | None = None
@@ -157,6 +160,7 @@ def parse_list_options(query: Query) -> ListOptions:
     return ListOptions(
         label_selector=query.get("labelSelector", ""),
         field_selector=query.get("fieldSelector", ""),
+        search=query.get(SEARCH_PARAMETER, ""),
         limit=_parse_int(query, "limit") or 0,
         continue_token=query.get("continue", ""),
         version=_parse_int(query, "resourceVersion"),

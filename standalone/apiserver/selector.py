@@ -9,6 +9,9 @@ from enum import Enum
 from functools import lru_cache
 from typing import Any
 
+import orjson
+
+from kube.client import MAX_SEARCH_TEXTS
 from standalone.apiserver.conversion import decode_record
 from standalone.apiserver.metadata.names import validate_label_value, validate_qualified_name
 from standalone.resource import Resource
@@ -86,7 +89,33 @@ def build_matcher(resource: Resource, label_selector: str, field_selector: str) 
             raise bad_request(f"field label not supported: {requirement.key}")
     if not labels and not fields:
         return None
-    return lambda record: matches_labels(labels, record.labels) and _matches_fields(fields, resource, record)
+    required = max(map(_required_json, fields), key=len, default=b"")
+
+    def matches(record: Record) -> bool:
+        if required not in record.body:  # This rules out most objects without decoding them.
+            return False
+        return matches_labels(labels, record.labels) and _matches_fields(fields, resource, record)
+
+    return matches
+
+
+def _required_json(requirement: Requirement) -> bytes:
+    """Return bytes that every object which meets a field requirement contains."""
+    (value,) = requirement.values
+    may_be_unquoted = value in ("", "true", "false") or value.lstrip("-").isdigit()
+    if requirement.operator is not Operator.IN or may_be_unquoted or not value.isascii():
+        return b""
+    return orjson.dumps(value)
+
+
+def build_search(search: str) -> Matcher | None:
+    """Return the predicate for `SEARCH_PARAMETER`, or None if it is empty. Raises ApiError 400."""
+    texts = search.encode(errors="replace").splitlines()
+    if len(texts) > MAX_SEARCH_TEXTS:
+        raise bad_request(f"a search can have at most {MAX_SEARCH_TEXTS} texts")
+    if not texts:
+        return None
+    return lambda record: any(map(record.body.lower().__contains__, texts))
 
 
 def restrict(matches: Matcher | None, is_permitted: Matcher | None) -> Matcher | None:

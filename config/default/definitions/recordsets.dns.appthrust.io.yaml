@@ -494,5 +494,8 @@ spec:
       type: string
       jsonPath: .status.conditions[?(@.status!="True")].message
       priority: 1
+    selectableFields:
+    - jsonPath: .spec.zoneRef.name
+    - jsonPath: .spec.type
     subresources:
       status: {}

@@ -608,5 +608,8 @@ spec:
       type: string
       jsonPath: .status.conditions[?(@.status!="True")].message
       priority: 1
+    selectableFields:
+    - jsonPath: .spec.domainName
+    - jsonPath: .spec.catalog
     subresources:
       status: {}

@@ -1147,5 +1147,7 @@ spec:
       type: string
       jsonPath: .status.conditions[?(@.status!="True")].message
       priority: 1
+    selectableFields:
+    - jsonPath: .spec.zone.ref.name
     subresources:
       status: {}

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.record_set import parse_record_set
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.core.zoneunit.dry_run import ClusterState, DryRunPlan, PlanAction, make_plan
 from kube.client import Client
@@ -20,7 +21,9 @@ from operations.change.predict.derived import predict_derived
 from operations.change.predict.dry_run import PARSERS, AdmittedManifest, DryRun, IgnoredManifest, Objects
 from operations.change.predict.name_servers import reject_name_server_redirects
 from operations.change.predict.report import PlanReport, Rejection
+from operations.change.predict.scope import read_scope
 from operations.read.glue import glue_of
+from operations.read.reader import CachingReader
 from operations.read.store import Record
 from zonemodel.name import Fqdn
 
@@ -33,6 +36,32 @@ async def list_objects(client: Client, *, allow_filtered: bool = False) -> Objec
 
     found = await map_concurrently(one, list(PARSERS), len(PARSERS))
     return dict(zip(PARSERS, found, strict=True))
+
+
+async def list_related(client: Client, documents: Sequence[Document], namespace: str) -> Objects:
+    """Like `list_objects`, but read only the zones concerned if all `documents` are RecordSets.
+
+    Other kinds can change what any source publishes. `namespace` is the default for the documents.
+    """
+    if not documents or not all(map(_is_whole_record_set, documents)):
+        return await list_objects(client)
+    manifests = []
+    for content in (each.content for each in documents):
+        metadata = {"name": content["metadata"]["name"], "namespace": content["metadata"].get("namespace") or namespace}
+        manifests.append({"metadata": metadata, "spec": content["spec"]})
+    listed = await read_scope(CachingReader(client, namespace), manifests, with_audit=True)
+    return {ref: {ObjectKey.parse(each): each for each in objects} for ref, objects in listed.items()}
+
+
+def _is_whole_record_set(document: Document) -> bool:
+    """A document has not been validated yet, and can leave fields to other field managers."""
+    if (document.api_version, document.kind) != (RECORD_SETS.api_version, RECORD_SETS.kind):
+        return False
+    try:
+        parse_record_set(document.content)
+    except (ValueError, TypeError, AttributeError):
+        return False
+    return _zone_key(document, "") is not None and None not in document.content["spec"].values()
 
 
 async def find_unserved(client: Client, documents: list[Document]) -> AsyncIterator[DocumentError]:

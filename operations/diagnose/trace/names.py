@@ -23,7 +23,7 @@ from operations.diagnose.observation import (
     data_of,
     is_usable,
 )
-from operations.diagnose.observer import Observer
+from operations.diagnose.trace.known import KnownZones
 from operations.diagnose.zone_servers import Target, is_example_name
 from operations.read.objects import StoredZone
 from operations.read.store import Record
@@ -39,9 +39,10 @@ MAX_HOSTS: Final = 8
 class NameWalker:
     """Follows one name in one view. If `walk` is cancelled, `observations` has what it has seen so far."""
 
-    def __init__(self, observer: Observer, view: StoredZone | None, name: str) -> None:
+    def __init__(self, known: KnownZones, view: StoredZone | None, name: str) -> None:
         self.observations: list[Observation] = []
-        self._observer, self._client, self._view, self._name = observer, observer.client, view, name
+        self._known, self._view, self._name = known, view, name
+        self._observer, self._client = known.observer, known.observer.client
         self._domains: set[str] = set()
 
     async def walk(self, kind: str | None) -> None:
@@ -99,6 +100,7 @@ class NameWalker:
                     await self._follow(await self._look_up(host, ADDRESS_TYPES), ADDRESS_TYPES, link, ())
 
     async def _find_authority(self, name: str) -> Authority | None:
+        await self._known.read_path(name)
         authority = None
         async for seen in self._observer.observe_path(name, self._view):
             authority = seen.authority

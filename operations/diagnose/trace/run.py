@@ -19,11 +19,12 @@ from controllers.probe.address import Address
 from kube.errors import Forbidden
 from kube.ratelimit import map_concurrently
 from kube.text import format_list
-from operations.diagnose.audit import audit_zones
+from operations.diagnose.audit import audit_names
 from operations.diagnose.directory import Directory, owner_of
 from operations.diagnose.finding import Finding, Status
 from operations.diagnose.observation import Lookup
 from operations.diagnose.observer import Observer
+from operations.diagnose.trace.known import KnownZones
 from operations.diagnose.trace.names import NameWalker
 from operations.diagnose.trace.result import Path, Trace, Use
 from operations.diagnose.trace.sources import find_decisions, find_requests
@@ -35,7 +36,7 @@ from operations.read.hostnames import RequestedHostname, list_endpoints
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.search import has_value
-from operations.read.store import Record, get_zone, is_refused, list_records
+from operations.read.store import Record, get_zone
 from operations.read.values import InputError, parse_name, parse_type
 from server.registration import NAMESPACE
 from zonemodel.name import is_at_or_below
@@ -72,26 +73,31 @@ async def trace_name(reader: Reader, request: TraceRequest, on_progress: Progres
     text, usual_kind = _extract_host(request.text.strip())
     address, name = _parse_address(text), _parse_name(text)
     kind = _parse_kind(request.kind or usual_kind)
-    zones = await _list_zones(reader, request.zone)
-    name, views = _choose_views(request, zones, name, address)
-    records, notes = await _list_records(reader, zones)
-    if views == [None] and "." not in name:
-        _reject_short_name(name, records)
-
     observer = await Observer.open(
-        reader, request.system_namespace, zones, records, resolvers=request.resolvers, on_progress=on_progress
+        reader, request.system_namespace, (), (), resolvers=request.resolvers, on_progress=on_progress
     )
-    walks = await asyncio.gather(*(_walk(observer, view, name, kind) for view in views))
+    known = KnownZones(reader, observer)
+    if request.zone:
+        await known.add([await get_zone(reader.client, request.zone, reader.namespace, partial=True)])
+    # Any zone can use an address or have a short name. What a confined user may see depends on all their zones.
+    if address or "." not in name or observer.client.is_confined:
+        await known.read_all()
+    await known.read_path(name)
+    name, views = _choose_views(request, known.zones, name, address)
+    if views == [None] and "." not in name:
+        _reject_short_name(name, known.records)
+
+    walks = await asyncio.gather(*(_walk(known, view, name, kind) for view in views))
     walks = await _add_policy_findings(reader, walks)
     if len(walks) == 1:
         walks = [_note_other_views(walks[0], observer.directory, name, kind)]
 
-    endpoints = await list_endpoints(reader)
+    endpoints = await list_endpoints(reader, name)
     requests = find_requests(endpoints, name)
     # A name is often meant for one view only, and an address needs no reverse record.
     may_be_absent = address is not None or any(each.answer for each in walks)
-    paths = [_build_path(each, notes, requests, may_be_absent=may_be_absent) for each in walks]
-    uses = await _find_uses(reader, zones, records, address) if address else None
+    paths = [_build_path(each, known.notes, requests, may_be_absent=may_be_absent) for each in walks]
+    uses = await _find_uses(reader, known.zones, known.records, address) if address else None
     return Trace(address or name, paths, find_decisions(endpoints, name), uses, requests)
 
 
@@ -178,28 +184,6 @@ def _parse_kind(text: str) -> str | None:
     return str(parse_type(text)) if text not in ("", "SOA") else text or None
 
 
-async def _list_zones(reader: Reader, selected: str | None) -> list[StoredZone]:
-    """Return the readable Zones, starting with the `selected` one."""
-    zones: list[StoredZone] = []
-    with suppress(Forbidden):
-        zones = await reader.list_zones()
-    accepted = [each.domain for each in zones if not is_refused(each)]
-    zones = [each for each in zones if not _could_divert(each, accepted, reader.namespace)]
-    if not selected:
-        return zones
-    chosen = await get_zone(reader.client, selected, reader.namespace, partial=True)
-    return [chosen, *(each for each in zones if each.key != chosen.key)]
-
-
-def _could_divert(zone: StoredZone, accepted: Sequence[str], namespace: str) -> bool:
-    """Another tenant must not be able to divert a trace from the `accepted` domains with a Zone that is refused."""
-    if not is_refused(zone):
-        return False
-    if any(is_at_or_below(each, zone.domain) for each in accepted):
-        return True
-    return zone.key.namespace != namespace and any(is_at_or_below(zone.domain, each) for each in accepted)
-
-
 def _closest(zones: Sequence[StoredZone], name: str) -> list[StoredZone]:
     """Return the views of the longest domain that contains a name."""
     containing = [each for each in zones if is_at_or_below(name, each.domain)]
@@ -207,17 +191,8 @@ def _closest(zones: Sequence[StoredZone], name: str) -> list[StoredZone]:
     return [each for each in containing if each.domain == longest][:MAX_VIEWS]
 
 
-async def _list_records(reader: Reader, zones: Sequence[StoredZone]) -> tuple[list[Record], list[Finding]]:
-    try:
-        listed = await reader.list_record_sets([each.key for each in zones])
-    except Forbidden:
-        message = f"you cannot list RecordSets in namespace {reader.namespace}, so owners are not shown"
-        return [], [Finding(Status.NOTE, message)]
-    return await list_records(reader.client, zones, reader.namespace, listed), []
-
-
-async def _walk(observer: Observer, view: StoredZone | None, name: str, kind: str | None) -> Walk:
-    walker = NameWalker(observer, view, name)
+async def _walk(known: KnownZones, view: StoredZone | None, name: str, kind: str | None) -> Walk:
+    walker = NameWalker(known, view, name)
     with suppress(TimeoutError):
         async with asyncio.timeout(TIME_LIMIT_S) as limit:
             await walker.walk(kind)
@@ -233,9 +208,9 @@ async def _walk(observer: Observer, view: StoredZone | None, name: str, kind: st
 async def _add_policy_findings(reader: Reader, walks: Sequence[Walk]) -> list[Walk]:
     """Add what the audit finds in the SPF, DMARC, DKIM and CAA records of the name."""
     audited: list[AuditFinding] = []
-    if any(each.end and any(_list_policies(each.end)) for each in walks):
+    if names := {record.fqdn for each in walks if each.end for record, _ in _list_policies(each.end)}:
         with suppress(Forbidden):
-            audited = await audit_zones(reader)
+            audited = await audit_names(reader, names)
     return [each.with_findings(*_check_policies(each.end, audited)) if each.end else each for each in walks]
 
 

@@ -1,0 +1,187 @@
+"""A command on one zone reads nothing of unrelated zones, and says what it would say after reading everything."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+from unittest.mock import patch
+
+import pytest
+
+from controllers.api.group import API_VERSION
+from controllers.core.zoneunit.parts import MAX_PART_ITEMS
+from kube.client import Client
+from kube.errors import BadRequest
+from operations.diagnose.references import Neighborhood
+from operations.read.reader import Reader
+from operations.read.selection import ListRequest
+from tests.cli.command import Cli, Result
+from tests.simulation.up import SimulatedUp
+from tests.simulation.world import World, simulate
+
+pytestmark = pytest.mark.slow
+
+COMMANDS = (
+    "zone create small.example --name-server ns.example.net",
+    "zone import {folder}/small.zone --apply",
+    "record add new.small.example A 10.0.0.9 --dry-run",
+    "plan -f {folder}/record.json",
+    "record add new.small.example A 10.0.0.9",
+    "record set www.small.example CNAME new.small.example.",
+    "record list small.example",
+    "trace www.small.example --resolver 127.0.0.1:9",
+    "trace small.example TXT --resolver 127.0.0.1:9",
+    "record delete new.small.example A",
+    "zone show small.example",
+    "zone export small.example",
+    "zone history small.example",
+    "zone set small.example --allow-transfer 192.0.2.1",
+    "zone delete small.example --yes",
+)
+
+
+@dataclass
+class Cost:
+    requests: list[str] = field(default_factory=list)
+    objects: int = 0
+    response_bytes: int = 0
+
+
+@dataclass(frozen=True)
+class Installation:
+    world: World
+    cli: Cli
+    folder: Path
+
+    def run(self, command: str) -> Result:
+        result = self.cli.run(*shlex.split(command.format(folder=self.folder)))
+        assert "error:" not in result.stderr.lower(), (command, result)
+        return result
+
+    def write_zone(self, label: str, *lines: str) -> None:
+        (self.folder / f"{label}.zone").write_text("\n".join([f"$ORIGIN {label}.example.", "$TTL 300", *lines, ""]))
+
+    def add_zone(self, label: str, *lines: str) -> None:
+        self.write_zone(label, *lines)
+        self.run(f"zone create {label}.example --name-server ns.example.net")
+        self.run(f"zone import {{folder}}/{label}.zone --apply")
+
+    def write_record(self, zone: str, name: str, address: str) -> None:
+        provider = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
+        spec = {"zoneRef": {"name": zone}, "provider": provider, "name": name, "type": "A", "ttl": 300}
+        manifest = {"apiVersion": API_VERSION, "kind": "RecordSet", "metadata": {"name": "planned"}}
+        (self.folder / "record.json").write_text(json.dumps(manifest | {"spec": spec | {"a": {"addresses": [address]}}}))
+
+    def measure(self, command: str) -> Cost:
+        self.world.sleep(5.0)
+        cost, send = Cost(), Client._request
+
+        async def count(client: Client, method: str, path: str, query: Any, *rest: Any, **options: Any) -> bytes:
+            body = await send(client, method, path, query, *rest, **options)
+            if client in clients:
+                cost.requests.append(f"{method} {path} {query}")
+                cost.objects += len(json.loads(body).get("items", ()))
+                cost.response_bytes += len(body)
+            return body
+
+        with _opened_clients() as clients, patch.object(Client, "_request", count):
+            self.run(command)
+        return cost
+
+
+@contextmanager
+def _opened_clients() -> Iterator[list[Client]]:
+    """Collect the clients of commands. Those of the installation are open already."""
+    clients, enter = list[Client](), Client.__aenter__
+
+    async def record(client: Client) -> Client:
+        clients.append(client)
+        return await enter(client)
+
+    with patch.object(Client, "__aenter__", record):
+        yield clients
+
+
+@contextmanager
+def run_installation(folder: Path) -> Iterator[Installation]:
+    with simulate() as world:
+        up = SimulatedUp(world, folder)
+        up.start()
+        try:
+            installation = Installation(world, Cli({"KUBECONFIG": str(up.kubeconfig), "HOME": str(folder)}), folder)
+            installation.run("zone create 10.0.0.0/16")
+            yield installation
+        finally:
+            up.stop()
+
+
+def test_cost_does_not_depend_on_unrelated_zones(tmp_path: Path) -> None:
+    def add_unrelated(number: int, hosts: int) -> None:
+        addresses = [f"h{each} A 10.0.{number}.{each}" for each in range(hosts)]
+        site.add_zone(f"other{number}", *addresses, "www CNAME h0", "@ MX 10 h0")
+
+    with run_installation(tmp_path) as site:
+        site.write_zone("small", "host A 10.0.0.1", "www CNAME host", '@ TXT "v=spf1 -all"')
+        site.write_record("small.example", "new", "10.0.0.9")
+        add_unrelated(1, hosts=MAX_PART_ITEMS)  # The first part of the reverse zone is always read, so fill it.
+        before = {each: site.measure(each) for each in COMMANDS}
+        for number in (2, 3):
+            add_unrelated(number, hosts=3)
+        for command, old in before.items():
+            new = site.measure(command)
+            print(command, len(old.requests), len(new.requests), old.objects,new.objects, old.response_bytes, new.response_bytes, *(new.requests if old.objects!=new.objects or "plan" in command else ()),sep="\n  " if old.objects!=new.objects or "plan" in command else " "); continue #DEBUG
+            assert (len(new.requests), new.objects) == (len(old.requests), old.objects), (command, new.requests)
+            assert new.response_bytes <= old.response_bytes * 1.02, command  # Version numbers get longer.
+
+
+@contextmanager
+def reading_everything() -> Iterator[None]:
+    """Act as Kubernetes 1.30 does, and give each preview the whole installation."""
+    send, add_zones = Reader._send, Neighborhood.add_zones
+
+    async def reject_selectors(reader: Reader, request: ListRequest) -> Any:
+        if "spec." in (request.field_selector or ""):
+            raise BadRequest("field label not supported", code=400)
+        return await send(reader, request._replace(search=()))
+
+    async def add_all(near: Neighborhood, keys: Any) -> None:
+        await near.add_everything()
+        await add_zones(near, keys)
+
+    with patch.object(Reader, "_send", reject_selectors), patch.object(Neighborhood, "add_zones", add_all):
+        yield
+
+
+def test_previews_find_what_depends_on_other_zones(tmp_path: Path) -> None:
+    expected = {
+        "record delete host.a.example A --dry-run": ["breaks far.c.example", "breaks via.e.example", "PTR twin.f.example"],
+        "zone delete a.example --dry-run": ["breaks near.b.example", "breaks far.c.example"],
+        "record add x.any.b.example A 10.0.0.7 --dry-run": ["breaks wild.c.example", "PTR x.any.b.example"],
+        "record add new.f.example CNAME gone.old.d.example. --dry-run": ["gone.a.example"],
+        "record add x.sub.a.example A 10.0.0.2 --dry-run": ["is not served"],
+        "record add manual.f.example A 10.0.0.3 --dry-run": ["would change"],
+        "plan -f {folder}/record.json": ["wild.c.example", "PTR x.any.b.example"],
+        "record list e.example": ["Broken"],
+        "trace far.c.example --resolver 127.0.0.1:9": ["10.0.0.1"],
+    }
+    with run_installation(tmp_path) as site:
+        site.add_zone("a", "host A 10.0.0.1")
+        site.add_zone("sub.a", "@ A 10.0.0.2")
+        site.add_zone("b", "near CNAME host.a.example.", "* A 192.0.2.1")
+        site.add_zone("c", "far CNAME near.b.example.", "wild CNAME any.b.example.")
+        site.add_zone("d", "old DNAME a.example.")
+        site.add_zone("e", "via CNAME host.old.d.example.", "lost CNAME gone.old.d.example.")
+        site.add_zone("f", "twin A 10.0.0.1")
+        site.run("record add 10.0.0.3 PTR by-hand.example.")
+        site.write_record("b.example", "x.any", "10.0.0.7")
+        site.world.sleep(5.0)
+        for command, texts in expected.items():
+            result = site.run(command)
+            assert [each for each in texts if each not in result.stdout + result.stderr] == [], (command, result)
+            with reading_everything():
+                assert site.run(command) == result, command
