@@ -32,7 +32,7 @@ from operations.read.setting import NAME_SERVERS, ListMode
 from operations.read.values import parse_name
 from operations.zones.settings import EditClass, edit_classes, propose_settings
 from server.credential import JOIN_VARIABLE, JoinCode
-from server.registration import NAMESPACE
+from server.service import NAMESPACE
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.name import validate_host_name
 

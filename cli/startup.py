@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-QUICK_COMMANDS: Final = frozenset({"apply", "delete", "describe", "events", "get", "key", "record", "wait", "zone"})
-_COMMANDS_WITH_MODELS: Final = frozenset({"key", "record", "zone"})
+_COMMANDS_WITH_MODELS: Final = frozenset({"key", "plan", "record", "trace", "zone"})
+QUICK_COMMANDS: Final = _COMMANDS_WITH_MODELS | {"apply", "delete", "describe", "events", "get", "wait"}
 
 
 def prepare_quick_command(name: str) -> None:

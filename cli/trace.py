@@ -9,7 +9,7 @@ import typer
 from cli.connection import ConnectionFlags, SystemNamespaceOption, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.progress import show_progress
-from cli.verify import parse_resolvers
+from cli.server_options import parse_resolvers
 from kube.client import Client
 from operations.diagnose.finding import Status
 from operations.diagnose.trace.run import TraceRequest, trace_name

@@ -9,8 +9,8 @@ import typer
 from cli.connection import ConnectionFlags, SystemNamespaceOption, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.progress import show_progress
+from cli.server_options import parse_resolvers, parse_server_option
 from cli.zone.arguments import ZONE_HELP
-from controllers.probe.address import Address, ServerName, parse_server
 from kube.client import Client
 from kube.objects import ObjectKey
 from operations.diagnose.verify import VerifyRequest, verify_zone
@@ -68,17 +68,3 @@ def verify_command(
         return comparison.exit_code
 
     run_with_client(connection, work)
-
-
-def parse_resolvers(texts: list[str] | None) -> tuple[Address, ...]:
-    resolvers = [parse_server_option(each, "--resolver") for each in texts or ()]
-    if names := [str(each) for each in resolvers if isinstance(each, ServerName)]:
-        raise typer.BadParameter(f"must be an IP address, got {names[0]!r}", param_hint="--resolver")
-    return tuple(each for each in resolvers if isinstance(each, Address))
-
-
-def parse_server_option(text: str, option: str) -> Address | ServerName:
-    try:
-        return parse_server(text)
-    except ValueError as error:
-        raise typer.BadParameter(str(error), param_hint=option) from error

@@ -17,12 +17,11 @@ from kube import system
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from server.service import NAMESPACE, SERVICE
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_service
 
 ENDPOINT_SLICES: Final = ResourceRef("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
 SECRETS: Final = ResourceRef("", "v1", "secrets", "Secret")
-NAMESPACE: Final = "dns-api-system"
-SERVICE: Final = "dns-api-server"
 REFRESH_S: Final = 10.0
 EXPIRY_PERIODS: Final = 6
 RENEWED_AT: Final = "dns.appthrust.io/renewed-at"

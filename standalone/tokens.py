@@ -17,7 +17,7 @@ from kube import system
 from kube.objects import ObjectKey
 from kube.timestamp import parse_time
 from server.credential import DIGEST_ENTRY
-from server.registration import NAMESPACE
+from server.service import NAMESPACE
 
 SECRET_TYPE: Final = f"{GROUP}/token"
 RESERVED_NAMESPACES: Final = frozenset({NAMESPACE, DNSSEC_NAMESPACE, "kube-system"})

@@ -27,7 +27,7 @@ from controllers.core.webhook.server import (
 )
 from controllers.manager import Manager, ManagerConfig
 from controllers.providers.shared.health.monitor import HealthConfig
-from controllers.runtime.metrics import MetricsListenError, MetricsServer
+from controllers.runtime.metrics_server import MetricsListenError, MetricsServer
 from kube.client import Client
 from kube.config import connect
 from kube.errors import KubeError

@@ -22,7 +22,7 @@ from controllers.apps.update.dyndns_server import DyndnsConfig, serve_dyndns
 from controllers.apps.update.listener import listen as listen_on
 from controllers.core.zoneunit.inputs import CoreInformers
 from controllers.manager import UPDATE_LEASE_NAME, build_update_gateway
-from controllers.runtime.metrics import MetricsListenError, MetricsServer
+from controllers.runtime.metrics_server import MetricsListenError, MetricsServer
 from kube.client import Client
 from kube.config import connect
 from kube.errors import KubeError

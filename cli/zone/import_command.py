@@ -14,7 +14,7 @@ from cli.allow_read import AllowReadOption
 from cli.connection import ContextOption, KubeconfigOption, SystemNamespaceOption, connect, run_with_client
 from cli.flags import parse_duration
 from cli.remote import RemoteFlags
-from cli.verify import parse_server_option
+from cli.server_options import parse_server_option
 from cli.zone.apply import EXIT_SKIPPED, apply_import
 from cli.zone.arguments import parse_object_name, parse_provider_ref
 from controllers.api.meta import NamespacedRef, ProviderRef

@@ -38,7 +38,8 @@ from operations.read.name_servers import (
 )
 from operations.read.waiting import wait_for
 from server.credential import DIGEST_ENTRY, SECRET_TYPE, JoinCode, digest_entry, generate_token
-from server.registration import SERVICE, reachable_address, registration_name, secret_key
+from server.registration import reachable_address, registration_name, secret_key
+from server.service import SERVICE
 from standalone.up.config import SERVER_NAME
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_labels, group_service
 

@@ -22,7 +22,8 @@ from operations.read.objects import StoredZone
 from operations.read.store import get_zone
 from operations.read.values import InputError
 from server.credential import digest_entry
-from server.registration import NAMESPACE, reachable_address
+from server.registration import reachable_address
+from server.service import NAMESPACE
 from standalone.tokens import (
     NAME_PATTERN,
     RESERVED_NAMESPACES,

@@ -21,7 +21,6 @@ from controllers.api.group import ZONES
 from controllers.probe.address import Address
 from controllers.probe.answer import Answer, AnswerKind, Question, is_within, parse_answer
 from controllers.probe.delegation import MAX_SERVERS, DelegationResolver, HostAddresses, parse_glue
-from controllers.providers.hosted.served.validate import ExpectedZone, find_problem
 from kube import system
 from operations.diagnose.directory import Directory, ZoneRecords
 from operations.diagnose.observation import Authority, DnssecState, Referral, ZoneObservation
@@ -287,6 +286,9 @@ class Observer:
         )
 
     async def _validate(self, domain: str, targets: Sequence[Target], ds: frozenset[str]) -> dict[Target, str]:
+        # Cryptography is slow to import, and only a signed zone needs it.
+        from controllers.providers.hosted.served.validate import ExpectedZone, find_problem
+
         expected = ExpectedZone(domain, is_signed=True, ds=ds)
         attempts = (find_problem(self.client, each.address, expected, system.time()) for each in targets)
         return _failures(targets, await asyncio.gather(*attempts))

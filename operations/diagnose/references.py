@@ -103,6 +103,10 @@ class Neighborhood:
         listed = await self.reader.list_objects(ZONES, where=named(each.name for each in missing))
         await self.add_domains(domain_of(each) for each in listed if ObjectKey.parse(each) in missing)
 
+    async def add_zones_of(self, record_sets: Iterable[Manifest]) -> None:
+        # A RecordSet that has bypassed admission can lack the reference.
+        await self.add_zones(zone_ref_key(each) for each in record_sets if "name" in each["spec"].get("zoneRef", ()))
+
     async def add_domains(self, domains: Iterable[str]) -> None:
         missing = set(domains) - self._searched
         await self._add(with_domain(missing))
@@ -138,9 +142,12 @@ class Neighborhood:
         await self.add_everything()
 
     async def _add_enclosing(self, domains: set[str]) -> None:
-        if len(domains - self._searched) > MAX_REQUESTS:
+        if len(self._select_unknown(domains)) > MAX_REQUESTS:
             await self.add_children(domains.intersection(self._domains.values()) - self._subtrees)
-        await self.add_domains(each for each in domains if self._subtrees.isdisjoint(ancestors(each)))
+        await self.add_domains(self._select_unknown(domains))
+
+    def _select_unknown(self, domains: set[str]) -> list[str]:
+        return [each for each in domains - self._searched if self._subtrees.isdisjoint(ancestors(each))]
 
     def _targets_of(self, name: str) -> Iterator[str]:
         above = ancestors(name)
@@ -156,7 +163,8 @@ class Neighborhood:
         self, old: Sequence[Manifest], new: Sequence[Manifest], deleted_zones: Collection[ObjectKey] = ()
     ) -> None:
         """Add what the audit needs if the RecordSets `new` take the place of `old`, and `deleted_zones` go."""
-        await self.add_zones([*map(zone_ref_key, (*old, *new)), *deleted_zones])
+        await self.add_zones(deleted_zones)
+        await self.add_zones_of([*old, *new])
         written = self.read_entries(new)
         # Other records depend on the existence of plain data, but not on its values.
         kept = {each.slot for each in written if not is_unpublished(each.manifest)}
@@ -187,7 +195,7 @@ class Neighborhood:
             direct = [each for each in listed if not pending.isdisjoint(with_ancestors(_find_targets(each)))]
             above = with_ancestors(pending)
             direct += [each for each in dnames if not above.isdisjoint(_find_targets(each))]
-            await self.add_zones(map(zone_ref_key, direct))
+            await self.add_zones_of(direct)
             found += (entries := self.read_entries(direct))
             owners = {each.name.removeprefix("*.") for each in entries}
             pending = {each for each in owners if seen.isdisjoint(with_ancestors([each]))}

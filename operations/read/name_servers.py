@@ -15,7 +15,7 @@ from kube.client import Client
 from kube.errors import Forbidden
 from operations.read.installation import NAME_SERVER_ADDRESS, NAME_SERVER_LABEL, installed_name
 from server.credential import SECRET_TYPE
-from server.registration import NAMESPACE, SERVICE
+from server.service import NAMESPACE, SERVICE
 from zonemodel.hosted_zone import group_of_labels, group_service
 
 Object = dict[str, Any]

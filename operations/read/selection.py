@@ -53,7 +53,8 @@ EVERYTHING: Final = Selection()
 
 
 def named(names: Iterable[str]) -> Selection:
-    return Selection({"metadata.name": set(names)})
+    """Select by name. No object has a slash in it, and Kubernetes would use the name as a path segment."""
+    return Selection({"metadata.name": {each for each in names if "/" not in each}})
 
 
 def with_domain(domains: Iterable[str]) -> Selection:

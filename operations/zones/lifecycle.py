@@ -35,7 +35,7 @@ from operations.read.manifests import Manifest
 from operations.read.moves import classes_in_use
 from operations.read.objects import StoredZone, parse_each, parse_required
 from operations.read.reader import Reader, fetch_zones
-from operations.read.selection import Selection, named, with_domain
+from operations.read.selection import EVERYTHING, Selection, named, with_domain
 from operations.read.setting import NAME_SERVERS, edit_spec, validate_hosted
 from operations.read.store import choose_zone
 from operations.read.switches import read_switches
@@ -174,8 +174,10 @@ async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
         return await _build_connected(client, request, request.connection)
     if request.with_class:
         return await _build_with_imported_class(client, request)
+    has_choice = not (request.zone_class or request.name_servers or request.catalog)
+    where = EVERYTHING if has_choice else named([request.class_key.name])
     try:
-        listed = await Reader(client, request.class_key.namespace).list_visible(ZONE_CLASSES)
+        listed = await Reader(client, request.class_key.namespace).list_visible(ZONE_CLASSES, where=where)
     except Forbidden:
         if not request.zone_class:
             raise

@@ -15,14 +15,8 @@ from aiohttp import web
 
 from kube.untrusted import decode_json
 from server.credential import DIGEST_ENTRY, SECRET_TYPE, digest_entry, generate_token, server_of_token
-from server.registration import (
-    ENDPOINT_SLICES,
-    NAMESPACE,
-    RENEWED_AT,
-    build_endpoint_slice,
-    registration_name,
-    secret_key,
-)
+from server.registration import ENDPOINT_SLICES, RENEWED_AT, build_endpoint_slice, registration_name, secret_key
+from server.service import NAMESPACE
 from standalone.apiserver.request import RequestTarget
 from standalone.status import ApiError, unauthorized
 from standalone.store.record import Key

@@ -13,7 +13,15 @@ from kube.untrusted import decode_json
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.request import ListOptions, RequestTarget
 from standalone.apiserver.scheduling import TimeSlice
-from standalone.apiserver.selector import Matcher, build_matcher, build_search, get_selected_name, restrict
+from standalone.apiserver.selector import (
+    Matcher,
+    build_matcher,
+    build_search,
+    get_indexed_term,
+    get_selected_name,
+    index_terms,
+    restrict,
+)
 from standalone.resource import JsonObject, Resource
 from standalone.schema.errors import forbidden, not_supported
 from standalone.status import (
@@ -25,6 +33,7 @@ from standalone.status import (
     version_too_large,
 )
 from standalone.store.errors import VersionTooOldError
+from standalone.store.field_index import FieldIndex
 from standalone.store.record import Key, Record
 
 EXACT = "Exact"
@@ -94,8 +103,10 @@ async def list_page(api: ApiContext, target: RequestTarget, options: ListOptions
     _check_options(options)
     position = _ContinueToken.decode(options.continue_token) if options.continue_token else None
     matches = build_matcher(target.resource, options.label_selector, options.field_selector)
-    matches = restrict(build_search(options.search), matches)
+    matches = restrict(matches, build_search(options.search))
     matches = restrict(matches, options.is_permitted)
+    if get_indexed_term(target.resource, options.field_selector):
+        await _update_index(api, target.resource)
     records, version = _read_snapshot(api, target, options, position)
     if matches is not None:
         records = await _filter_records(records, matches, options.limit + 1 if options.limit else None)
@@ -106,6 +117,19 @@ async def list_page(api: ApiContext, target: RequestTarget, options: ListOptions
     token = _ContinueToken(version, (last.namespace, last.name)).encode()
     remaining = len(records) - len(page) if matches is None else None
     return Page(page, version, token, remaining, is_searched=bool(options.search))
+
+
+def _get_index(api: ApiContext, resource: Resource) -> FieldIndex:
+    return api.store.field_index(*resource.storage_key, (resource.api_version, resource.selectable_fields))
+
+
+async def _update_index(api: ApiContext, resource: Resource) -> None:
+    """Index the objects that have changed. The index is then current until the caller's next `await`."""
+    index, time_slice = _get_index(api, resource), TimeSlice()
+    while index.stale:
+        if (record := api.store.get(index.stale.pop())) is not None:
+            index.put(record.key, index_terms(resource, record))
+        await time_slice.yield_if_expired()
 
 
 async def _filter_records(records: list[Record], matches: Matcher, limit: int | None) -> list[Record]:
@@ -148,11 +172,16 @@ def _read_snapshot(
 def _list_current(
     api: ApiContext, resource: Resource, namespace: str, options: ListOptions, after: tuple[str, str]
 ) -> list[Record]:
-    """List the current records that sort after `after`, using a direct lookup for a metadata.name selector."""
+    """List the current records that sort after `after`, or only those that the field selector can match."""
     name = get_selected_name(options.field_selector)
     if name is not None and (namespace or not resource.namespaced):
         record = api.store.get(Key(*resource.storage_key, namespace, name))
         return [record] if record is not None and record.key[2:] > after else []
+    if term := get_indexed_term(resource, options.field_selector):
+        keys = [
+            key for key in _get_index(api, resource).find(term) if namespace in ("", key.namespace) and key[2:] > after
+        ]
+        return list(filter(None, map(api.store.get, sorted(keys, key=lambda key: key[2:]))))
     return api.store.records(*resource.storage_key, namespace, after)
 
 

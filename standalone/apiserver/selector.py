@@ -137,6 +137,19 @@ def get_selected_name(field_selector: str) -> str | None:
     return None
 
 
+def get_indexed_term(resource: Resource, field_selector: str) -> str | None:
+    """Return one of the results of `index_terms` that every selected object has, if the selector requires any."""
+    for requirement in parse_field_selector(field_selector):
+        if requirement.key in resource.selectable_fields and requirement.operator is Operator.IN:
+            return f"{requirement.key}={next(iter(requirement.values))}"
+    return None
+
+
+def index_terms(resource: Resource, record: Record) -> list[str]:
+    obj = decode_record(resource, record)
+    return [f"{path}={_get_field(obj, path)}" for path in resource.selectable_fields]
+
+
 def _matches_fields(selector: Selector, resource: Resource, record: Record) -> bool:
     obj: dict[str, Any] | None = None
     for requirement in selector:

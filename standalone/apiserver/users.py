@@ -14,7 +14,7 @@ from typing import Final
 from aiohttp import web
 
 from server.credential import digest_entry
-from server.registration import NAMESPACE
+from server.service import NAMESPACE
 from standalone.apiserver.request import OWNER, UserInfo
 from standalone.status import ApiError
 from standalone.store.record import Event, Key

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from bisect import bisect_left, bisect_right, insort
 from collections import Counter, defaultdict
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Hashable, Iterator, Sequence
 from contextlib import ExitStack, asynccontextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -20,6 +20,7 @@ import structlog
 from standalone.store.data_dir import DataDir, find_disk_problem
 from standalone.store.database import Committer, Database, StoredState
 from standalone.store.errors import CommitError, ObjectTooLargeError
+from standalone.store.field_index import FieldIndex
 from standalone.store.history import DEFAULT_LIMITS, EventHistory, StoreLimits, Subscription
 from standalone.store.record import Event, EventType, Key, Record, encode_at
 
@@ -55,6 +56,7 @@ class ResourceTable:
 
     def __init__(self) -> None:
         self._namespaces: dict[str, _Namespace] = {}
+        self.indexes: dict[Hashable, FieldIndex] = {}
 
     def __len__(self) -> int:
         return sum(len(item.records) for item in self._namespaces.values())
@@ -68,12 +70,16 @@ class ResourceTable:
 
     def put(self, record: Record) -> None:
         self._namespaces.setdefault(record.key.namespace, _Namespace()).put(record)
+        for index in self.indexes.values():
+            index.stale.add(record.key)
 
     def remove(self, key: Key) -> None:
         namespace = self._namespaces[key.namespace]
         namespace.remove(key.name)
         if not namespace.records:
             del self._namespaces[key.namespace]
+        for index in self.indexes.values():
+            index.remove(key)
 
     def list(self, namespace: str, after: tuple[str, str] = ("", "")) -> list[Record]:
         """Return the sorted records that follow (namespace, name) `after`. An empty `namespace` selects all."""
@@ -155,6 +161,13 @@ class Store:
     def records(self, group: str, plural: str, namespace: str = "", after: tuple[str, str] = ("", "")) -> list[Record]:
         """Return the sorted records that follow (namespace, name) `after`. An empty `namespace` selects all."""
         return self._tables[group, plural].list(namespace, after)
+
+    def field_index(self, group: str, plural: str, name: Hashable) -> FieldIndex:
+        """Return an index of a resource, which follows all writes from the first call on."""
+        table = self._tables[group, plural]
+        if name not in table.indexes:
+            table.indexes[name] = FieldIndex(each.key for each in table.list(""))
+        return table.indexes[name]
 
     def records_at(
         self, group: str, plural: str, namespace: str, version: int, after: tuple[str, str] = ("", "")

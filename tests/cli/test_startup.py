@@ -64,6 +64,20 @@ def test_everyday_command_skips_slow_work(command: str) -> None:
     assert (state["trusted"], state["ca_file"]) == (0, None)
 
 
+@pytest.mark.parametrize(
+    ("command", "needed"),
+    [
+        ("trace", {"controllers.runtime", "prometheus_client", "server"}),
+        ("plan", SLOW_IMPORTS - {"botocore", "cryptography"}),  # It runs admission and composition.
+    ],
+)
+def test_diagnosis_loads_no_controller(command: str, needed: set[str]) -> None:
+    state = start(command)
+    of_manager = {"aiohttp.web", "controllers.registry", "controllers.runtime.controller", "ownership"}
+    assert ((SLOW_IMPORTS - needed) | of_manager).intersection(state["modules"]) == set()
+    assert not state["is_built"]
+
+
 def test_record_list_imports_no_api_types_that_it_does_not_use() -> None:
     unused = {f"controllers.api.{name}" for name in ("endpoint", "provider", "record_set", "zone_history", "zone_unit")}
     assert unused.intersection(start("record", "list")["modules"]) == set()

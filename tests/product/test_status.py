@@ -10,7 +10,8 @@ import pytest
 from controllers.api.group import RECORD_SETS, ZONES
 from kube.config import connect
 from operations.diagnose.zone_servers import list_ready_servers
-from server.registration import NAMESPACE, expire_registrations, reachable_address
+from server.registration import expire_registrations, reachable_address
+from server.service import NAMESPACE
 from tests.product.claim import ZONE, claim
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, is_programmed

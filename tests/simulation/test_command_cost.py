@@ -20,6 +20,7 @@ from kube.errors import BadRequest
 from operations.diagnose.references import Neighborhood
 from operations.read.reader import Reader
 from operations.read.selection import ListRequest
+from operations.zones.saved import SAVED_LABEL
 from tests.cli.command import Cli, Result
 from tests.simulation.up import SimulatedUp
 from tests.simulation.world import World, simulate
@@ -75,7 +76,9 @@ class Installation:
         provider = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
         spec = {"zoneRef": {"name": zone}, "provider": provider, "name": name, "type": "A", "ttl": 300}
         manifest = {"apiVersion": API_VERSION, "kind": "RecordSet", "metadata": {"name": "planned"}}
-        (self.folder / "record.json").write_text(json.dumps(manifest | {"spec": spec | {"a": {"addresses": [address]}}}))
+        (self.folder / "record.json").write_text(
+            json.dumps(manifest | {"spec": spec | {"a": {"addresses": [address]}}})
+        )
 
     def measure(self, command: str) -> Cost:
         self.world.sleep(5.0)
@@ -130,11 +133,12 @@ def test_cost_does_not_depend_on_unrelated_zones(tmp_path: Path) -> None:
         site.write_record("small.example", "new", "10.0.0.9")
         add_unrelated(1, hosts=MAX_PART_ITEMS)  # The first part of the reverse zone is always read, so fill it.
         before = {each: site.measure(each) for each in COMMANDS}
+        for copy in site.cli.object("secrets", "-l", SAVED_LABEL)["items"]:  # A deletion looks for expired copies.
+            site.run(f"delete secret {copy['metadata']['name']}")
         for number in (2, 3):
             add_unrelated(number, hosts=3)
         for command, old in before.items():
             new = site.measure(command)
-            print(command, len(old.requests), len(new.requests), old.objects,new.objects, old.response_bytes, new.response_bytes, *(new.requests if old.objects!=new.objects or "plan" in command else ()),sep="\n  " if old.objects!=new.objects or "plan" in command else " "); continue #DEBUG
             assert (len(new.requests), new.objects) == (len(old.requests), old.objects), (command, new.requests)
             assert new.response_bytes <= old.response_bytes * 1.02, command  # Version numbers get longer.
 
@@ -159,11 +163,15 @@ def reading_everything() -> Iterator[None]:
 
 def test_previews_find_what_depends_on_other_zones(tmp_path: Path) -> None:
     expected = {
-        "record delete host.a.example A --dry-run": ["breaks far.c.example", "breaks via.e.example", "PTR twin.f.example"],
+        "record delete host.a.example A --dry-run": [
+            "breaks far.c.example",
+            "breaks via.e.example",
+            "PTR twin.f.example",
+        ],
         "zone delete a.example --dry-run": ["breaks near.b.example", "breaks far.c.example"],
         "record add x.any.b.example A 10.0.0.7 --dry-run": ["breaks wild.c.example", "PTR x.any.b.example"],
         "record add new.f.example CNAME gone.old.d.example. --dry-run": ["gone.a.example"],
-        "record add x.sub.a.example A 10.0.0.2 --dry-run": ["is not served"],
+        "record add x.sub.a.example A 10.0.0.2 --zone a.example --dry-run": ["is not served"],
         "record add manual.f.example A 10.0.0.3 --dry-run": ["would change"],
         "plan -f {folder}/record.json": ["wild.c.example", "PTR x.any.b.example"],
         "record list e.example": ["Broken"],

@@ -24,7 +24,7 @@ from operations.diagnose.zone_servers import published_names
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
-from server.registration import NAMESPACE
+from server.service import NAMESPACE
 from tests.controllers.probe.fake_network import RESOLVER, FakeNetwork
 from tests.simulation.cluster import ADDRESSES, NAME_SERVERS, Cluster, Features, run_cluster
 from tests.simulation.site import (

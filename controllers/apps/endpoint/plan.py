@@ -8,7 +8,6 @@ RecordSet keeps tracking the targets.
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
@@ -19,7 +18,6 @@ from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionTy
 from controllers.api.endpoint import (
     CONVERSION_KIND,
     EXPECTED_RECORDS_SIZE,
-    MAX_LABEL_CHARS,
     NO_OPTIONS,
     ConversionInput,
     ConversionZone,
@@ -64,12 +62,12 @@ from controllers.apps.endpoint.selection import (
     candidate_zones,
     find_zone_rejection,
 )
+from controllers.apps.shared.names import hashed_name
 from kube.objects import ObjectKey, ResourceRef
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import Fqdn, ancestors, relative_to, validate_absolute_name
 from zonemodel.records import RecordType
 
-DIGEST_CHARS: Final = 10
 ALTERNATE_NAMES: Final = 8
 COPIED_ANNOTATIONS: Final = (RETIREMENT_ANNOTATION, PTR_ANNOTATION)
 
@@ -458,12 +456,6 @@ def record_set_name(owner: ObjectKey, hostname: str, zone: Zone, fragment: Fragm
     provider = zone.spec.provider
     identity = (str(owner), hostname, str(zone.key), provider.name, provider.version, fragment.name, fragment.type)
     return hashed_name(f"{owner.name}-{fragment.type.lower()}", identity)
-
-
-def hashed_name(stem: str, identity: tuple[str, ...]) -> str:
-    """Return `stem` with a hash of `identity` appended, truncated to fit in a label value."""
-    digest = hashlib.sha256("\0".join(identity).encode()).hexdigest()[:DIGEST_CHARS]
-    return f"{stem[: MAX_LABEL_CHARS - DIGEST_CHARS - 1].rstrip('.-')}-{digest}"
 
 
 def _failed_plan(hostname: str, zone: Zone | None, reason: EndpointReason, message: str) -> HostnamePlan:

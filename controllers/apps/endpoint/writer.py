@@ -40,15 +40,9 @@ from controllers.apps.endpoint.inputs import (
     lost_conflict,
     record_key,
 )
-from controllers.apps.endpoint.plan import (
-    COPIED_ANNOTATIONS,
-    GeneratedRecordSet,
-    HostnamePlan,
-    Plans,
-    find_orphans,
-    hashed_name,
-)
+from controllers.apps.endpoint.plan import COPIED_ANNOTATIONS, GeneratedRecordSet, HostnamePlan, Plans, find_orphans
 from controllers.apps.shared.context import AppContext
+from controllers.apps.shared.names import hashed_name
 from controllers.generated.writes import REJECTION_ERRORS, write_generated
 from controllers.runtime.recorder import EventType
 from controllers.runtime.writes import delete_unchanged, run_concurrently

@@ -19,7 +19,7 @@ from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.translation import translate_spec
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, find_missing_part, is_published, items_of
-from controllers.apps.endpoint.plan import hashed_name
+from controllers.apps.shared.names import hashed_name
 from controllers.generated.derived import DerivedPlan, DerivedRecord, RecordKey, plan_derived
 from kube.objects import ObjectKey
 from zonemodel.records import RecordBodies

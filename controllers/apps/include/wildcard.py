@@ -16,9 +16,9 @@ from controllers.api.derived import INCLUDED, WILDCARD, derivation_of, tenant_of
 from controllers.api.include import overrides
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import find_missing_part
-from controllers.apps.endpoint.plan import hashed_name
 from controllers.apps.include.plan import Original, ZoneState, accepted_reason, accepted_spec, translate
 from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
+from controllers.apps.shared.names import hashed_name
 from controllers.generated.derived import DerivedPlan, DerivedRecord, DerivedWrite, RecordKey, plan_derived
 from zonemodel.name import APEX, Fqdn, NameTree, OwnerName, ancestors, relative_to, validate_name_length
 from zonemodel.records import RecordType

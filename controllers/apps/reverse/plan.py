@@ -22,9 +22,9 @@ from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit, find_missing_part
-from controllers.apps.endpoint.plan import hashed_name
 from controllers.apps.reverse.index import AddressIndex
 from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
+from controllers.apps.shared.names import hashed_name
 from controllers.generated.derived import DerivedPlan, DerivedRecord, plan_derived
 from controllers.generated.forward_zones import Origins, select_forward_zones, view_of
 from kube.objects import ObjectKey

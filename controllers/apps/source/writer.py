@@ -18,10 +18,10 @@ from controllers.api.endpoint_group import (
     RETIREMENT_ANNOTATION,
 )
 from controllers.api.reverse import PTR_ANNOTATION
-from controllers.apps.endpoint.plan import hashed_name
 from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, find_private_addresses
 from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.hostnames import Hostnames, encode_skipped
+from controllers.apps.shared.names import hashed_name
 from controllers.apps.source.events import HostnameEvents
 from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published, SourceWarning
 from controllers.generated.writes import write_generated

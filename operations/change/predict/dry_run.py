@@ -10,8 +10,10 @@ import copy
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import cache
 from typing import Any, Final
 
+from controllers.api.crd import KINDS, build_crd
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.meta import ApiObject
 from controllers.api.provider import Provider, parse_provider
@@ -27,7 +29,6 @@ from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import parse_zone_unit
 from controllers.core.webhook.handler import API_VERSION, KIND, AdmissionHandlers, AdmissionHook, Operation
 from controllers.core.zoneunit.dry_run import ClusterState, FieldChange, diff_fields
-from controllers.manifests import definitions
 from kube import system
 from kube.documents import Document, DocumentError
 from kube.errors import Conflict, StatusCause
@@ -45,11 +46,12 @@ from standalone.status import ApiError
 Manifest = dict[str, Any]
 
 
+@cache
 def _load_schema(ref: ResourceRef) -> StructuralSchema:
     """Return the schema of a bundled CRD or of a built-in kind."""
-    for crd in definitions():
-        if crd["metadata"]["name"] == f"{ref.plural}.{ref.group}":
-            return StructuralSchema.parse(crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
+    for kind in KINDS:
+        if kind.ref == ref:
+            return StructuralSchema.parse(build_crd(kind)["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
     return StructuralSchema(parse_node(get_builtin_schema(ref.group, ref.version, ref.kind)))
 
 
@@ -175,7 +177,6 @@ class DryRun:
             for key, obj in found.items():
                 self._parse(ref, key, obj)
         self.before = self._parsed.snapshot()
-        self._schemas = {ref: _load_schema(ref) for ref in PARSERS}
         self._hooks = {hook.resource: hook for hook in AdmissionHandlers(self).hooks() if hook.subresource is None}
         self._locations: dict[tuple[ResourceRef, ObjectKey], str] = {}
 
@@ -240,7 +241,7 @@ class DryRun:
         self, ref: ResourceRef, content: Manifest, live: Manifest | None
     ) -> tuple[list[str], Manifest | None]:
         """Return all errors in a manifest, and the merged object."""
-        schema, hook = self._schemas[ref], self._hooks.get(ref)
+        schema, hook = _load_schema(ref), self._hooks.get(ref)
         try:
             obj = self._apply(ref, content, live, schema)
         except ApplyConflictError as conflict:

@@ -5,8 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from controllers.core.zoneunit.dry_run import ClusterState, DryRunPlan, PlanAction, RecordSetDiff, ZoneDiff
-from controllers.providers.hosted.zoneunit.content import redirecting_keys
-from controllers.providers.hosted.zoneunit.status import CNAME_AT_NAME_SERVER
+from controllers.providers.hosted.zoneunit.name_servers import CNAME_AT_NAME_SERVER, redirecting_keys
 from operations.read.glue import glue_of
 from zonemodel.name import Fqdn
 

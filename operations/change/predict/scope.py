@@ -77,7 +77,7 @@ async def _add_stored_versions(near: Neighborhood, changed: Sequence[Manifest]) 
     for namespace in sorted({key.namespace for key in unknown}):
         names = named(key.name for key in unknown if key.namespace == namespace)
         stored += await near.reader.list_objects(RECORD_SETS, namespace, names)
-    await near.add_zones(map(zone_ref_key, stored))
+    await near.add_zones_of(stored)
     return stored
 
 
@@ -117,11 +117,13 @@ async def _add_reverse_zones(near: Neighborhood, homes: set[ObjectKey], changed:
     if not covering:
         return []
 
-    listed = await reader.list_objects(RECORD_SETS, where=_search_addresses(addresses))
+    types = {"A" if each.version == 4 else "AAAA" for each in addresses}
+    listed = await reader.list_objects(RECORD_SETS, where=Selection({"spec.type": types}, _search_texts(addresses)))
     rivals = [each for each in listed if not addresses.isdisjoint(_parse_addresses(_addresses_in(each)))]
     excerpts = [await _read_excerpt(reader, zone, addresses) for zone in covering]
     sources = filter(None, (source_in(pointer) for each in excerpts for pointer in each.record_sets))
-    await near.add_zones([*map(zone_ref_key, rivals), *sources])
+    await near.add_zones(sources)
+    await near.add_zones_of(rivals)
     if _depends_on_other_addresses(covering, near):
         await near.add_everything()
     return excerpts
@@ -160,7 +162,7 @@ async def _has_name_server_at(reader: Reader, addresses: set[Address]) -> bool:
     """Return whether a ZoneClass publishes one of the addresses, which it can do in any of its Zones."""
     if not addresses:
         return False
-    servers = _name_servers(await reader.list_objects(ZONE_CLASSES, where=_search_addresses(addresses)))
+    servers = _name_servers(await reader.list_objects(ZONE_CLASSES, where=Selection(search=_search_texts(addresses))))
     return any(not addresses.isdisjoint(_parse_addresses(_texts(each.child("addresses")))) for each in servers)
 
 
@@ -181,7 +183,7 @@ async def _read_excerpt(reader: Reader, zone: StoredZone, addresses: Iterable[Ad
     return _Excerpt(zone, record_sets, [each | {"spec": each["spec"] | content} for each in main])
 
 
-def _search_addresses(addresses: Iterable[Address]) -> Selection:
+def _search_texts(addresses: Iterable[Address]) -> set[str]:
     texts = set()
     for address in addresses:
         if address.version == 4:
@@ -189,7 +191,7 @@ def _search_addresses(addresses: Iterable[Address]) -> Selection:
         else:  # Of the many notations of an address, all end in its last group, in a colon or in its last octet.
             last_group = int(address) & 0xFFFF
             texts |= {f'{last_group:x}"', f'.{address.packed[-1]}"', *([] if last_group else ['::"'])}
-    return Selection(search=texts)
+    return texts
 
 
 def _name_servers(classes: Iterable[Manifest]) -> list[Field]:

@@ -38,7 +38,7 @@ from operations.read.reader import Reader
 from operations.read.search import has_value
 from operations.read.store import Record, get_zone
 from operations.read.values import InputError, parse_name, parse_type
-from server.registration import NAMESPACE
+from server.service import NAMESPACE
 from zonemodel.name import is_at_or_below
 
 TIME_LIMIT_S: Final = 30.0

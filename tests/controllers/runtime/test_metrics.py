@@ -7,7 +7,7 @@ import pytest
 from prometheus_client import REGISTRY
 
 from controllers.runtime import metrics
-from controllers.runtime.metrics import MetricsListenError, MetricsServer
+from controllers.runtime.metrics_server import MetricsListenError, MetricsServer
 
 
 def calls(code: str) -> float:

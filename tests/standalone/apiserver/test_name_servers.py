@@ -23,7 +23,8 @@ from operations.access.name_server import NewServer, find_credential, issue_cred
 from operations.output.errors import CommandError
 from operations.read.name_servers import list_name_servers
 from server.credential import JoinCode
-from server.registration import NAMESPACE, RENEWED_AT, build_endpoint_slice, registration_name, secret_key
+from server.registration import RENEWED_AT, build_endpoint_slice, registration_name, secret_key
+from server.service import NAMESPACE
 from standalone.apiserver.name_servers import ServerIdentity, is_own_registration
 from standalone.apiserver.server import ApiServer
 from standalone.store.record import Key

@@ -18,6 +18,7 @@ from itertools import chain
 from typing import Final
 
 from controllers.api.replacement import find_replacements, involves_cname
+from controllers.providers.hosted.zoneunit.name_servers import redirecting_keys
 from controllers.providers.hosted.zoneunit.snapshot import (
     DerivedEntries,
     DesiredRecordSet,
@@ -29,7 +30,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
 )
 from controllers.providers.shared.dangling import DANGLING_TARGET, PublishedRecord, find_dangling
 from kube.objects import ObjectKey
-from zonemodel.name import APEX, Fqdn, OwnerName, ancestors
+from zonemodel.name import Fqdn, OwnerName
 from zonemodel.records import RecordType
 
 MAX_TYPES_PER_NAME: Final = 300
@@ -87,12 +88,6 @@ class Restrictions:
         if key.type not in (RecordType.CNAME, RecordType.DNAME):
             return False
         return any(key in redirecting_keys(name) for name in self.name_servers)
-
-
-def redirecting_keys(name: str) -> list[RecordKey]:
-    """Return the record sets that would redirect a name: a CNAME at the name, or a DNAME above it."""
-    above = () if name == APEX else (*ancestors(name), APEX)
-    return [RecordKey(name, RecordType.CNAME), *(RecordKey(each, RecordType.DNAME) for each in above)]
 
 
 def needs_published(parts: Iterable[DesiredRecordSets], restrictions: Restrictions) -> bool:

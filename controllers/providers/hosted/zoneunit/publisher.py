@@ -25,11 +25,11 @@ from controllers.providers.hosted.zoneunit.content import (
     SnapshotContent,
     desired_entries,
     needs_published,
-    redirecting_keys,
     reject_dangling_replacements,
 )
 from controllers.providers.hosted.zoneunit.generated import GeneratedZone
 from controllers.providers.hosted.zoneunit.layout import PagePlan, SnapshotLayout, build_layout, infer_page_count
+from controllers.providers.hosted.zoneunit.name_servers import redirecting_keys
 from controllers.providers.hosted.zoneunit.serial import SerialAllocator, supersedes
 from controllers.providers.hosted.zoneunit.snapshot import (
     NO_REVISION,

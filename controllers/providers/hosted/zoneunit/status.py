@@ -20,6 +20,7 @@ from controllers.api.condition import (
 )
 from controllers.api.replacement import replacement_blocked
 from controllers.providers.hosted.zoneunit.content import MAX_TYPES_PER_NAME, Disposition, SnapshotContent
+from controllers.providers.hosted.zoneunit.name_servers import CNAME_AT_NAME_SERVER
 from controllers.providers.hosted.zoneunit.publisher import PublishResult
 from controllers.providers.hosted.zoneunit.snapshot import (
     NO_REVISION,
@@ -175,9 +176,6 @@ NOT_ALLOWED: Final = "The Zone no longer allows this RecordSet. Its last publish
 ZONE_FROZEN: Final = "Updates to the zone are paused. See the Zone's conditions."
 DUPLICATE: Final = ItemResult(
     condition_false(Reason.PROVIDER_CONFLICT, "Another RecordSet of the zone has the same name and type.")
-)
-CNAME_AT_NAME_SERVER: Final = invalid_item_result(
-    "name: must not be a CNAME at, or a DNAME above, a name that the ZoneClass uses for a name server (RFC 2181 section 10.3)"
 )
 TOO_MANY_TYPES: Final = invalid_item_result(
     f"type: a name can have at most {MAX_TYPES_PER_NAME} record types; delete some of its RecordSets"

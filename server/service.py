@@ -1,0 +1,8 @@
+"""The Service in which name servers register if they run outside Kubernetes."""
+
+from __future__ import annotations
+
+from typing import Final
+
+NAMESPACE: Final = "dns-api-system"
+SERVICE: Final = "dns-api-server"
