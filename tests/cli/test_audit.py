@@ -271,7 +271,7 @@ async def test_tenant_gets_no_false_alarm_if_its_sources_publish_elsewhere(
     for each in (host, www):
         each["metadata"]["namespace"] = "team"
 
-    async def list_own(ref: ResourceRef, *, namespace: str, label_selector: str = "") -> SimpleNamespace:
+    async def list_own(ref: ResourceRef, *, namespace: str, label_selector: str = "", **_: object) -> SimpleNamespace:
         if namespace != "team":
             raise Forbidden("denied", code=403)
         stored = {ZONES: [own], RECORD_SETS: [host], ENDPOINT_RECORD_SETS: [{}]}

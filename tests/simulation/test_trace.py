@@ -24,6 +24,7 @@ from operations.diagnose.zone_servers import published_names
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
+from operations.read.selection import EVERYTHING, Selection
 from server.service import NAMESPACE
 from tests.controllers.probe.fake_network import RESOLVER, FakeNetwork
 from tests.simulation.cluster import ADDRESSES, NAME_SERVERS, Cluster, Features, run_cluster
@@ -68,10 +69,15 @@ def network(monkeypatch: pytest.MonkeyPatch) -> FakeNetwork:
 class TenantReader(Reader):
     is_remote = True
 
-    async def list_objects(self, ref: ResourceRef, namespace: str = "") -> list[Manifest]:
+    async def can_list_all(self, ref: ResourceRef) -> bool:
+        return ref != ZONES
+
+    async def list_objects(
+        self, ref: ResourceRef, namespace: str = "", where: Selection = EVERYTHING
+    ) -> list[Manifest]:
         if ref == ZONES and not namespace:
             raise Forbidden("denied", code=403)
-        return await super().list_objects(ref, namespace)
+        return await super().list_objects(ref, namespace, where)
 
 
 def trace(cluster: Cluster, name: str, reader: type[Reader] = Reader) -> Trace:

@@ -71,6 +71,20 @@ async def test_field_selector_matches_events_from_both_groups(rest: RestClient, 
     assert [item["metadata"]["name"] for item in found] == ["one", "two"]
 
 
+async def test_selected_list_follows_later_writes(rest: RestClient, namespace: str) -> None:
+    async def select(reason: str) -> list[str]:
+        found = (await rest.get(_core(namespace), fieldSelector=f"reason={reason}")).ok()["items"]
+        return [item["metadata"]["name"] for item in found]
+
+    for name in "ab":
+        (await rest.post(_core(namespace), core_event(name, namespace, "a"))).ok()
+    assert await select("Checked") == ["a", "b"]
+    (await rest.patch(f"{_core(namespace)}/a", {"reason": "Changed"})).ok()
+    (await rest.delete(f"{_core(namespace)}/b")).ok()
+    (await rest.post(_core(namespace), core_event("c", namespace, "a"))).ok()
+    assert (await select("Checked"), await select("Changed")) == (["c"], ["a"])
+
+
 async def test_core_watch_receives_events_created_through_events_api(rest: RestClient, namespace: str) -> None:
     async with rest.watch(_core(namespace), fieldSelector="involvedObject.name=a") as stream:
         (await rest.post(_newer(namespace), newer_event("one", namespace, "a"))).ok()
