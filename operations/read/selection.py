@@ -1,4 +1,4 @@
-"""Which objects of a kind to read, so that the cost of a command does not depend on unrelated zones (ADR 0026)."""
+"""Which objects of a kind to read, so that the cost of a command does not depend on unrelated zones (ADR 0025)."""
 
 from __future__ import annotations
 

@@ -68,7 +68,7 @@ def test_everyday_command_skips_slow_work(command: str) -> None:
     ("command", "needed"),
     [
         ("trace", {"controllers.runtime", "prometheus_client", "server"}),
-        ("plan", SLOW_IMPORTS - {"botocore", "cryptography"}),  # It runs admission and composition.
+        ("plan", SLOW_IMPORTS - {"botocore", "cryptography", "rich"}),  # It runs admission and composition.
     ],
 )
 def test_diagnosis_loads_no_controller(command: str, needed: set[str]) -> None:
