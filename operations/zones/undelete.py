@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -18,7 +18,7 @@ from operations.change.diff import Row, Section, compare_changes
 from operations.change.proposal import Effect, Fate, Proposal, Step, Wait, WriteContext
 from operations.change.records import MAX_CONCURRENT_WRITES, Change, is_served
 from operations.change.waiting import as_wait
-from operations.output.errors import CommandError
+from operations.output.errors import CommandError, NotInEffectError
 from operations.output.notices import warn
 from operations.read.conditions import DeletionGoal
 from operations.read.manifests import Manifest
@@ -81,7 +81,9 @@ class CancelDeletion(Step):
     async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
         with suppress(AlreadyExists):
             await client.create(ZONES, as_new(ZONES, self.zone.manifest), dry_run=True)
-        await self._create_record_sets(client, dry_run=True)
+        for manifest in self.record_sets:
+            with suppress(AlreadyExists):
+                await client.create(RECORD_SETS, manifest, dry_run=True)
         return ()
 
     async def write(self, context: WriteContext) -> None:
@@ -94,20 +96,12 @@ class CancelDeletion(Step):
         manifest = with_holders(as_new(ZONES, self.zone.manifest), self.copy.holders if self.copy else ())
         with suppress(AlreadyExists):  # A GitOps tool may be faster.
             await _create_with_history(client, manifest, histories)
-        terminating = [each.manifest for each in self.terminating]
-        await wait_for(client, RECORD_SETS, terminating, DeletionGoal().evaluate, context.timeout_s)
-        await self._create_record_sets(client, dry_run=False)
-        await end_undeletion(client, await fetch_zone(client, self.zone.key), context.timeout_s)
+        await _complete(context, await fetch_zone(client, self.zone.key), self.record_sets)
         if self.copy is None:
             namespaces = {self.zone.key.namespace, *(each.key.namespace for each in self.terminating)}
             await _discard(client, self.zone.key, copy_id(self.zone), sorted(namespaces))
         elif not self.copy.problems:  # Otherwise the copy has the only trace of some records.
             await _discard(client, self.zone.key, copy_id(self.zone), self.copy.namespaces)
-
-    async def _create_record_sets(self, client: Client, *, dry_run: bool) -> None:
-        for manifest in self.record_sets:
-            with suppress(AlreadyExists):
-                await client.create(RECORD_SETS, manifest, dry_run=dry_run)
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,12 +127,7 @@ class FinishUndeletion(Step):
 
     async def write(self, context: WriteContext) -> Wait | None:
         client = context.client
-        records = await list_records(client, [self.zone], self.zone.key.namespace)
-        terminating = [each.manifest for each in records if _awaits_cleanup(each.meta)]
-        await wait_for(client, RECORD_SETS, terminating, DeletionGoal().evaluate, context.timeout_s)
-        failures = await _create_each(client, self.missing, dry_run=False)
-        await end_undeletion(client, self.zone, context.timeout_s)
-        _require_all_restored(failures)
+        await _complete(context, self.zone, self.missing)
         if self.saved is None or self.copy is None:
             return None
         if not self.copy.problems:
@@ -162,9 +151,32 @@ async def _discard(client: Client, zone: ObjectKey, identifier: str, namespaces:
     await remove_seal(client, zone)
 
 
-def _require_all_restored(failures: Mapping[ObjectKey, str]) -> None:
+async def _complete(context: WriteContext, zone: StoredZone, record_sets: Sequence[Manifest]) -> None:
+    """Create the RecordSets that a new Zone still lacks, and open it to all tenants. Raises CommandError.
+
+    Those of the previous Zone may still be terminating under the same names. They must go first, and must not pass for
+    restored ones, because the caller then discards the copy.
+    """
+    client = context.client
+    records = await list_records(client, [zone], zone.key.namespace)
+    present = {each.key for each in records if not each.meta.deleting and not is_partial(each.manifest)}
+    missing = {key: each for each in record_sets if (key := ObjectKey.parse(each)) not in present}
+    terminating = [each.manifest for each in records if each.key in missing and each.meta.deleting]
+    stuck = await wait_for(client, RECORD_SETS, terminating, DeletionGoal().evaluate, context.timeout_s)
+    if stuck:
+        await _require_released(client, zone, missing)
+    refused = await _create_each(client, list(missing.values()), dry_run=False)
+    await end_undeletion(client, zone, context.timeout_s)
+    failures = [*stuck, *refused.values()]
     if failures:
-        raise CommandError("\n  ".join(["the zone is restored, except for these records:", *failures.values()]))
+        raise CommandError("\n  ".join(["the zone is restored, except for these records:", *failures]))
+
+
+async def _require_released(client: Client, zone: StoredZone, keys: Container[ObjectKey]) -> None:
+    """Leave an undeletion unfinished while the manager is behind. A tenant's own finalizer must not have that effect."""
+    for each in await list_records(client, [zone], zone.key.namespace):
+        if each.key in keys and _awaits_cleanup(each.meta):
+            raise NotInEffectError(f"RecordSet {each.key} is still being deleted; undelete the zone again to finish")
 
 
 def _as_creations(record_sets: Sequence[Manifest], zone: StoredZone) -> list[Change]:
@@ -296,12 +308,11 @@ class RestoreZone(Step):
     async def write(self, context: WriteContext) -> Wait:
         client = context.client
         await self._create_dependencies(client, dry_run=False)
-        failures = await _create_each(client, self.record_sets, dry_run=False)
+        await _create_each(client, self.record_sets, dry_run=False)  # `_complete` retries and reports the failures.
         zone = await _create_with_history(
             client, with_holders(self.copy.zone.manifest, self.copy.holders), self.copy.histories
         )
-        await end_undeletion(client, StoredZone.parse(zone), context.timeout_s)
-        _require_all_restored(failures)
+        await _complete(context, StoredZone.parse(zone), self.record_sets)
         is_complete = not self.copy.problems and len(self.record_sets) == len(self.copy.record_sets)
         if is_complete:  # Otherwise the copy has the only trace of some records.
             await _discard(client, self.saved.key, self.saved.id, self.copy.namespaces)

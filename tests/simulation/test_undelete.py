@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import gzip
 import json
 from base64 import b64decode, b64encode
@@ -9,7 +10,8 @@ from dataclasses import replace
 
 import pytest
 
-from controllers.api.group import NAMESPACES, SECRETS, ZONE_CLASSES
+from controllers.api.group import NAMESPACES, RECORD_SETS, SECRETS, ZONE_CLASSES
+from kube.objects import ObjectKey
 from operations.output.errors import CommandError
 from operations.zones import undelete
 from tests.product.harness import condition
@@ -93,6 +95,25 @@ def test_interrupted_cancellation_can_be_repeated(last_call: str, monkeypatch: p
 
         wait_until_programmed(cluster, record_set)
         assert "is not being deleted" in cluster.cli.fails("zone", "undelete", ZONE)
+
+
+def test_a_terminating_record_set_does_not_pass_for_a_restored_one() -> None:
+    with run_site() as site:
+        cluster, public = site.cluster, site.public
+        record_set = public.record_set(Change(PLATFORM, ANCHOR, ANCHOR_ADDRESS))
+        cluster.cli.ok("zone", "delete", ZONE, "--with-records", "--force")
+        cluster.apply(record_set | {"metadata": record_set["metadata"] | {"finalizers": ["example.com/slow"]}})
+        cluster.delete(record_set)
+
+        async def release_later() -> None:
+            await asyncio.sleep(5.0)
+            patch = {"metadata": {"finalizers": None}}
+            await cluster.client.patch_merge(RECORD_SETS, patch, **ObjectKey.parse(record_set)._asdict())
+
+        cluster.user.start_task(release_later())
+        cluster.cli.ok("zone", "undelete", ZONE)
+
+        assert public.answers(ANCHOR) == only(ANCHOR_ADDRESS)
 
 
 def test_writer_of_secrets_cannot_choose_the_zone_class() -> None:
