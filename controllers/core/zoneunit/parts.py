@@ -342,7 +342,9 @@ class _Layout:
             is_candidate = part >= lowest and len(self.parts[part]) < MAX_PART_ITEMS
             if is_candidate and self._has_room(part, item, MAX_PART_BYTES):
                 return part
-        return next(part for part in count(lowest) if part not in self.parts)
+        # A deletion cannot be undone, and a provider does not release a part that has items.
+        terminating = {unit.spec.part for unit in self.stored.units if unit.deleting}
+        return next(part for part in count(lowest) if part not in self.parts and part not in terminating)
 
     def _has_room(self, part: int, item: UnitRecordSet, limit_bytes: int) -> bool:
         return self._measure(part) + self._size_bytes(item) <= limit_bytes

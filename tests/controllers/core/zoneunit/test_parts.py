@@ -73,6 +73,14 @@ def test_empty_part_is_dropped_and_its_number_reused() -> None:
     assert position(assign_parts([*kept, large(9, 40)], stored))[ObjectKey("team", "r9")] == 1
 
 
+def test_number_of_a_terminating_part_is_not_reused() -> None:
+    kept, empty = large(0, 40), unit()
+    empty = replace(empty, spec=empty.spec.model_copy(update={"part": 1}))
+    terminating = replace(empty, meta=replace(empty.meta, deletion_timestamp="2026-01-01T00:00:00Z"))
+    stored = replace(stored_in({0: [kept]}), units=(terminating,))
+    assert assign_parts([kept, large(1, 40)], stored).keys() == {0, 2}
+
+
 @given(sizes=st.lists(st.integers(1, 60), max_size=12))
 def test_no_part_exceeds_the_size_limit(sizes: list[int]) -> None:
     parts = assign_parts([large(number, size) for number, size in enumerate(sizes)], EMPTY)
