@@ -62,6 +62,17 @@ class Condition(Model):
     reason: Annotated[str, Field(description="Machine-readable reason for the status, in CamelCase.")]
     message: Annotated[str, Field(max_length=32768, description="Human-readable explanation of the status.")] = ""
 
+    @property
+    def is_queued(self) -> bool:
+        """Whether a change waits for the provider's next batch."""
+        return self.reason == Reason.PROVIDER_CHANGE_DEFERRED and self.message == QUEUED_MESSAGE
+
+    @property
+    def is_failure(self) -> bool:
+        """Whether an Accepted or Programmed condition is False for another reason than work in progress."""
+        is_in_progress = self.reason == Reason.PROVIDER_CHANGE_PENDING or self.is_queued
+        return self.status is ConditionStatus.FALSE and not is_in_progress
+
 
 Conditions = Annotated[
     tuple[Annotated[Condition, INTERNED], ...],

@@ -32,6 +32,7 @@ from tests.simulation.site import (
     View,
     create_namespaces,
     only,
+    wait_until_programmed,
 )
 from tests.support.objects import new_namespace, to_yaml
 
@@ -371,3 +372,14 @@ def test_forged_delegation_record_does_not_keep_the_parent_from_being_deleted() 
         cluster.cli.ok("zone", "delete", parent.name, "--with-records", "-n", PLATFORM)
         assert cluster.get(parent.zone()) is None
         assert not cluster.list(RECORD_SETS)
+
+
+def test_delegation_waits_for_its_turn_in_a_busy_parent() -> None:
+    with run_site("route53", parent="route53") as site:
+        cluster, child = site.cluster, child_of(site)
+        cluster.apply(child.zone_class(), child.zone())
+        wait_until_programmed(cluster, child.zone())
+        cluster.apply(site.public.record_set(site.change(SHOP, "busy")))
+        cluster.world.sleep(0.5)
+
+        cluster.cli.ok("zone", "set", f"{SHOP}/{child.name}", "--delegate", "--yes", "--force", "--timeout", "5m")

@@ -127,7 +127,9 @@ def without_contested(copies: Copies, active: MergedZoneUnit, stored: MergedZone
     def is_contested(key: ObjectKey) -> bool:
         if key in stored.items:
             return False
-        if can_wait and key in active.results and find_failure(active.results[key].conditions) is not None:
+        conditions = active.results[key].conditions if key in active.results else ()
+        is_undecided = find_failure(conditions) is not None or any(each.is_queued for each in conditions)
+        if can_wait and is_undecided:
             return True
         # A first copy that lacked a published name would deny it, so an earlier generation's result is enough.
         return key not in active.results or is_in_conflict(active, active.items[key])

@@ -6,9 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from controllers.api.condition import (
-    QUEUED_MESSAGE,
     Condition,
-    ConditionStatus,
     ConditionType,
     Reason,
     build_condition,
@@ -24,8 +22,7 @@ from kube.objects import ObjectKey
 def find_failure(conditions: Sequence[Condition]) -> Condition | None:
     """Return the condition that says why a provider cannot publish something, as opposed to not having finished."""
     for condition in conditions:
-        is_false = condition.type in list(ConditionType) and condition.status is ConditionStatus.FALSE
-        if is_false and condition.reason != Reason.PROVIDER_CHANGE_PENDING:
+        if condition.type in list(ConditionType) and condition.is_failure:
             return condition
     return None
 
@@ -63,10 +60,7 @@ def find_failures(zone: Zone, active: MergedZoneUnit, standby: MergedZoneUnit) -
         return
     for item in live_items(active):
         failure = find_failure(conditions_at(standby, item))
-        # In a busy zone, some edit always waits for the next batch. The Backlog decides whether the move needs it.
-        if failure is None or failure.message == QUEUED_MESSAGE:
-            continue
-        if not _is_refused_at_both(item, active, standby):
+        if failure is not None and not _is_refused_at_both(item, active, standby):
             yield f"The other place does not publish {item.title}: {_explain_copy_failure(failure)}"
 
 
