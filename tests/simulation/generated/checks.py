@@ -68,6 +68,9 @@ class Checker:
         self._hooks.close()
 
     def check_everything(self) -> None:
+        for server in NAME_SERVERS:
+            if self._cluster.processes[server].is_dead:  # Its answers would otherwise count as served until it returns.
+                self._forget(server)
         self._checked.clear()
         self._on_write(None)
 
