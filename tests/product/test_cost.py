@@ -19,11 +19,12 @@ from kube.config import connect
 from tests.cli.command import Cli
 from tests.cost import CallCounter
 from tests.product.api_requests import ApiRequests, Request
-from tests.product.claim import claim, zone
+from tests.product.claim import claim
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.update.client import create_key
+from tests.support.objects import zone
 from tools.control_plane import binary_dir
 
 pytestmark = pytest.mark.skipif(binary_dir() is not None, reason="counts the requests of the embedded API")
