@@ -74,9 +74,9 @@ def test_empty_part_is_dropped_and_its_number_reused() -> None:
 
 
 def test_number_of_a_terminating_part_is_not_reused() -> None:
-    kept, empty = large(0, 40), unit()
-    empty = replace(empty, spec=empty.spec.model_copy(update={"part": 1}))
-    terminating = replace(empty, meta=replace(empty.meta, deletion_timestamp="2026-01-01T00:00:00Z"))
+    kept, specs = large(0, 40), compose(inputs()).parts
+    assert specs is not None
+    terminating = unit(specs[0].model_copy(update={"part": 1}), metadata={"deletionTimestamp": "2026-01-01T00:00:00Z"})
     stored = replace(stored_in({0: [kept]}), units=(terminating,))
     assert assign_parts([kept, large(1, 40)], stored).keys() == {0, 2}
 
