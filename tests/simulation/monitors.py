@@ -66,11 +66,9 @@ class Monitors:
             return
         view = self._at_active_place(view)
         was_programmed = event.previous is not None and _reports_programmed(event.previous.object())
-        evictions = (self._cluster.get(view.zone()) or {}).get("spec", {}).get("evictions", ())
-        is_evicted = any(each.get("name") == record_set["spec"]["name"] for each in evictions)
         # A name server gives glue only in a referral.
         is_glue = view.provider == HOSTED and record_set["metadata"]["name"].startswith(DELEGATION_PREFIX)
-        if _reports_programmed(record_set) and not was_programmed and not is_evicted and not is_glue:
+        if _reports_programmed(record_set) and not was_programmed and not is_glue:
             self._check_programmed(view, record_set["spec"])
 
     def _at_active_place(self, view: View) -> View:

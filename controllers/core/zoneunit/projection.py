@@ -164,8 +164,9 @@ def _current_record_conditions(
     claim: RecordSet, acceptance: ConditionResult, in_unit: _StoredRecords
 ) -> tuple[Condition, ...]:
     """Return the provider's conditions that apply to the RecordSet as it is now."""
-    if not is_active(claim) and in_unit.item.deletion_requested:
-        # Deletion increments the RecordSet's generation but not the item's. Report what delays the provider anyway.
+    is_unwanted = not is_active(claim) or not in_unit.item.allowed  # The latter is an eviction.
+    if is_unwanted and in_unit.item.deletion_requested:
+        # The item keeps its generation, so a True condition predates the request. Report only what delays the provider.
         return tuple(condition for condition in in_unit.conditions if condition.status is not ConditionStatus.TRUE)
     if claim.spec.disabled:
         return ()  # They describe records that are still published.
