@@ -17,6 +17,8 @@ from tests.simulation.site import PLATFORM, TTL, provider_ref
 
 _CREATE_ZONES: Final = ("route53", "cloudflare")
 """The other providers adopt an existing zone, which only the namespace of their class may do."""
+_LOOK_ALIKE: Final = frozenset({"rfc2136", "webhook", "external"})
+"""These fakes have the same NS records, so the product rightly suspects that they are one server."""
 _PHASES: Final = {"Prepare": "Ready", "Finish": "Finished", "Cancel": "Cancelled"}
 
 
@@ -50,7 +52,7 @@ def _meets_relative(run: Run, zone: Zone, place: Place) -> bool:
     """Return whether a parent and its child meet at a provider that does not keep them apart during a move."""
     parents = run.model.views_of(zone.parent) if zone.parent is not None else []
     relatives = (*parents, *run.model.children_of(zone.included or zone))
-    return place.provider in ("rfc2136", "webhook") and any(place.provider in each.features for each in relatives)
+    return place.provider in _LOOK_ALIKE and any(each.features & _LOOK_ALIKE for each in relatives)
 
 
 def _can_move(zone: Zone) -> bool:
@@ -104,8 +106,7 @@ def end(run: Run, dice: Dice, zone: Zone) -> None:
     *earlier, entry = _entries(run, zone)
     entry["step"] = "Finish" if finishes else "Cancel"
     if move.origin != move.destination and given_up.provider != "external":
-        # These fakes have the same NS records, so the product rightly suspects that they are one server.
-        look_alike = {move.origin.provider, move.destination.provider} <= {"rfc2136", "webhook", "external"}
+        look_alike = {move.origin.provider, move.destination.provider} <= _LOOK_ALIKE
         if dice.chance("delete records", 0.8) and not look_alike:
             entry["deleteRecords"] = True
         else:
