@@ -166,9 +166,7 @@ class Neighborhood:
         await self.add_zones(deleted_zones)
         await self.add_zones_of([*old, *new])
         written = self.read_entries(new)
-        # Other records depend on the existence of plain data, but not on its values.
-        kept = {each.slot for each in written if not is_unpublished(each.manifest)}
-        removed = [each for each in self.read_entries(old) if each.slot not in kept or not _is_plain_data(each)]
+        removed = _select_removed(self.read_entries(old), written)
         deleted: set[str] = {self._domains[key] for key in deleted_zones if key in self._domains}
         risky = [*removed, *self._select_risky(written)]
         if not risky and not deleted:
@@ -209,6 +207,12 @@ def _find_targets(manifest: Manifest) -> Sequence[str]:
     with suppress(KeyError, ValueError):  # It has bypassed admission.
         return _read_targets(manifest, "")
     return ()
+
+
+def _select_removed(old: Sequence[Entry], written: Sequence[Entry]) -> list[Entry]:
+    """Leave out plain data that only gets other values. Other records depend on nothing but its existence."""
+    kept = {each.slot for each in written if not is_unpublished(each.manifest)}
+    return [each for each in old if each.slot not in kept or not _is_plain_data(each)]
 
 
 def _is_plain_data(entry: Entry) -> bool:

@@ -114,19 +114,25 @@ async def _add_reverse_zones(near: Neighborhood, homes: set[ObjectKey], changed:
     if is_edited or await _has_name_server_at(reader, addresses):
         await near.add_everything()
         return []
-    if not covering:
-        return []
+    return await _add_pointers(near, covering, addresses) if covering else []
 
-    types = {"A" if each.version == 4 else "AAAA" for each in addresses}
-    listed = await reader.list_objects(RECORD_SETS, where=Selection({"spec.type": types}, _search_texts(addresses)))
-    rivals = [each for each in listed if not addresses.isdisjoint(_parse_addresses(_addresses_in(each)))]
+
+async def _add_pointers(near: Neighborhood, covering: Sequence[StoredZone], addresses: set[Address]) -> list[_Excerpt]:
+    reader = near.reader
     excerpts = [await _read_excerpt(reader, zone, addresses) for zone in covering]
     sources = filter(None, (source_in(pointer) for each in excerpts for pointer in each.record_sets))
     await near.add_zones(sources)
-    await near.add_zones_of(rivals)
+    await near.add_zones_of(await _list_users(reader, addresses))
     if _depends_on_other_addresses(covering, near):
         await near.add_everything()
     return excerpts
+
+
+async def _list_users(reader: Reader, addresses: set[Address]) -> list[Manifest]:
+    """Return the RecordSets that have one of the addresses."""
+    types = {"A" if each.version == 4 else "AAAA" for each in addresses}
+    listed = await reader.list_objects(RECORD_SETS, where=Selection({"spec.type": types}, _search_texts(addresses)))
+    return [each for each in listed if not addresses.isdisjoint(_parse_addresses(_addresses_in(each)))]
 
 
 async def _list_reverse_zones(reader: Reader, namespaces: Collection[str]) -> list[StoredZone]:
