@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
+from controllers.api.group import RECORD_SETS
 from tests.simulation.cluster import Features, Object, run_cluster
 from tests.simulation.paths import PATHS
 from tests.simulation.site import PLATFORM, Answers, Change, Site, create_namespaces, only
@@ -118,3 +119,20 @@ def test_dynamic_update_deletes_an_override(site: Site, path: str) -> None:
 
     view.wait_for("www", public.value)
     assert seen <= only(own.value) | only(public.value)
+
+
+def test_own_wildcard_keeps_answering_when_the_include_ends(site: Site) -> None:
+    cluster, view = site.cluster, site.internal
+    assert view is not None
+    wildcard = view.record_set(Change(PLATFORM, "wild", "10.0.0.1"))
+    wildcard["spec"]["name"] = "*.wild"
+    cluster.apply(wildcard, site.public.record_set(Change(PLATFORM, "deep.nas.wild", "token", "TXT")))
+    cluster.world.sleep(PROMPT_S)
+    seen: Answers = set()
+    cluster.zone_listeners.append(lambda *_: seen.update(view.answers("nas.wild")))
+
+    cluster.patch(view.zone(), {"spec": {"include": None}})
+    cluster.world.sleep(PROMPT_S)
+
+    assert seen == only("10.0.0.1")
+    assert not [each for each in cluster.list(RECORD_SETS) if each["metadata"]["name"].startswith("wildcard-")]

@@ -16,7 +16,7 @@ from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnit
 from controllers.apps.include.plan import Tenancy, ZoneState, find_include_problem, plan_include, view_to_follow
-from controllers.apps.include.wildcard import with_stand_ins
+from controllers.apps.include.wildcard import plan_next_removals, with_stand_ins
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.derived import is_spec_change, report_problems
 from controllers.generated.derived import DerivedPlan, apply_derived, plan_removal
@@ -85,8 +85,11 @@ class IncludeReconciler:
         return []
 
     def _plan(self, key: ObjectKey, zone: Zone | None) -> DerivedPlan:
-        if zone is None or zone.deleting or (source_key := _included_key(zone)) is None:
+        if zone is None or zone.deleting:
             return plan_removal((INCLUDED, WILDCARD), self._context.record_sets_of(key))
+        source_key = _included_key(zone)
+        if source_key is None:
+            return plan_next_removals(list(self._context.record_sets_of(key)))
         source = self._context.zones.get(source_key)
         problem = find_include_problem(zone, source)
         target = self._read(zone)

@@ -19,7 +19,14 @@ from controllers.api.zone_unit import find_missing_part
 from controllers.apps.include.plan import Original, ZoneState, accepted_reason, accepted_spec, translate
 from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
 from controllers.apps.shared.names import hashed_name
-from controllers.generated.derived import DerivedPlan, DerivedRecord, DerivedWrite, RecordKey, plan_derived
+from controllers.generated.derived import (
+    DerivedPlan,
+    DerivedRecord,
+    DerivedWrite,
+    RecordKey,
+    plan_derived,
+    plan_removal,
+)
 from zonemodel.name import APEX, Fqdn, NameTree, OwnerName, ancestors, relative_to, validate_name_length
 from zonemodel.records import RecordType
 
@@ -62,6 +69,15 @@ def with_stand_ins(
     return DerivedPlan(
         writes, copies.deletions + plan.deletions, [*copies.problems, *dict.fromkeys(stand_ins.problems)]
     )
+
+
+def plan_next_removals(record_sets: Collection[RecordSet]) -> DerivedPlan:
+    """Plan one step for a Zone that no longer includes another: first the copies, then the stand-ins from the bottom up."""
+    if any(derivation_of(each) is INCLUDED for each in record_sets):
+        return plan_removal((INCLUDED,), record_sets)
+    stand_ins = [each for each in record_sets if derivation_of(each) is WILDCARD]
+    needed = {above for each in stand_ins for above in ancestors(each.spec.name)}
+    return plan_removal((WILDCARD,), (each for each in stand_ins if each.spec.name not in needed))
 
 
 def _find_awaited(desired: Iterable[DerivedRecord], existing: Iterable[RecordSet]) -> set[str]:
