@@ -270,6 +270,8 @@ class CoreReconciler:
             return Requeue(BATCH_DELAY_S)
 
         with self._overlaps.writing(inputs, plan.composition):
+            if await self._writer.would_undo_edit(inputs, plan.composition):
+                return Requeue(POLL_S)
             plan = await self._confirm_deletions(plan, cache)
             stored, finalizer_failures = await self._write_units(plan, cache)
         if inputs.zone is not None and stored.awaits_delegation and not inputs.lasting_delegation:

@@ -29,6 +29,7 @@ from controllers.api.group import (
     ZONES,
 )
 from controllers.api.patch import PatchOperation, diff, resource_version_precondition, stop_tracking_fields
+from controllers.api.record_set import RecordSet
 from controllers.api.replacement import Replacement
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone import ZoneStatus
@@ -201,6 +202,19 @@ class ZoneUnitWriter:
             await self._remove_mark(key)
         await self._forward_reconcile_request(inputs)
         return failures
+
+    async def would_undo_edit(self, inputs: ZoneInputs, composition: Composition) -> bool:
+        """Return whether an item would go back to an older generation only because the RecordSet cache is behind.
+
+        A new leader's watch can lack an edit that its predecessor has published. A recreated RecordSet looks the same,
+        so the API server decides. One is enough to show that the watch is behind. Raises KubeError.
+        """
+        claim = _find_reverted(inputs, composition)
+        if claim is None:
+            return False
+        stored = await self._read(RECORD_SETS, claim.meta)
+        published = composition.current.items[claim.key].observed_generation
+        return stored is not None and ObjectMeta.parse(stored).generation >= published
 
     async def write_status(self, ref: ResourceRef, meta: ObjectMeta, status: Model) -> bool:
         """Replace an object's status. Return False if it was deleted or edited, and raise Conflict if it was recreated."""
@@ -442,6 +456,20 @@ def _changed_specs(inputs: ZoneInputs, composition: Composition) -> list[ZoneUni
         return sorted(changed, key=lambda spec: spec.part)
     # Moved items and replacements are in the higher part, which must be stored before the lower one gives anything up.
     return sorted(changed, key=lambda spec: spec.part, reverse=True)
+
+
+def _find_reverted(inputs: ZoneInputs, composition: Composition) -> RecordSet | None:
+    """Return a RecordSet whose item is about to get a lower generation than it has."""
+    stored = composition.current.items
+    published = (claim for claim in inputs.record_sets if claim.key in stored)
+    behind = {claim.key: claim for claim in published if claim.meta.generation < stored[claim.key].observed_generation}
+    if not behind:
+        return None
+    for spec in _changed_specs(inputs, composition):
+        for item in spec.record_sets:
+            if item.key in behind and item.observed_generation < stored[item.key].observed_generation:
+                return behind[item.key]
+    return None
 
 
 def find_plain_edits(inputs: ZoneInputs, composition: Composition) -> dict[int, ZoneUnitSpec]:
