@@ -25,6 +25,8 @@ def kill_component(run: Run, dice: Dice, *, max_writes: int) -> None:
     if component == "leader":
         component = run.cluster.leader if run.cluster.leader in MANAGERS else API
     writes = dice.pick("writes", range(1, max_writes + 1))
+    if component in MANAGERS:
+        edits.allow_unsaved_health(run)
     run.start_fault(f"kill {component} at write {writes}", faults.kill_at_write(run.cluster, component, writes), 10.0)
 
 

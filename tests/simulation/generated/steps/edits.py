@@ -189,6 +189,8 @@ def change_ttl(run: Run, dice: Dice) -> None:
     for probe in run.model.probes():
         if probe.record is not record or ABSENT in probe.final() or str(probe) in run.checker.muted:
             continue
+        if probe.place.provider == "external":  # Nothing asks its operator to change a TTL.
+            continue
         ttls = run.checker.ttls_of(probe)
         if ttls != {ttl_s}:
             message = f"the TTLs are {ttls}, and not {ttl_s}"
@@ -288,10 +290,19 @@ def stop_or_start_web_server(run: Run, dice: Dice) -> None:
         run.web_servers[address] = start_web_server(run.world, address)
     for record in (each for each in checked if each.history.latest):
         # The checks of two servers are independent, so close changes can be noticed in any order.
-        if len(record.history.versions) > 1:
+        if len(record.history.versions) > 1 or run.has_fault("kill"):
             for each in ({BLUE}, {GREEN}, {BLUE, GREEN}, {BACKUP}):
                 record.history.propose(frozenset(each))
         record.history.declare(_healthy_answer(run))
+
+
+def allow_unsaved_health(run: Run) -> None:
+    """A leader that dies between publishing a failover and saving it leaves its successor with the previous answer."""
+    for history in (each.history for each in run.model.records if each.writer == "health"):
+        if len(history.versions) > 1 and history.is_certain:
+            latest = history.latest
+            history.propose(history.versions[0].answer)
+            history.declare(latest)
 
 
 def allow_unchecked_addresses(zone: Zone) -> None:
