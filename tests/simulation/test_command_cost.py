@@ -193,3 +193,16 @@ def test_previews_find_what_depends_on_other_zones(tmp_path: Path) -> None:
             assert [each for each in texts if each not in result.stdout + result.stderr] == [], (command, result)
             with reading_everything():
                 assert site.run(command) == result, command
+
+
+def test_plan_rejects_a_malformed_body_instead_of_following_it(tmp_path: Path) -> None:
+    bodies = {"cname": {"target": None}, "txt": {"values": [12345]}}  # An empty template value, and missing quotes.
+    path = tmp_path / "record.json"
+    with run_installation(tmp_path) as site:
+        for name, body in bodies.items():
+            site.write_record("0.10.in-addr.arpa", "new", "10.0.0.9")
+            manifest = json.loads(path.read_text())
+            del manifest["spec"]["a"]
+            manifest["spec"] |= {"type": name.upper(), name: body}
+            path.write_text(json.dumps(manifest))
+            assert f"rejected: spec.{name}." in site.run(f"plan -f {path}").stdout

@@ -58,8 +58,10 @@ def _is_whole_record_set(document: Document) -> bool:
     if (document.api_version, document.kind) != (RECORD_SETS.api_version, RECORD_SETS.kind):
         return False
     try:
-        parse_record_set(document.content)
+        parsed = parse_record_set(document.content)
     except (ValueError, TypeError, AttributeError):
+        return False
+    if parsed.spec.invalid_fields:  # The parser tolerates a malformed body, but its targets cannot be followed.
         return False
     return _zone_key(document, "") is not None and None not in document.content["spec"].values()
 
