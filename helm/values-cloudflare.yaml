@@ -1,4 +1,5 @@
-# Publishes Ingresses and Services to Cloudflare. It replaces values-recommended.yaml.
+# Publishes Ingresses and Services to Cloudflare.
+# If you enable another provider too, also pass values-recommended.yaml.
 # Declare your domains in a second file: see docs/guides/production.md.
 providers:
   cloudflare: {enabled: true, endpoint: {conversionAPI: {enabled: false}}}

@@ -1,4 +1,5 @@
-# Publishes Ingresses and Services to the built-in name servers. It replaces values-recommended.yaml.
+# Publishes Ingresses and Services to the built-in name servers.
+# If you enable another provider too, also pass values-recommended.yaml.
 # Declare your domains in a second file: see docs/guides/production.md.
 providers:
   hosted: {enabled: true, endpoint: {conversionAPI: {enabled: false}}}

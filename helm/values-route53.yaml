@@ -1,4 +1,5 @@
-# Publishes Ingresses and Services to Route 53. It replaces values-recommended.yaml.
+# Publishes Ingresses and Services to Route 53.
+# If you enable another provider too, also pass values-recommended.yaml.
 # Declare your domains in a second file: see docs/guides/production.md.
 providers:
   route53: {enabled: true, endpoint: {conversionAPI: {enabled: false}}}
