@@ -89,6 +89,8 @@ def _prepare_destination(run: Run, zone: Zone, move: Move) -> None:
             cluster.backends[place.provider].prepare_zone(zone.domain)
     elif "signed" in zone.features:  # Earlier steps may have changed the policy.
         manifest["spec"]["parameters"]["dnssec"] = zones.stored_class(run, zone)["spec"]["parameters"]["dnssec"]
+        # A move is refused if it would change the algorithm, and a requested change may not have begun.
+        manifest["spec"]["parameters"]["dnssec"].pop("algorithm", None)
     run.retry(partial(cluster.apply, manifest))
 
 
