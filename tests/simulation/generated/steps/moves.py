@@ -29,10 +29,21 @@ def _destinations(run: Run, zone: Zone) -> Iterator[Place]:
     has_alias = "alias" in (zone.included or zone).features
     if is_signed or has_alias or "wildcard" in zone.features or _meets_relative(run, zone, zone.place):
         return
+    if _lacks_delegation(run, zone):
+        return
     hosted = PUBLIC if zone.included is None else INTERNAL
     for place in (hosted, *map(Place, run.cluster.backends)):
         if place != zone.place and (place == hosted or _can_use_provider(run, zone, place)):
             yield place
+
+
+def _lacks_delegation(run: Run, zone: Zone) -> bool:
+    """Return whether a zone or its child resolves only because both are on the same name servers, so they must not part."""
+    for child in (zone, *run.model.children_of(zone)):
+        are_together = child.parent is not None and child.may_be_at(PUBLIC) and child.parent.may_be_at(PUBLIC)
+        if are_together and child.exists.target and not child.is_delegated.target:
+            return True
+    return False
 
 
 def _can_use_provider(run: Run, zone: Zone, place: Place) -> bool:
