@@ -28,6 +28,7 @@ from kube.transport import ClientConfig
 from tests.product.claim import claim
 from tests.product.conftest import api_requests, new_harness, own_product, product
 from tests.standalone.preinstalled import preinstalled_api
+from tests.support.objects import new_namespace
 
 
 @pytest.fixture(autouse=True)

@@ -100,7 +100,7 @@ def test_namespaced_object_needs_its_namespace_in_the_path() -> None:
 
 def test_selectors() -> None:
     assert not parse_field_selector("a!=b")[0].matches("b")
-    record = Mock(labels={"a": ""}, key=Mock(namespace="ns"))
+    record = Mock(labels={"a": ""}, key=Mock(namespace="ns"), body=b'{"metadata":{"namespace":"ns"}}')
     for labels, fields, expected in (("a", "metadata.namespace=ns", True), ("!a", "", False), ("b", "", False)):
         matches = build_matcher(EVENT, labels, fields)
         assert matches is not None

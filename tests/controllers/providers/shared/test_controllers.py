@@ -87,6 +87,8 @@ async def test_provider_watches_only_while_leading(
     async with attached.lead() as running:
         queues = {each.name.removeprefix(f"{provider.name}-"): each.queue for each in running.controllers}
         assert all(each._handlers for each in informers)
+        for controller in running.controllers:
+            controller._start_initial_pass()  # Until then, some controllers only collect their keys.
         for new, expected in ((unit(), []), (None, [unit().key])):
             for handler in shared.zone_units._handlers:
                 handler(Change(unit().key, unit(), new))
