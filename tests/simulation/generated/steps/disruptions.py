@@ -46,6 +46,7 @@ def pause_leader(run: Run, dice: Dice) -> None:
     leaders = [each for each in MANAGERS if each == run.cluster.leader and not run.has_fault("pause")]
     leader = run.cluster.processes[dice.pick("leader", leaders)]
     delay_s = dice.pick("delay", range(50)) / 1000
+    edits.allow_unsaved_health(run)
     fault = faults.paused(leader)
     run.cluster.user.loop.call_later(delay_s, run.start_fault, f"pause {leader.name}", fault, faults.TAKEOVER_S)
     edits.edit(run, dice, edits.editable(run))

@@ -297,7 +297,7 @@ def stop_or_start_web_server(run: Run, dice: Dice) -> None:
 
 
 def allow_unsaved_health(run: Run) -> None:
-    """A leader that dies between publishing a failover and saving it leaves its successor with the previous answer."""
+    """A leader that stops between publishing a failover and saving it leaves its successor with the previous answer."""
     for history in (each.history for each in run.model.records if each.writer == "health"):
         if len(history.versions) > 1 and history.is_certain:
             latest = history.latest
