@@ -41,7 +41,7 @@ from controllers.core.move.progress import (
     find_stuck_deletions,
     live_items,
 )
-from controllers.core.move.signing import find_key_mismatch
+from controllers.core.move.signing import SIGNING_UNKNOWN, find_key_mismatch
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.zoneunit.cache import ClaimResult
 from controllers.core.zoneunit.compose import Composition
@@ -283,6 +283,8 @@ class _Step:
         inputs, memory = self.inputs, self.memory
         has_started = bool(destination.units)
         obstacle = obstacles.find_zone_obstacle(inputs, destination, move)
+        if obstacle == SIGNING_UNKNOWN and not has_started:  # The provider's first status is on its way.
+            return self._status(MovePhase.PUBLISHING, message=obstacle)
         if obstacle is not None and not has_started:
             return self._status(MovePhase.REFUSED, [obstacle])
         is_in_place = not has_started and obstacles.is_same_servers(inputs, destination)

@@ -16,6 +16,7 @@ from controllers.core.move.parents import name_servers_of
 from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
 from zonemodel.hosted_zone import GROUP as HOSTED
 
+SIGNING_UNKNOWN: Final = "It is not known yet whether the zone is signed. See its conditions."
 _UNSIGN: Final = "or turn signing off and wait until the zone is unsigned"
 
 
@@ -24,7 +25,7 @@ def find_signing_obstacle(current: ZoneInputs, destination: ZoneInputs) -> str |
     main, zone_class = current.units[0], destination.zone_class
     assert zone_class is not None, "it accepts the Zone"
     if main.spec.provider.name == HOSTED and main.status.zone is None:
-        return "It is not known yet whether the zone is signed. See its conditions."
+        return SIGNING_UNKNOWN
     keys = read_dnskeys(main.status.zone_data)
     if not keys:
         return None
