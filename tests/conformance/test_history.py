@@ -22,6 +22,7 @@ from controllers.api.zone_history import (
     ZoneHistorySpec,
     archive_name,
 )
+from kube.client import Client
 from kube.errors import Forbidden, Unavailable
 from kube.objects import ObjectKey, ResourceRef
 from operations.change.diff import format_values
@@ -97,15 +98,15 @@ class Scenario:
     @contextmanager
     def changes_lost(self) -> Iterator[None]:
         """Reject history writes, and then discard them by restarting the manager."""
-        apply = self.client.apply
+        apply = Client.apply
 
-        async def deny(ref: ResourceRef, *args: Any, **kwargs: Any) -> Object:
+        async def deny(client: Client, ref: ResourceRef, *args: Any, **kwargs: Any) -> Object:
             if ref == ZONE_HISTORIES:
                 raise Forbidden("denied")
-            return await apply(ref, *args, **kwargs)
+            return await apply(client, ref, *args, **kwargs)
 
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(self.client, "apply", deny)
+            patch.setattr(Client, "apply", deny)
             yield
             with self.harness.manager_stopped():
                 patch.undo()
@@ -159,15 +160,15 @@ def test_failing_history_blocks_nothing_and_lost_changes_are_recovered(harness: 
 @pytest.mark.slow
 def test_write_with_a_lost_response_is_recorded_once(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     case = Scenario(harness)
-    apply = case.client.apply
+    apply = Client.apply
 
-    async def lose_response(ref: ResourceRef, *args: Any, **kwargs: Any) -> Object:
-        stored = await apply(ref, *args, **kwargs)
+    async def lose_response(client: Client, ref: ResourceRef, *args: Any, **kwargs: Any) -> Object:
+        stored = await apply(client, ref, *args, **kwargs)
         if ref == ZONE_HISTORIES:
             raise Unavailable("timeout")
         return stored
 
-    monkeypatch.setattr(case.client, "apply", lose_response)
+    monkeypatch.setattr(Client, "apply", lose_response)
     for name in ("first", "second"):
         harness.publish(case.a(name))
     assert case.changes_after(0) == [("first", "create", "test"), ("second", "create", "test")]
@@ -178,14 +179,14 @@ def test_large_history_is_archived_and_survives_an_interrupted_move(
     harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     case = Scenario(harness)
-    apply, written = case.client.apply, []
+    apply, written = Client.apply, []
 
-    async def fail_after_second_archiving(ref: ResourceRef, obj: Object, **kwargs: Any) -> Object:
+    async def fail_after_second_archiving(client: Client, ref: ResourceRef, obj: Object, **kwargs: Any) -> Object:
         if ref == ZONE_HISTORIES:
             written.append("archive" if obj["metadata"]["name"] == archive_name(case.key.name) else "recent")
             if written[-2:] == ["archive", "recent"] and written.count("archive") == 2:
                 raise Unavailable("timeout")
-        return await apply(ref, obj, **kwargs)
+        return await apply(client, ref, obj, **kwargs)
 
     def publish(name: str, size_bytes: int) -> list[str]:
         start = len(written)
@@ -197,7 +198,7 @@ def test_large_history_is_archived_and_survives_an_interrupted_move(
         return written[start:]
 
     case.history()
-    monkeypatch.setattr(case.client, "apply", fail_after_second_archiving)
+    monkeypatch.setattr(Client, "apply", fail_after_second_archiving)
     assert publish("large", 2900) == ["archive", "recent"]
     assert publish("small", 10) == ["recent"]
     publish("interrupted", 2900)

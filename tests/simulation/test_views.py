@@ -122,6 +122,9 @@ def test_dynamic_update_deletes_an_override(site: Site, path: str) -> None:
 
 
 def test_own_wildcard_keeps_answering_when_the_include_ends(site: Site) -> None:
+    def named(prefix: str) -> list[Object]:
+        return [each for each in cluster.list(RECORD_SETS) if each["metadata"]["name"].startswith(prefix)]
+
     cluster, view = site.cluster, site.internal
     assert view is not None
     wildcard = view.record_set(Change(PLATFORM, "wild", "10.0.0.1"))
@@ -131,8 +134,15 @@ def test_own_wildcard_keeps_answering_when_the_include_ends(site: Site) -> None:
     seen: Answers = set()
     cluster.zone_listeners.append(lambda *_: seen.update(view.answers("nas.wild")))
 
+    # While the copy is held, no stand-in may go.
+    (copy,) = (each for each in named("included-") if each["spec"]["type"] == "TXT")
+    cluster.patch(copy, {"metadata": {"finalizers": [*copy["metadata"]["finalizers"], "example.com/slow"]}})
     cluster.patch(view.zone(), {"spec": {"include": None}})
+    cluster.world.sleep(PROMPT_S)
+    assert len(named("wildcard-")) == 4
+
+    cluster.patch(copy, {"metadata": {"finalizers": None}})
     cluster.world.sleep(PROMPT_S)
 
     assert seen == only("10.0.0.1")
-    assert not [each for each in cluster.list(RECORD_SETS) if each["metadata"]["name"].startswith("wildcard-")]
+    assert not named("wildcard-")
