@@ -8,6 +8,8 @@ zones:
   identity: {}
   # The parameters of the ZoneClass, such as nameServers for hosted zones.
   parameters: {}
+  # Hold mass changes until they are confirmed, as in a ZoneClass's spec: for example {maxPercent: 30}.
+  changeGuard: null
   # Who may publish, as in a Zone's spec. [{namespaces: {from: All}}] allows every namespace, and [] only that of the release.
   # Required unless each domain has its own.
   allowedRecordSets: null

@@ -45,6 +45,7 @@ def _zones_schema() -> Schema:
         ownerID={"type": "string"},
         identity={"type": "object"},
         parameters={"type": "object"},
+        changeGuard=specs["ZoneClass"]["properties"]["changeGuard"] | {"type": ["object", "null"]},
         allowedRecordSets=zone["allowedRecordSets"] | {"type": ["array", "null"], "maxItems": MAX_GRANTS},
         domains={"type": "array", "items": domain | {"required": ["name"]}},
     )

@@ -71,6 +71,12 @@ async def test_declared_objects_are_valid_and_kept(tmp_path: Path, preset: str, 
         assert not names(manifests, "APIService")
 
 
+@pytest.mark.parametrize("guard", ["null", "{}", "{maxPercent: 20, minRecords: 0}"])
+def test_change_guard_is_set_on_the_class(tmp_path: Path, guard: str) -> None:
+    manifests = parse(template(tmp_path, "route53", f"changeGuard: {guard}"))
+    assert find_object(manifests, "ZoneClass", "route53")["spec"].get("changeGuard") == yaml.safe_load(guard)
+
+
 def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
     own = "zoneID: Z1, adoptRecords: true, allowedRecordSets: [], sources: {excludeNetworks: [private]}"
     own += ", moves: [{zoneClassRef: {name: next}, provider: {name: hosted.dns.appthrust.io, version: v1alpha1}}]"

@@ -35,6 +35,10 @@ spec:
   {{- end }}
   # This keeps the records if kubectl, which ignores the annotations, deletes or prunes a Zone.
   deletionProtection: true
+  {{- /* An empty object enables the guard with its defaults. */}}
+  {{- if kindIs "map" $zones.changeGuard }}
+  changeGuard: {{ toJson $zones.changeGuard }}
+  {{- end }}
   parameters:
     {{- toYaml $parameters | nindent 4 }}
 
