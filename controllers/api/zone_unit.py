@@ -366,6 +366,27 @@ def find_missing_part(units: Sequence[ZoneUnit]) -> int | None:
     return min(desired - existing, default=None)
 
 
+def is_pruned(unit: ZoneUnit) -> bool:
+    """Return whether a part is terminating only because its last item has gone."""
+    return unit.deleting and unit.spec.part != 0 and not unit.spec.record_sets
+
+
+def is_torn_down(units: Sequence[ZoneUnit]) -> bool:
+    """Return whether the deletion of a zone's ZoneUnits has begun. Pruned parts of a live zone do not count."""
+    terminating = [unit for unit in units if unit.deleting]
+    if not terminating:
+        return False
+    has_main = any(unit.spec.part == 0 for unit in units)
+    return not has_main or not all(map(is_pruned, terminating))
+
+
+def results_of(units: Iterable[ZoneUnit]) -> Iterator[UnitRecordSetStatus]:
+    """Yield the provider's results. Those of a pruned part are stale, and could hide those of a recreated RecordSet."""
+    for unit in units:
+        if not is_pruned(unit):
+            yield from unit.status.record_sets
+
+
 def is_published(claim: RecordSet, items: Iterable[UnitRecordSet]) -> bool:
     """Return whether a RecordSet has records among its zone's `items`.
 

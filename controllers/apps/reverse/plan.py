@@ -21,7 +21,7 @@ from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
-from controllers.api.zone_unit import ZoneUnit, find_missing_part
+from controllers.api.zone_unit import ZoneUnit, find_missing_part, is_torn_down
 from controllers.apps.reverse.index import AddressIndex
 from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
 from controllers.apps.shared.names import hashed_name
@@ -228,7 +228,7 @@ class ReversePlanner:
         """Return whether ZoneUnits of a zone are missing, for example during a restore. It is then not empty."""
         units = self.lookups.units_of(key)
         if units:
-            return find_missing_part(units) is not None and not any(unit.deleting for unit in units)
+            return find_missing_part(units) is not None and not is_torn_down(units)
         zone = self.lookups.zone(key)
         return zone is not None and not zone.deleting
 

@@ -10,7 +10,7 @@ from dns.rdatatype import RdataType
 
 from controllers.api.condition import Condition, ConditionStatus, ConditionType, Reason, find_condition
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
-from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, items_of
+from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, items_of, results_of
 from controllers.apps.update.message import RejectedError
 from controllers.apps.update.plan import RRsetKey
 from controllers.apps.update.view import ZoneView
@@ -70,7 +70,7 @@ def _progress_at(
     units: Sequence[ZoneUnit], claims: Sequence[RecordSet], *, is_hosted: bool
 ) -> Iterator[tuple[Progress, bool]]:
     items = {item.key: item for item in items_of(units)}
-    results = {result.key: result for unit in units for result in unit.status.record_sets}
+    results = {result.key: result for result in results_of(units)}
     for claim in claims:
         if is_active(claim):
             yield _write_progress(claim, items.get(claim.key), results.get(claim.key), is_hosted=is_hosted), is_hosted

@@ -18,7 +18,7 @@ from controllers.api.derived import CHILD_DS, DELEGATION, WILDCARD, derivation_o
 from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import BlockCause, BlockedChange, Zone
-from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, items_of
+from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, items_of, results_of
 from controllers.core.declaration.name_servers import name_server_names
 from controllers.core.declaration.owner import find_hidden
 from controllers.core.delegation.family import Child, Family, Lookups, Parent, read_family
@@ -202,7 +202,7 @@ class Handover:
         return {(name, kind) for name, kind in self._find_covered(parent) if not _keeps_answering(kind, types[name])}
 
     def _live_items(self) -> list[UnitRecordSet]:
-        results = (each for unit in self._child.units for each in unit.status.record_sets)
+        results = results_of(self._child.units)
         live = {each.key for each in results if is_condition_true(each.conditions, ConditionType.PROGRAMMED)}
         return [item for item in items_of(self._child.units) if item.key in live]
 

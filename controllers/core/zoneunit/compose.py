@@ -25,7 +25,7 @@ from controllers.api.record_set import RecordSet, is_active
 from controllers.api.server_group import group_of_class
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet, UnitZone, ZoneUnitSpec
+from controllers.api.zone_unit import UnitRecordSet, UnitZone, ZoneUnitSpec, is_torn_down
 from controllers.core.declaration.eviction import EVICTED, evict_items, is_claim_evicted
 from controllers.core.declaration.grant import GrantUsage, evaluate_record_set_grant
 from controllers.core.declaration.hostname import HostnameIndex
@@ -127,7 +127,7 @@ def _affects_every_record_set(inputs: ZoneInputs, cache: CompositionCache) -> bo
     if zone is None or zone.deleting:
         return True
     is_migrating = bool(inputs.versions.previous)
-    if is_migrating or inputs.has_unsupported_parts or any(unit.deleting for unit in inputs.units):
+    if is_migrating or inputs.has_unsupported_parts or is_torn_down(inputs.units):
         return True
     return isinstance(_evaluate_zone(zone, inputs, cache), ConditionResult)
 
@@ -195,7 +195,7 @@ def _with_freeze(composition: Composition, inputs: ZoneInputs) -> Composition:
     zone, result = inputs.zone, composition.zone_result
     is_rejected = result is not None and result.status is ConditionStatus.FALSE
     is_frozen = zone is None or zone.deleting or is_rejected
-    if not is_frozen or composition.delete_units or any(unit.deleting for unit in inputs.units):
+    if not is_frozen or composition.delete_units or is_torn_down(inputs.units):
         return composition
     specs = {unit.spec.part: unit.spec for unit in inputs.units} if composition.parts is None else composition.parts
     main = specs.get(0)
@@ -261,7 +261,7 @@ def _compose_records(inputs: ZoneInputs, cache: CompositionCache) -> Composition
         return _compose_missing(inputs, current)
     if zone.deleting:
         return _compose_terminating(zone, inputs, current, cache)
-    if any(unit.deleting for unit in inputs.units):
+    if is_torn_down(inputs.units):
         waiting = condition_unknown(
             Reason.RECONCILING, f"Waiting for the previous ZoneUnit {inputs.key} to be deleted."
         )
@@ -383,7 +383,7 @@ def _compose_kept(zone: Zone, draft: Draft, zone_deleting: ConditionResult) -> C
     units = draft.inputs.units
     specs = {unit.spec.part: unit.spec for unit in units}
     main = specs.get(0)
-    if main is None or main.zone.keep_records or any(unit.deleting for unit in units):
+    if main is None or main.zone.keep_records or units[0].deleting:
         return _compose_unit_deletion(zone, draft, zone_deleting)
     if not draft.inputs.can_keep_records:
         # Such a provider would ignore the mark, and could erase the zone.
@@ -400,7 +400,7 @@ def _compose_kept(zone: Zone, draft: Draft, zone_deleting: ConditionResult) -> C
 
 def can_undelete(inputs: ZoneInputs) -> bool:
     """Return whether a terminating Zone still has all its ZoneUnits, and could be created again in its namespace."""
-    is_intact = bool(inputs.units) and not any(unit.deleting for unit in inputs.units)
+    is_intact = bool(inputs.units) and not is_torn_down(inputs.units)
     return is_intact and not inputs.withdrawals and inputs.key.namespace not in inputs.terminating_namespaces
 
 

@@ -15,7 +15,7 @@ from typing import Any, Final, TypeVar
 from controllers.api.record_set import RecordSet
 from controllers.api.replacement import Replacement, find_replacements, involves_cname
 from controllers.api.ttl import DEFAULT_TTL_S
-from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, ZoneUnitSpec
+from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, ZoneUnitSpec, is_pruned, results_of
 from kube.objects import ObjectKey
 from zonemodel.model import encode_canonical
 from zonemodel.overlay import OverlayDict
@@ -159,7 +159,7 @@ def _parts_of(units: Iterable[ZoneUnit]) -> dict[ObjectKey, int]:
 
 
 def _results_of(units: Iterable[ZoneUnit]) -> dict[ObjectKey, UnitRecordSetStatus]:
-    return {result.key: result for unit in units for result in unit.status.record_sets}
+    return {result.key: result for result in results_of(units)}
 
 
 def _delegations_in(items: Mapping[ObjectKey, UnitRecordSet]) -> dict[ObjectKey, UnitRecordSet]:
@@ -167,7 +167,7 @@ def _delegations_in(items: Mapping[ObjectKey, UnitRecordSet]) -> dict[ObjectKey,
 
 
 def _count_listed(units: Iterable[ZoneUnit]) -> int:
-    return sum(len(unit.spec.record_sets) + len(unit.status.record_sets) for unit in units)
+    return sum(len(unit.spec.record_sets) + len(unit.status.record_sets) for unit in units if not is_pruned(unit))
 
 
 def _mentioned_keys(units: Iterable[ZoneUnit]) -> set[ObjectKey]:

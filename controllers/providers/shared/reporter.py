@@ -28,7 +28,14 @@ from controllers.api.group import CORE_FINALIZERS, PROVIDER_FINALIZER, PROVIDER_
 from controllers.api.meta import ApiObject
 from controllers.api.patch import PatchOperation, resource_version_precondition, stop_tracking_fields
 from controllers.api.zone_class import ZoneClassStatus
-from controllers.api.zone_unit import PrivateProviderData, UnitProviderStatus, UnitZoneStatus, ZoneUnit, ZoneUnitStatus
+from controllers.api.zone_unit import (
+    PrivateProviderData,
+    UnitProviderStatus,
+    UnitZoneStatus,
+    ZoneUnit,
+    ZoneUnitStatus,
+    is_pruned,
+)
 from controllers.providers.shared.api import IdentityStatus
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.status import (
@@ -291,12 +298,7 @@ def _remove_finalizer(part: ZoneUnit) -> PatchSequence:
 
 def is_drained(part: ZoneUnit) -> bool:
     """Return whether a part other than part 0 is empty and terminating but still has the provider's finalizer."""
-    return (
-        part.spec.part != 0
-        and part.deleting
-        and not part.spec.record_sets
-        and PROVIDER_FINALIZER in part.meta.finalizers
-    )
+    return is_pruned(part) and PROVIDER_FINALIZER in part.meta.finalizers
 
 
 def _final_status(part: ZoneUnit, old: ZoneUnitStatus) -> ZoneUnitStatus:

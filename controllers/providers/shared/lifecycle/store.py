@@ -19,7 +19,7 @@ from controllers.api.condition import (
 )
 from controllers.api.routing import read_health
 from controllers.api.ttl import TTL_ADJUSTMENT, TtlAdjustment, read_ttl_adjustment
-from controllers.api.zone_unit import PrivateProviderData, ZoneUnitStatus
+from controllers.api.zone_unit import PrivateProviderData, ZoneUnitStatus, is_pruned
 from controllers.providers.shared.lifecycle.access import ZONE_PROPAGATED_REASONS, SavedClass
 from controllers.providers.shared.lifecycle.model import Item, RemoteZone
 from controllers.providers.shared.lifecycle.state import RecordSetState, StateFormat, Stored, StoredZone, ZoneState
@@ -104,7 +104,8 @@ class StatusStore:
         self._reporter = reporter
         self._send = send
         self._statuses = statuses = [reporter.get_status(part) for part in view.parts]
-        self._entries = {entry.key: entry for status in statuses for entry in status.record_sets}
+        maintained = (status for part, status in zip(view.parts, statuses, strict=True) if not is_pruned(part))
+        self._entries = {entry.key: entry for status in maintained for entry in status.record_sets}
         stored_zone = read_stored_zone(statuses[0])
         self._public_data = stored_zone.data
         self._name_servers: tuple[str, ...] | None = None
