@@ -31,7 +31,7 @@ from operations.read.classless import reverse_zones
 from operations.read.installation import find_up_address
 from operations.read.manifests import Manifest
 from operations.read.objects import parse_each, parse_required
-from operations.read.reader import Reader
+from operations.read.reader import Reader, fetch_zone
 from operations.read.store import Record, get_zone, is_gap_filler, list_records, require_writable
 from operations.read.switches import find_key_warnings, read_switches
 from operations.read.values import REVERSE_SUFFIXES, InputError, parse_name
@@ -94,6 +94,7 @@ async def create_key(client: Client, request: KeyRequest) -> CreatedKey:
         entries["api-password"] = system.token_hex(32)
     keys = await _create_objects(client, [manifest for _, manifest in planned], entries)
     for key in keys:
+        warnings += await _describe_ungranted_types(client, key)
         warnings += await describe_locked_records(client, key)
     warnings += await find_key_warnings(client, http=request.dyndns or request.powerdns)
     main, *parts = map(ZoneKey, keys, domains)
@@ -203,6 +204,24 @@ async def _find_zone(client: Client, text: str, namespace: str, warnings: list[s
         raise CommandError(f"no Zones match {text} in namespace {namespace}; did you mean {key}?")
     require_writable(zone)
     return key, zone.domain
+
+
+async def _describe_ungranted_types(client: Client, key: UpdateKey) -> list[str]:
+    """Warn about the types of a tenant's key that the Zone grants to nobody, such as TXT under a plain `from: All`."""
+    zone_key = key.spec.zone_ref.resolve_key(key.meta.namespace)
+    if zone_key.namespace == key.meta.namespace:
+        return []
+    try:
+        zone = await fetch_zone(client, zone_key)
+    except (Forbidden, NotFound):
+        return []
+    records = (record for grant in zone.spec.allowed_record_sets for record in grant.granted)
+    granted = {each for record in records for each in record.types}
+    refused = ", ".join(sorted(set(key.spec.types) - granted - {"*"}))
+    if not refused:
+        return []
+    fix = f"add a grant to its allowedRecordSets, or create the key in namespace {zone_key.namespace}"
+    return [f"updates of type {refused} will be refused, because Zone {zone_key} does not grant them; {fix}"]
 
 
 async def list_covered_records(client: Client, key: UpdateKey) -> list[Record]:
