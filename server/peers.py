@@ -56,16 +56,22 @@ class PeerMonitor:
 
     async def run(self) -> None:
         """Poll until cancelled."""
+        # A restart must not bring outdated snapshots back into the Service. A starting server has no queries to give
+        # up, so it needs no confirmation, and gives way until it has asked.
+        self._cut_off_until = system.monotonic() + _VERDICT_LIFETIME_S
+        await self._give_way_while_behind(is_starting=True)
         while True:
             await asyncio.sleep(PERIOD_S)
-            await self._give_way_while_behind()
+            await self._give_way_while_behind(is_starting=False)
 
-    async def _give_way_while_behind(self) -> None:
+    async def _give_way_while_behind(self, *, is_starting: bool) -> None:
         confirmed_at = system.monotonic() + CONFIRMATION_S
+        is_confirmed = False
         while not self._is_in_contact() and await self._has_synced_peer():
-            if system.monotonic() >= confirmed_at:
-                if self._cut_off_until == -math.inf:
-                    log.warning("Cut off from the API server while other name servers are not; reporting not ready.")
+            if not is_confirmed and system.monotonic() >= confirmed_at:
+                is_confirmed = True
+                log.warning("Cut off from the API server while other name servers are not; reporting not ready.")
+            if is_confirmed or is_starting:
                 self._cut_off_until = system.monotonic() + _VERDICT_LIFETIME_S
             await asyncio.sleep(PERIOD_S)
         self._cut_off_until = -math.inf

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import dns.message
 import dns.rcode
 import pytest
@@ -9,6 +11,8 @@ import pytest
 from server.answer.chaos import ChaosConfig
 from server.answer.matcher import Matcher
 from server.answer.responder import AnswerPolicy
+from server.peers import PeerMonitor
+from server.protocol.address import Address
 from server.zone.catalog import Catalog
 
 
@@ -28,3 +32,23 @@ def test_server_with_peers_discloses_only_its_state_to_any_client(is_synced: boo
 
 def test_server_without_peers_refuses_the_question() -> None:
     assert ask(ChaosConfig(), "state.server").rcode() == dns.rcode.REFUSED
+
+
+@pytest.mark.parametrize("has_synced_peer", [True, False])
+async def test_server_that_starts_without_the_api_server_asks_before_it_is_ready(
+    monkeypatch: pytest.MonkeyPatch, has_synced_peer: bool
+) -> None:
+    async def answer_in_a_second(_address: Address) -> bool:
+        await asyncio.sleep(1)
+        return has_synced_peer
+
+    monkeypatch.setattr("server.peers._is_synced", answer_in_a_second)
+    monitor = PeerMonitor([Address("127.0.0.1", 53)], is_in_contact=lambda: False)
+    async with asyncio.TaskGroup() as group:
+        polling = group.create_task(monitor.run())
+        await asyncio.sleep(0.5)
+        assert monitor.is_cut_off
+        for _ in range(60):
+            await asyncio.sleep(1)
+            assert monitor.is_cut_off == has_synced_peer
+        polling.cancel()
