@@ -40,6 +40,7 @@ def set_up(run: Run, dice: Dice) -> None:
         patch = run.cleanup.enter_context(pytest.MonkeyPatch.context())
         cluster.backends[main.provider].intercept_batches(patch, providers.REJECTED, run.on_provider_write)
     derived.add_first_records(run, dice)
+    run.check(allows_gaps=True)  # A PTR record stays with the zone that had the address first.
     records.add_first_records(run, dice)
     run.check(allows_gaps=True)
     if run.registry is not None:
