@@ -198,6 +198,10 @@ def spawn(*args: str, environment: Mapping[str, str], folder: Path = ROOT) -> It
     )
     try:
         yield process
+    except AssertionError as error:
+        process.stop()
+        error.add_note(f"Standard error of the process:\n{process.stderr.read_all()}")
+        raise
     finally:
         process.stop()
 

@@ -13,7 +13,7 @@ import pytest
 from kube.config import connect
 from kube.errors import Forbidden
 from operations.read.identity import read_identity
-from tests.cli.command import spawn
+from tests.cli.command import spawn, with_overrides
 from tests.cli.console.test_roles import SECRET, proxy_headers, submit
 from tests.cli.console.test_server import Session, form_value
 from tests.cluster.installation import WITH_UPDATE_GATEWAY, Installation
@@ -62,7 +62,8 @@ async def test_groups_have_their_roles_and_the_console_has_no_others(kubeconfig:
     (tmp_path / "password").write_bytes(SECRET)
     arguments, port = container(render(*GROUPS), "console")["args"], free_port()
     overrides = f"--port={port}", f"--proxy-secret={tmp_path}/password"
-    with spawn(*arguments, *overrides, environment={"KUBECONFIG": str(kubeconfig), "HOME": str(tmp_path)}) as console:
+    command = with_overrides(arguments, overrides)
+    with spawn(*command, environment={"KUBECONFIG": str(kubeconfig), "HOME": str(tmp_path)}) as console:
         await asyncio.to_thread(console.stdout.read_until, "Waiting for the proxy")
         assert "by-editor" in await visit(f"http://127.0.0.1:{port}", "unlisted,edit-team", "by-editor")
         page = await visit(f"http://127.0.0.1:{port}", "view-team", "by-viewer")

@@ -63,6 +63,10 @@ async def test_failover_in_a_signed_zone_survives_a_restart(checking: Up) -> Non
             assert addresses(harness) == {BACKUP}
             validate(harness)
 
+            # However long the restart takes, it must not leave time for ten successes.
+            await harness.apply(routed(WWW.manifest(), healthCheck=check | {"intervalSeconds": 60}, backup=[BACKUP]))
+            await harness.until_programmed(RECORD_SETS, WWW.name)
+
         async with await listen(BLUE, port):
             await asyncio.to_thread(checking.kill)
             await asyncio.to_thread(checking.start)
