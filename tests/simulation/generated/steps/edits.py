@@ -252,7 +252,9 @@ def import_record(run: Run, dice: Dice) -> None:
 @step(3, "zone confirm")
 def change_many_records(run: Run, dice: Dice) -> None:
     """The change guard must hold back all of the edits or deletions until they are confirmed."""
-    zone = dice.pick("zone", (each for each in run.open_zones if "guard" in each.features))
+    guarded = (each for each in run.open_zones if "guard" in each.features)
+    # A child that has lost its parent's consent accepts no edit, so there would be nothing to confirm.
+    zone = dice.pick("zone", (each for each in guarded if not each.records["bulk-0", "A"].is_frozen))
     run.settle()
     records = [zone.records[f"bulk-{number}", "A"] for number in range(BULK_RECORDS)]
     is_deletion = dice.chance("deletion", 0.4)
