@@ -113,7 +113,7 @@ class Promise:
             site.create()
             path.set_up(site)
             yield Trial(cluster, site, path, monitors)
-            assert monitors.violations == []
+            assert not monitors.violations, monitors.violations
             assert cluster.world.logged_errors() == ""
 
 

@@ -171,7 +171,13 @@ def _with_evictions(composition: Composition, inputs: ZoneInputs) -> Composition
         part: evict_items(spec, claims, composition.current.results, zone, included) for part, spec in specs.items()
     }
     is_unchanged = all(parts[part] is spec for part, spec in specs.items())
-    return composition if is_unchanged or composition.delete_units else replace(composition, parts=parts)
+    if is_unchanged or composition.delete_units:
+        return composition
+    # Statuses are written after the ZoneUnits, when the provider may already have removed these records.
+    stored = composition.current.items
+    evicted = (key for key, claim in claims.items() if key in stored and is_claim_evicted(claim, zone, included))
+    outdated = {key for key in evicted if not stored[key].deletion_requested}
+    return replace(composition, parts=parts, stale_results=composition.stale_results | outdated)
 
 
 def _with_withdrawals(composition: Composition, inputs: ZoneInputs) -> Composition:

@@ -47,6 +47,14 @@ def test_evicted_record_returns_only_when_the_eviction_is_lifted() -> None:
     assert zone.published() == {"a shop A", "a shop AAAA"}
 
 
+def test_result_from_before_an_eviction_is_not_reported() -> None:
+    zone = SharedZone()
+    zone.add("a shop A")
+    zone.add("b blog A")
+    zone.spec["evictions"] = [{"namespace": "a"}]
+    assert [key.namespace for key in zone.reconcile().stale_results] == ["a"]
+
+
 def test_waiting_record_takes_over_an_evicted_name() -> None:
     zone = SharedZone()
     assert (zone.add("a shop A"), zone.add("b shop A")) == (OK, "RecordSetConflict")
