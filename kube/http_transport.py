@@ -12,13 +12,14 @@ from typing import Any, Final
 from urllib.parse import urlencode
 
 import aiohttp
+from aiohttp.abc import AbstractStreamWriter
 from aiohttp.client_proto import ResponseHandler
 from aiohttp.client_reqrep import ConnectionKey
 from aiohttp.connector import Connection
 from yarl import URL
 
 from kube import errors
-from kube.fencing import assert_leading
+from kube.fencing import assert_leading, writes_allowed
 from kube.tls import client_context
 from kube.transport import NO_RESPONSE_CODE, REQUEST_COUNTS, ClientConfig, Query, Transport, WarningHandler, read_body
 
@@ -197,6 +198,15 @@ class _FencedRequest(aiohttp.ClientRequest):
         if self.method != "GET":
             assert_leading()
         return await super().send(conn)
+
+    async def write_bytes(
+        self, writer: AbstractStreamWriter, conn: Connection, content_length: int | None = None
+    ) -> None:
+        # aiohttp sends a request with a body from another task, which can start after the check in `send`.
+        if self.method != "GET" and not writes_allowed():
+            conn.close()  # The caller would otherwise wait for a response.
+            return
+        await super().write_bytes(writer, conn, content_length)
 
 
 def _create_keepalive_socket(address: tuple[Any, ...]) -> socket.socket:
