@@ -6,7 +6,7 @@ items are left unchanged.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from controllers.api.condition import (
@@ -174,10 +174,17 @@ def _with_evictions(composition: Composition, inputs: ZoneInputs) -> Composition
     if is_unchanged or composition.delete_units:
         return composition
     # Statuses are written after the ZoneUnits, when the provider may already have removed these records.
-    stored = composition.current.items
-    evicted = (key for key, claim in claims.items() if key in stored and is_claim_evicted(claim, zone, included))
-    outdated = {key for key in evicted if not stored[key].deletion_requested}
-    return replace(composition, parts=parts, stale_results=composition.stale_results | outdated)
+    outdated = _find_newly_evicted(zone, inputs, composition.current)
+    return replace(composition, parts=parts, stale_results=composition.stale_results.union(outdated))
+
+
+def _find_newly_evicted(zone: Zone, inputs: ZoneInputs, current: MergedZoneUnit) -> Iterator[ObjectKey]:
+    """Yield the evicted RecordSets whose stored item does not request its deletion yet."""
+    for claim in inputs.record_sets:
+        item = current.items.get(claim.key)
+        is_published = item is not None and not item.deletion_requested
+        if is_published and is_claim_evicted(claim, zone, inputs.included_zone):
+            yield claim.key
 
 
 def _with_withdrawals(composition: Composition, inputs: ZoneInputs) -> Composition:
