@@ -252,7 +252,8 @@ class Tenancy:
         """A name makes its ancestors exist, so another namespace's wildcard no longer matches them."""
         if claim.author == OWNER:
             return True
-        existing = {APEX, *(name for each in self.published for name in (each.name, *ancestors(each.name)))}
+        served = (*self.published, *self.leaving)  # A replacement in one step creates no name.
+        existing = {APEX, *(name for each in served for name in (each.name, *ancestors(each.name)))}
         created = [each for each in ancestors(claim.name) if each not in existing]
         if not created:
             return True
