@@ -41,7 +41,7 @@ class HttpTransport(Transport):
         headers = {"Accept": "application/json", "Accept-Encoding": "identity", "User-Agent": user_agent}
         self._session = aiohttp.ClientSession(
             connector=_AbortingConnector(limit=connections, ssl=tls, socket_factory=_create_keepalive_socket),
-            request_class=_FencedRequest,
+            request_class=FencedRequest,
             headers=[*headers.items(), *config.headers],
             cookie_jar=aiohttp.DummyCookieJar(),
             auto_decompress=False,
@@ -189,7 +189,7 @@ class _AbortingConnector(aiohttp.TCPConnector):
         super()._release(key, protocol, should_close=should_close)
 
 
-class _FencedRequest(aiohttp.ClientRequest):
+class FencedRequest(aiohttp.ClientRequest):
     """A request that checks leadership just before a write, because the Lease can expire while it waits for a
     connection.
     """

@@ -5,6 +5,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable
 from contextlib import aclosing
 from typing import Any
 
+import aiohttp
 import pytest
 from aiohttp import web
 
@@ -22,6 +23,7 @@ from kube.errors import (
     Unavailable,
 )
 from kube.fencing import set_leader_check
+from kube.http_transport import FencedRequest
 from kube.objects import ResourceRef
 from kube.transport import ClientConfig, config_with_token
 from tests.kube.fake_api import FakeApi, Request, error_response
@@ -330,6 +332,18 @@ async def test_write_is_cancelled_when_leadership_is_lost_while_queued(api: Fake
         assert read is None
         await client.create(THINGS, thing("b"))  # The connection was not leaked.
     assert [each.method for each in api.requests if not each.is_watch] == ["GET", "POST"]
+
+
+async def test_body_is_not_sent_when_leadership_is_lost_after_the_headers_were_prepared(api: FakeApi) -> None:
+    async def lead() -> None:
+        checks = iter([True])
+        set_leader_check(lambda: next(checks, False))
+        await session.post(api.url, json=thing("a"))
+
+    async with aiohttp.ClientSession(request_class=FencedRequest) as session:
+        with pytest.raises(aiohttp.ClientConnectionError):
+            await asyncio.create_task(lead())
+    assert not api.requests
 
 
 async def test_credential_refresh_error_propagates(api: FakeApi) -> None:

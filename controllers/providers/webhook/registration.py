@@ -24,6 +24,7 @@ from controllers.providers.webhook.contract import ENDPOINT, provider_manifest
 from controllers.providers.webhook.zoneclass.controller import setup_zone_class_controller
 from controllers.providers.webhook.zoneunit.controller import setup_zone_unit_controller
 from controllers.runtime.controller import Watches
+from kube.http_transport import FencedRequest
 
 ENDPOINTS_FLAG: Final = ProviderFlag(
     "endpoints", "", "The external-dns webhooks that ZoneClasses may use: a YAML file, or a JSON list."
@@ -35,7 +36,8 @@ async def lead(manager: ProviderContext, config: WebhookConfig) -> AsyncIterator
     """Set up the provider's controllers for one leadership term."""
     client, context = manager.client, manager.for_controllers(config.binding)
     # A reused connection can fail after it was idle, which would make the outcome of a change unknown.
-    async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(force_close=True)) as session:
+    connector = aiohttp.TCPConnector(force_close=True)
+    async with aiohttp.ClientSession(connector=connector, request_class=FencedRequest) as session:
         provider = describe_provider(config, session, context.now, context.wall_clock)
         with closing(Watches()) as watches:
             controllers = (
