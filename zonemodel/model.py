@@ -56,6 +56,8 @@ class CompactModel(Model):
 
     pydantic gives each instance a set of the fields that were given, and a dict with its own table of field names.
     Here, instances share both. That is safe because they are frozen, and `model_copy` copies both first.
+
+    CPython shares at most 29 keys, including those of cached properties. With more, the dict is five times as large.
     """
 
     def model_post_init(self, _context: Any, /) -> None:

@@ -144,6 +144,8 @@ class UnitZone(Model):
 class UnitRecordSet(RecordBodies):
     """The desired state of one record set, copied from an accepted RecordSet."""
 
+    __slots__ = ("_key",)
+
     record_set_namespace: Annotated[str, Field(description="Namespace of the RecordSet.")]
     record_set_name: Annotated[str, Field(description="Name of the RecordSet.")]
     tenant_namespace: Annotated[
@@ -199,9 +201,14 @@ class UnitRecordSet(RecordBodies):
         """The RecordSet and its tenant, for messages."""
         return f"RecordSet {self.key}" + (f" of namespace {self.tenant}" if self.tenant_namespace else "")
 
-    @cached_property
+    @property
     def key(self) -> ObjectKey:
-        return ObjectKey(self.record_set_namespace, self.record_set_name)
+        # A cached_property would add one entry more to the instance's dict than a CompactModel can share.
+        key: ObjectKey | None = getattr(self, "_key", None)
+        if key is None:
+            key = ObjectKey(self.record_set_namespace, self.record_set_name)
+            object.__setattr__(self, "_key", key)
+        return key
 
 
 class ZoneUnitSpec(Model):
