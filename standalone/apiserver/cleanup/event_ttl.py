@@ -26,6 +26,7 @@ class EventTtlController:
 
     def __init__(self, api: ApiContext) -> None:
         self._api = api
+        self._next_expiry: datetime | None = None
 
     async def run(self) -> None:
         while True:
@@ -37,15 +38,22 @@ class EventTtlController:
 
     async def sweep(self) -> None:
         """Delete Events that were last seen more than EVENT_TTL ago."""
-        cutoff = datetime.fromisoformat(self._api.now()) - EVENT_TTL
+        now = datetime.fromisoformat(self._api.now())
+        if self._next_expiry is not None and now <= self._next_expiry:
+            return  # Decoding every Event would be a large part of an idle server's work.
+        next_expiry = now + EVENT_TTL  # No Event that is created from now on expires earlier.
         store, time_slice = self._api.store, TimeSlice()
         for record in store.records(*EVENT.storage_key):
             await time_slice.yield_if_expired()
-            if last_seen(record.object()) >= cutoff:
+            seen = min(last_seen(record.object()), now)  # A client can write a time so late that a sum overflows.
+            expiry = seen + EVENT_TTL
+            if now <= expiry:
+                next_expiry = min(next_expiry, expiry)
                 continue
             async with store.locked(record.key) as current:
                 if current is not None and current.version == record.version:
                     await store.remove(record.key, current.object())
+        self._next_expiry = next_expiry
 
 
 def last_seen(event: Mapping[str, Any]) -> datetime:

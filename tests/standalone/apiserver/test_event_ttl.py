@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from standalone.apiserver.cleanup import event_ttl
-from standalone.apiserver.cleanup.event_ttl import EventTtlController
+from standalone.apiserver.cleanup.event_ttl import EventTtlController, last_seen
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.kinds.resources import EVENT
 from standalone.apiserver.request import ADMIN, RequestTarget, WriteOptions
@@ -40,6 +41,22 @@ async def test_event_expires_one_hour_after_last_occurrence(tmp_path: Path, time
     clock.time = time
     await EventTtlController(api).sweep()
     assert len(store.records(*EVENT.storage_key)) == left
+    await store.close()
+
+
+async def test_events_are_read_only_when_one_can_have_expired(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    store, clock, read = await Store.open(tmp_path), Clock(), Mock(wraps=last_seen)
+    monkeypatch.setattr("standalone.apiserver.cleanup.event_ttl.last_seen", read)
+    api = ApiContext(store, Registry(), now=clock)
+    await ensure_namespaces(api)
+    for name, time in (("early", clock.time), ("late", "9999-12-31T23:59:59Z")):
+        event = core_event(name, "default", "a") | {"lastTimestamp": time}
+        await create_object(api, RequestTarget(EVENT, "default"), event, WriteOptions("tester"), ADMIN)
+    controller = EventTtlController(api)
+    for time, reads, left in (("00:30:00", 2, 2), ("01:00:00", 2, 2), ("01:00:01", 4, 1)):
+        clock.time = f"2026-01-01T{time}Z"
+        await controller.sweep()
+        assert (read.call_count, len(store.records(*EVENT.storage_key))) == (reads, left)
     await store.close()
 
 
