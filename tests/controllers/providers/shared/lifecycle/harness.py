@@ -80,6 +80,7 @@ class Cluster:
     Attributes:
         converted: Replaces the ZoneClass as the result of its conversion to the storage version.
         rivals: The ZoneUnits of other Zones with the same domain.
+        other_parts: Further parts of the zone, which must need no writes.
         events: The object name and reason of each Event.
         writes: The ZoneUnit after each patch.
     """
@@ -90,6 +91,7 @@ class Cluster:
         self.converted: object = None
         self.identities = {"pen": identity()}
         self.rivals: list[ZoneUnit] = []
+        self.other_parts: list[ZoneUnit] = []
         self.now = 0.0
         self.events: list[tuple[str, str]] = []
         self.writes: list[ZoneUnit] = []
@@ -199,7 +201,7 @@ class Cluster:
         return _programmed(entry.conditions)
 
     def _units_by_index(self, index: str, value: object) -> list[ZoneUnit]:
-        return [self.unit, *self.rivals] if index == DOMAIN_INDEX else [self.unit]
+        return [self.unit, *self.rivals] if index == DOMAIN_INDEX else [self.unit, *self.other_parts]
 
     def _record_event(self, regarding: ObjectReference, kind: str, reason: str, *_: object) -> None:
         self.events.append((regarding.name, reason))

@@ -24,7 +24,7 @@ from tests.controllers.providers.shared.lifecycle.fake import (
     a,
     cname,
 )
-from tests.controllers.providers.shared.lifecycle.harness import Cluster, published
+from tests.controllers.providers.shared.lifecycle.harness import CREATED, Cluster, published
 
 PAST_RESYNC_S = 2 * Intervals().resync_s
 
@@ -190,3 +190,19 @@ def test_foreign_records_are_not_reported_as_retained_while_a_deletion_is_reject
     cluster.service.rejections = {"www": INVALID}
     cluster.apply(a(deleting=True))
     assert record_events(cluster) == []
+
+
+def test_result_in_an_emptied_part_does_not_hide_that_of_a_recreated_record_set() -> None:
+    cluster = published(a())
+    cluster.apply(a(deleting=True))
+    old = cluster.unit
+    cluster.apply()
+    cluster.apply(a())
+    terminating = replace(old.meta, name="emptied", uid="emptied", deletion_timestamp=CREATED, finalizers=("other",))
+    emptied = old.spec.model_copy(update={"part": 1, "record_sets": ()})
+    cluster.other_parts.append(replace(old, meta=terminating, spec=emptied))
+    cluster.restart()
+
+    cluster.apply(a(deleting=True))
+
+    assert cluster.names == []
