@@ -12,7 +12,7 @@ from controllers.api.group import KEEP_RECORDS, ZONES
 from controllers.api.meta import FullRef
 from controllers.api.move import Move, MovePhase, MoveStatus, MoveStep, StandbyStatus
 from controllers.api.zone import ProviderData, Zone, count_switched, pending_move
-from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, find_missing_part
+from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, find_missing_part, is_pruned
 from controllers.core.delegation.family import Child, Family, Lookups, current_data, read_family
 from controllers.core.delegation.hold import Hold
 from controllers.core.move import obstacles
@@ -249,7 +249,7 @@ class _Step:
         if standby is None or standby.place != zone.status.move.place or _is_released(standby):
             return False
         parts = self._plan_copy(standby, await self._translate(standby))
-        is_current = parts == {unit.spec.part: unit.spec for unit in standby.units}
+        is_current = parts == {unit.spec.part: unit.spec for unit in standby.units if not is_pruned(unit)}
         # What the API server refuses must not hold up the zone. The next composition reports it.
         if is_current or await self._write(standby, self.memory.standby, parts):
             await self._set_zone_fields(standby, self.memory.standby, standby=None)
