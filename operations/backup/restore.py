@@ -342,7 +342,9 @@ def _merge_units(backup: Objects, live: Objects, pruned: set[ObjectKey]) -> Iter
         live_parts = live_by_place.get(place, {})
         saved_items = _SavedItems(saved_parts.values())
         states = _provider_states([*saved_parts.values(), *live_parts.values()])
-        for key, unit in (live_parts | saved_parts).items():
+        # The name of a pruned part can be in use again. Its deletion must not be repeated on the new part.
+        reused = {key: unit for key, unit in live_parts.items() if key in saved_parts and _is_pruned(saved_parts[key])}
+        for key, unit in (live_parts | saved_parts | reused).items():
             current = live_parts.get(key, {"spec": {}})
             items = _items_of(saved_parts[key]) if key in saved_parts else []
             items += saved_items.select_later(_items_of(current), pruned)
@@ -444,6 +446,10 @@ def _can_revive(ref: ResourceRef, current: Object, saved: Object) -> bool:
 
 def _is_terminating(obj: Object) -> bool:
     return "deletionTimestamp" in obj["metadata"]
+
+
+def _is_pruned(unit: Object) -> bool:
+    return _is_terminating(unit) and bool(unit["spec"].get("part")) and not _items_of(unit)
 
 
 def _without(obj: Object, *fields: str) -> Object:

@@ -42,3 +42,17 @@ def test_move_finishes_while_the_destination_has_a_pruned_part() -> None:
 
         owner.run(f"record add later.example.test A {ADDRESS}")
         assert owner.away.answers("later") == only(ADDRESS)
+
+
+def test_restore_keeps_a_part_that_was_pruned_in_the_backup_and_is_in_use_again() -> None:
+    with run_owner(HOSTED, HOSTED) as owner:
+        part, path = prune_part(owner, "example"), owner.cluster.folder / "backup"
+        owner.run(f"backup {path}")
+        owner.cluster.patch(part, {"metadata": {"finalizers": None}})
+        owner.run(f"record add later.example.test A {ADDRESS}")
+        assert owner.cluster.get(part) is not None
+
+        owner.run(f"restore {path} --prune")
+
+        owner.site.public.wait_for("later")
+        assert owner.site.public.answers("www") == only("192.0.2.1")
