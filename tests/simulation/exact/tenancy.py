@@ -139,9 +139,7 @@ class Tenancy:
     def admit(self, is_accepted: Callable[[Claim], bool]) -> None:
         """Update what is published. `is_accepted` decides where the documentation does not."""
         for claim in self.published:
-            if self.is_evicted(claim):
-                claim.published = None
-            elif claim.spec.is_disabled:
+            if self.is_evicted(claim) or claim.spec.is_disabled:
                 claim.published = None
                 self.leaving.append(claim)
             elif self.is_allowed(claim):
