@@ -145,8 +145,7 @@ class Tenancy:
             elif self.is_allowed(claim):
                 self._publish(claim)
         # A namespace keeps a hostname while its records go, so its replacement comes before those of others.
-        if self.replaces_in_one_step:
-            self._admit_waiting(is_accepted)
+        self._admit_waiting(is_accepted)
         self.leaving.clear()
         self._admit_waiting(is_accepted)
 
@@ -159,6 +158,10 @@ class Tenancy:
                 self._publish(claim)
 
     def _waits_for_leaving(self, claim: Claim) -> bool:
+        leaving_types = {each.type for each in self.leaving if each.name == claim.name}
+        is_replacement = any(claim.type == each or "CNAME" in (claim.type, each) for each in leaving_types)
+        if is_replacement and not self.replaces_in_one_step:
+            return True
         holders = {each.author for each in (*self.published, *self.leaving) if each.hostnames & claim.hostnames}
         return bool(self.leaving and holders) and claim.author not in holders
 
