@@ -170,13 +170,16 @@ class Observations:
                 yield f"{rrset} for {names[owner]} does not list {sorted(types[names[owner]])}"
 
 
-def gaps(zone: Zone, before: Content, seen: list[dict[Key, Reply]]) -> Iterator[str]:
-    """Yield the replies during a change that were neither old nor new, for the names that had records all along."""
+def gaps(zone: Zone, before: Content, seen: list[dict[Key, Reply]], touched: set[Key]) -> Iterator[str]:
+    """Yield the replies during a change that were neither old nor new, for the names that had records all along.
+
+    The change concerned the `touched` names, even if they have no records before and after it.
+    """
     has_same_names = before.keys() == zone.content.keys()
     for key in sorted({key for replies in seen for key in replies}):
         old, new = look_up(before, *key), look_up(zone.content, *key)
         is_own = _is_own(before, key, old) and _is_own(zone.content, key, new)
-        is_untouched = old == new and has_same_names
+        is_untouched = old == new and has_same_names and key not in touched
         if not is_own and not is_untouched:
             continue  # Such a name passes through the states of its neighbors, such as a wildcard or a delegation.
         for reply in (each[key] for each in seen if key in each):

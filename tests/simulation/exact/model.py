@@ -249,6 +249,11 @@ class Model:
                 self.pointees[address] = chosen
                 reverse.content[label, "PTR"] = RRset(chosen.ttl_s, frozenset({chosen.name}))
 
+    def forward_addresses(self) -> set[tuple[Claim, str]]:
+        """Return each published address of the forward zones with its RecordSet, even if a delegation hides it."""
+        claims = (each for zone in self.forward for each in zone.tenancy.published if each.type == "A")
+        return {(each, address) for each in claims if each.published for address in each.published.values}
+
     def _may_point(self, reverse: Zone, author: str, label: str) -> bool:
         if author in self.main.tenancy.unlabeled:
             return False

@@ -15,7 +15,7 @@ from tests.simulation.exact import manifests
 from tests.simulation.exact.checks import SERVERS, Observations, gaps
 from tests.simulation.exact.content import APEX, Key, Reply, ancestors
 from tests.simulation.exact.installation import Installation
-from tests.simulation.exact.model import HOSTED, Zone
+from tests.simulation.exact.model import ADDRESS_PREFIX, HOSTED, Zone
 from tests.simulation.exact.registry import Registry
 from tests.simulation.exact.tenancy import Claim, Spec
 from tests.simulation.generated.dice import Dice
@@ -162,10 +162,14 @@ class Run:
                 raise BrokenPromiseError(f"change_has_its_exact_result: {difference}")
             self.world.sleep(QUIET_S)
         before = {zone: zone.content for zone in self.model.zones}
+        old_addresses = self.model.forward_addresses()
         self.model.advance(self.seen)
+        # An address that came or went can have a PTR record for as long as its forward record answers.
+        changed = old_addresses ^ self.model.forward_addresses()
+        touched = {(address.removeprefix(ADDRESS_PREFIX), "PTR") for _, address in changed}
         replies, self._replies = self._replies, {}
         for zone, seen in replies.items():
-            if not allows_gaps and (gap := next(gaps(zone, before[zone], seen), None)):
+            if not allows_gaps and (gap := next(gaps(zone, before[zone], seen, touched), None)):
                 raise BrokenPromiseError(f"name_has_old_or_new_value: {gap}")
         if self.registry is not None:
             self.registry.validate()

@@ -145,25 +145,30 @@ class Tenancy:
             elif self.is_allowed(claim):
                 self._publish(claim)
         # A namespace keeps a hostname while its records go, so its replacement comes before those of others.
-        self._admit_waiting(is_accepted)
+        self._admit_waiting([each for each in self.claims if not self._is_newcomer(each)], is_accepted)
+        self._admit_waiting(self.claims, is_accepted)
         self.leaving.clear()
-        self._admit_waiting(is_accepted)
+        self._admit_waiting(self.claims, is_accepted)
 
-    def _admit_waiting(self, is_accepted: Callable[[Claim], bool]) -> None:
-        for claim in self.claims:
-            if claim.published is not None or self._waits_for_leaving(claim):
+    def _admit_waiting(self, claims: list[Claim], is_accepted: Callable[[Claim], bool]) -> None:
+        for claim in claims:
+            if claim.published is not None:
                 continue
             verdict = self.verdict(claim)
             if verdict or (verdict is None and is_accepted(claim)):
                 self._publish(claim)
 
-    def _waits_for_leaving(self, claim: Claim) -> bool:
-        leaving_types = {each.type for each in self.leaving if each.name == claim.name}
-        is_replacement = any(claim.type == each or "CNAME" in (claim.type, each) for each in leaving_types)
-        if is_replacement and not self.replaces_in_one_step:
-            return True
-        holders = {each.author for each in (*self.published, *self.leaving) if each.hostnames & claim.hostnames}
-        return bool(self.leaving and holders) and claim.author not in holders
+    def _is_newcomer(self, claim: Claim) -> bool:
+        for hostname in claim.hostnames:
+            holders = {each.author for each in (*self.published, *self.leaving) if hostname in each.hostnames}
+            if holders and claim.author not in holders:
+                return True
+        return False
+
+    @property
+    def _occupants(self) -> list[Claim]:
+        """The RecordSets whose names are not free yet."""
+        return self.published if self.replaces_in_one_step else [*self.published, *self.leaving]
 
     def _publish(self, claim: Claim) -> None:
         claim.published = replace(claim.spec, ttl_s=max(claim.spec.ttl_s, self.minimum_ttl_s))
@@ -207,7 +212,7 @@ class Tenancy:
         return [*self.published, *(each for each in self.leaving if each.key != claim.key)]
 
     def _name_rule(self, claim: Claim) -> Verdict:
-        types = {each.type for each in self.published if each.name == claim.name}
+        types = {each.type for each in self._occupants if each.name == claim.name}
         if claim.type in types:
             return False
         if types and "CNAME" in (claim.type, *types):
@@ -219,7 +224,7 @@ class Tenancy:
             return True
         verdict: Verdict = True
         for hostname in claim.hostnames:
-            holders = {each.author for each in (*self.published, *self.leaving) if hostname in each.hostnames}
+            holders = {each.author for each in self._occupants if hostname in each.hostnames}
             if holders and claim.author not in holders:
                 return False
             if len(holders) > 1:

@@ -34,6 +34,7 @@ def add_first_records(run: Run, dice: Dice) -> None:
     if run.model.others:
         front, edge = run.model.others
         run.create(edge, OWNER, ("pool", "A"), records.draw_spec(dice.about("pool"), "A"))
+        run.check(allows_gaps=True)  # A PTR record stays with the zone that had the address first.
         run.create(front, OWNER, ("origin", "A"), records.draw_spec(dice.about("origin"), "A"))
         run.create(edge, OWNER, ("hop", "CNAME"), Spec(frozenset({"origin.front.test."}), TTL))
         run.create(front, OWNER, (APEX, "A"), Spec(frozenset(), TTL, alias="hop.edge.test"))
