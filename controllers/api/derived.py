@@ -157,6 +157,14 @@ def source_of(claim: RecordSet) -> str | None:
     return claim.meta.annotations.get(derivation.source_annotation)
 
 
+def included_from(claim: RecordSet | None) -> str | None:
+    """Return the name of the Zone from which a RecordSet was copied into a view, or None if it is no such copy."""
+    # A tenant can name any source on the other derived records, which are stored in its own namespace.
+    if claim is None or derivation_of(claim) is not INCLUDED:
+        return None
+    return source_of(claim)
+
+
 def tenant_of(claim: RecordSet, endpoint_namespaces: Collection[str] = ()) -> str:
     """Return the namespace whose record a RecordSet is. Every rule, budget and message must use this.
 

@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false
-from controllers.api.derived import INCLUDED, derivation_of, gives_way, source_of
+from controllers.api.derived import gives_way, included_from
 from controllers.api.endpoint_group import OWNER_NAMESPACE_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
@@ -50,6 +50,7 @@ class HostnameIndex:
     Args:
         items: All of the zone's items.
         claim_of: Returns the RecordSet of an item, or None if it is missing.
+        reserved: The terminating items that keep their hostname, because they stay until their tenant replaces them.
     """
 
     def __init__(
@@ -58,7 +59,9 @@ class HostnameIndex:
         inputs: ZoneInputs,
         items: Mapping[ObjectKey, UnitRecordSet],
         claim_of: Callable[[ObjectKey], RecordSet | None],
+        reserved: Collection[ObjectKey],
     ) -> None:
+        self._reserved = reserved
         self._zone = zone
         self._inputs = inputs
         self._claim_of = claim_of
@@ -80,21 +83,24 @@ class HostnameIndex:
             key=item.key,
             tenant=item.tenant,
             description=f"RecordSet {item.key} ({item.type} at {item.name})",
-            is_terminating=item.deletion_requested,
-            source=self._source(item),
+            is_terminating=item.deletion_requested and item.key not in self._reserved,
+            source=included_from(claim),
         )
         for hostname in self._hostnames.intersection(self._claimed_hostnames(item)):
             self._holders[hostname].append(holder)
 
     def is_newcomer(self, item: UnitRecordSet) -> bool:
-        """Return whether a new RecordSet's hostname has records of other tenants only, even terminating ones.
+        """Return whether a hostname of a new RecordSet has records of other tenants only, even terminating ones.
 
         Admit the other RecordSets first. A tenant that replaces its last record, for example a CNAME by an A record,
         would otherwise lose the hostname to an older RecordSet that waits for it.
         """
-        names = self._claimed_hostnames(item)
-        tenants = {holder.tenant for name in names for holder in self._holders.get(name, ())}
-        return bool(tenants) and item.tenant not in tenants
+        # A challenge has two hostnames. Holding one of them gives no precedence for the other.
+        for hostname in self._claimed_hostnames(item):
+            tenants = {holder.tenant for holder in self._holders.get(hostname, ())}
+            if tenants and item.tenant not in tenants:
+                return True
+        return False
 
     def check(self, item: UnitRecordSet) -> ConditionResult:
         """Return RecordSetConflict if a new record set is for another tenant's hostname."""
@@ -134,7 +140,7 @@ class HostnameIndex:
             if owner is None or owner.tenant == tenant:
                 continue
             # A source Zone has compared its records in their true order, which their copies do not keep.
-            is_same_source = owner.source is not None and owner.source == self._source(item)
+            is_same_source = owner.source is not None and owner.source == included_from(self._claim_of(item.key))
             if not is_same_source:
                 yield f"The hostname {hostname} belongs to namespace {owner.tenant}, which has {owner.description}"
 
@@ -169,11 +175,6 @@ class HostnameIndex:
         for zone in self._inputs.granting_zones(item):
             hostnames = tuple(name for name in hostnames if not is_certificate_issuer(zone, labels, item, name))
         return hostnames
-
-    def _source(self, item: UnitRecordSet) -> str | None:
-        claim = self._claim_of(item.key)
-        # A tenant can name any source on the derived records that are stored in its own namespace.
-        return source_of(claim) if claim is not None and derivation_of(claim) is INCLUDED else None
 
 
 def guess_endpoint_namespaces(claims: Iterable[RecordSet]) -> frozenset[str]:

@@ -17,6 +17,7 @@ from itertools import islice
 from typing import Final, Protocol
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.derived import included_from
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
@@ -45,9 +46,16 @@ class AdmissionRule(Protocol):
 
 
 class OcclusionIndex:
-    """The name tree of one zone, with its delegations and child zones."""
+    """The name tree of one zone, with its delegations and child zones. `claim_of` returns an item's RecordSet."""
 
-    def __init__(self, zone: Zone, inputs: ZoneInputs, items: Iterable[UnitRecordSet]) -> None:
+    def __init__(
+        self,
+        zone: Zone,
+        inputs: ZoneInputs,
+        items: Iterable[UnitRecordSet],
+        claim_of: Callable[[ObjectKey], RecordSet | None],
+    ) -> None:
+        self._claim_of = claim_of
         self._zone = zone
         self._inputs = inputs
         self._children = inputs.authority.children
@@ -178,7 +186,7 @@ class OcclusionIndex:
         wildcard_name = ".".join(("*", *top.split(".")[1:]))
         labels = self._inputs.labels_of(item.tenant) or {}
         for wildcard in self._subtrees.get(wildcard_name, ()):
-            if wildcard.tenant == item.tenant:
+            if wildcard.tenant == item.tenant or self._are_included_together(item, wildcard):
                 continue
             zones = self._inputs.granting_zones(item)
             if not any(evaluate_grants(zone, labels, top, wildcard.type).accepted for zone in zones):
@@ -186,6 +194,11 @@ class OcclusionIndex:
                     f"The wildcard {wildcard.title} would no longer answer for {top}. "
                     f"Ask the Zone's owner to create a record at {top} or to grant type {wildcard.type} for it."
                 )
+
+    def _are_included_together(self, item: UnitRecordSet, other: UnitRecordSet) -> bool:
+        """The included Zone has compared its records in their true order, which their copies do not keep."""
+        source = included_from(self._claim_of(item.key))
+        return source is not None and source == included_from(self._claim_of(other.key))
 
     def _is_from_zone_owner(self, item: UnitRecordSet) -> bool:
         return item.tenant == self._zone.meta.namespace

@@ -62,6 +62,7 @@ from controllers.core.zoneunit.parts import WITHDRAWAL_BYTES, MergedZoneUnit, as
 from controllers.core.zoneunit.rename import hold_for_replacement_zone, is_ready_to_switch
 from controllers.core.zoneunit.replacement import (
     AWAITING_DISPLACED,
+    find_reserved,
     hold_for_included_records,
     hold_in_accepted_zone,
     hold_in_rejected_zone,
@@ -543,7 +544,8 @@ class _ZoneComposer:
         # The guard comes before additions, so that nothing takes a name whose deletion is blocked.
         change_set, blocked = _apply_guard(self.draft, self.cache)
         additions = self._additions()
-        hostnames = HostnameIndex(self.zone, self.draft.inputs, self.draft.items, self._find_claim)
+        reserved = find_reserved(self.draft, additions)
+        hostnames = HostnameIndex(self.zone, self.draft.inputs, self.draft.items, self._find_claim, reserved)
         pending += self._admit(additions, hostnames, capacity)
         held = hold_in_accepted_zone(self.draft, additions)
         zone_result = self._add_warnings(hostnames)
@@ -677,7 +679,7 @@ class _ZoneComposer:
         draft = self.draft
         related = self._find_related(additions)
         owners = self._build_owner_index(related)
-        occlusion = OcclusionIndex(self.zone, draft.inputs, (draft.items[key] for key in related))
+        occlusion = OcclusionIndex(self.zone, draft.inputs, (draft.items[key] for key in related), self._find_claim)
         children = draft.inputs.authority.children
         usage = GrantUsage(
             self.zone, draft.inputs.labels_of, draft.items.values(), children, draft.inputs.included_zone

@@ -63,6 +63,15 @@ def hold_in_accepted_zone(draft: Draft, additions: Iterable[RecordSet]) -> set[O
     return held
 
 
+def find_reserved(draft: Draft, additions: Iterable[RecordSet]) -> set[ObjectKey]:
+    """Return the generated items that `hold_in_accepted_zone` keeps if their replacement is not admitted.
+
+    Their source still wants its hostname, so another tenant must not take that in between.
+    """
+    candidates = _match_deletions(draft, filter(is_generated, additions))
+    return {key for key in candidates if is_generated(draft.claims[key])}
+
+
 def hold_for_included_records(draft: Draft) -> set[ObjectKey]:
     """Undo the deletions of overrides until the included records that they hide have been copied. Return their keys.
 

@@ -109,3 +109,10 @@ def test_only_an_earlier_child_can_set_its_ds_records() -> None:
     cluster = Cluster()
     assert (cluster.zone(CHILD), cluster.zone(PARENT, "b team DS")) == (OK, OK)
     assert (cluster.record("a team DS"), cluster.record("b team DS")) == (CONFLICT, OK)
+
+
+@pytest.mark.parametrize(("wildcard_is_included", "reason"), [(True, OK), (False, CONFLICT)])
+def test_copy_may_mask_only_a_wildcard_that_its_original_masks(wildcard_is_included: bool, reason: str) -> None:
+    zone = including(grant("a", r"x\.www"), grant("b"))
+    wildcard = zone.add("team * A", **copy_of("b")) if wildcard_is_included else zone.add("c * A")
+    assert (wildcard, zone.add("team x.www A", **copy_of("a"))) == (OK, reason)

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from controllers.api.condition import ACCEPTED
-from controllers.api.endpoint_group import OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.zone import ZoneStatus
 from controllers.core.declaration.hostname import HostnameIndex, guess_endpoint_namespaces
 from controllers.core.declaration.name_servers import name_server_names
@@ -92,6 +92,28 @@ def test_owner_keeps_the_hostname_while_it_replaces_its_only_record() -> None:
     zone.delete("a shop CNAME")
     zone.declare("a shop A")
     assert zone.published() == {"a shop A"}
+
+
+@pytest.mark.parametrize("holder", ["a", "team"])
+@pytest.mark.parametrize(("replaced", "other"), [("*.shop", "shop"), ("shop", "*.shop")])
+def test_challenge_does_not_take_a_hostname_during_a_replacement(holder: str, replaced: str, other: str) -> None:
+    zone = SharedZone()
+    assert (zone.add(f"{holder} {replaced} CNAME"), zone.add(f"b {other} A")) == (OK, OK)
+    assert zone.add("b _acme-challenge.shop TXT") == CONFLICT
+    zone.delete(f"{holder} {replaced} CNAME")
+    zone.declare(f"{holder} {replaced} A")
+    assert zone.published() == {f"{holder} {replaced} A", f"b {other} A"}
+
+
+@pytest.mark.parametrize("waiting", ["b shop A", "b shop AAAA", "b _acme-challenge.shop TXT"])
+def test_source_keeps_its_hostname_while_its_new_type_is_blocked(waiting: str) -> None:
+    zone, generated = SharedZone(), {OWNER_NAME_LABEL: "web"}
+    assert (zone.add("a shop A", labels=generated), zone.add("b shop TXT"), zone.add(waiting)) == (OK, OK, CONFLICT)
+    zone.declare("a shop CNAME", labels=generated)
+    zone.delete("a shop A")
+    assert zone.published() == {"a shop A", "b shop TXT"}
+    zone.delete("a shop CNAME")
+    assert zone.published() == {waiting, "b shop TXT"}
 
 
 @pytest.mark.parametrize("atomic", [True, False])

@@ -33,13 +33,15 @@ def item(text: str, *, terminating: bool = False) -> UnitRecordSet:
 
 @pytest.mark.parametrize("terminating", [True, False])
 def test_delegation_may_replace_only_a_terminating_one(terminating: bool) -> None:
-    index = OcclusionIndex(zone(), inputs(), [item("a sub NS", terminating=terminating)])
+    index = OcclusionIndex(zone(), inputs(), [item("a sub NS", terminating=terminating)], lambda _: None)
     assert index.check(item("b sub NS")).accepted is terminating
 
 
 @pytest.mark.parametrize("order", [1, -1])
 def test_replacement_of_a_delegation_controls_the_names_below_it(order: int) -> None:
-    index = OcclusionIndex(zone(), inputs(), [item("a sub NS", terminating=True), item("b sub NS")][::order])
+    index = OcclusionIndex(
+        zone(), inputs(), [item("a sub NS", terminating=True), item("b sub NS")][::order], lambda _: None
+    )
     assert index.check(item("b www.sub A")).accepted
     assert not index.check(item("a www.sub A")).accepted
 
@@ -47,12 +49,12 @@ def test_replacement_of_a_delegation_controls_the_names_below_it(order: int) -> 
 @pytest.mark.parametrize("delegator", ["a", "team"])
 @pytest.mark.parametrize("author", ["a", "b", "team"])
 def test_glue_comes_only_from_the_delegator_or_the_owner(delegator: str, author: str) -> None:
-    index = OcclusionIndex(zone(), inputs(), [item(f"{delegator} sub NS")])
+    index = OcclusionIndex(zone(), inputs(), [item(f"{delegator} sub NS")], lambda _: None)
     assert index.check(item(f"{author} ns.sub A")).accepted is (author in (delegator, "team"))
 
 
 def test_terminating_delegation_still_hides_the_names_below_it() -> None:
-    index = OcclusionIndex(zone(), inputs(), [item("a sub NS", terminating=True)])
+    index = OcclusionIndex(zone(), inputs(), [item("a sub NS", terminating=True)], lambda _: None)
     assert not index.check(item("b www.sub A")).accepted
 
 
