@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from functools import lru_cache
 from typing import Final
 
@@ -170,7 +170,7 @@ class Observations:
                 yield f"{rrset} for {names[owner]} does not list {sorted(types[names[owner]])}"
 
 
-def gaps(zone: Zone, before: Content, seen: list[dict[Key, Reply]], touched: set[Key]) -> Iterator[str]:
+def gaps(zone: Zone, before: Content, seen: list[dict[Key, Reply]], touched: Collection[Key] = ()) -> Iterator[str]:
     """Yield the replies during a change that were neither old nor new, for the names that had records all along.
 
     The change concerned the `touched` names, even if they have no records before and after it.
