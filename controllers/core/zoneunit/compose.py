@@ -540,7 +540,7 @@ class _ZoneComposer:
         capacity = UnitCapacity(self.draft.inputs, self.draft.stored)
         self._apply_updates(capacity)
         moving = hold_for_replacement_zone(self.draft)
-        overrides = hold_for_included_records(self.draft)
+        overrides = hold_for_included_records(self.draft, self._find_claim)
         # The guard comes before additions, so that nothing takes a name whose deletion is blocked.
         change_set, blocked = _apply_guard(self.draft, self.cache)
         additions = self._additions()

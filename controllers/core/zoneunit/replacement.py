@@ -7,7 +7,7 @@ swaps them; see `controllers.api.replacement`.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from itertools import chain
 from typing import Final, NamedTuple
 
@@ -19,7 +19,7 @@ from controllers.api.condition import (
     condition_unknown,
     find_condition,
 )
-from controllers.api.derived import INCLUDED, derivation_of, gives_way, possible_tenants
+from controllers.api.derived import INCLUDED, derivation_of, gives_way, included_from, possible_tenants
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
 from controllers.api.include import overrides
 from controllers.api.record_set import RecordSet, is_active
@@ -72,7 +72,7 @@ def find_reserved(draft: Draft, additions: Iterable[RecordSet]) -> set[ObjectKey
     return {key for key in candidates if is_generated(draft.claims[key])}
 
 
-def hold_for_included_records(draft: Draft) -> set[ObjectKey]:
+def hold_for_included_records(draft: Draft, claim_of: Callable[[ObjectKey], RecordSet | None]) -> set[ObjectKey]:
     """Undo the deletions of overrides until the included records that they hide have been copied. Return their keys.
 
     The include controller writes a copy only once the override is being deleted or disabled. Without this wait, the
@@ -89,11 +89,19 @@ def hold_for_included_records(draft: Draft) -> set[ObjectKey]:
         return set()
     names = {item.name for item in deletions}
     included = _types_by_name(inputs.find_included(names), names)
-    remaining = _types_by_name((item for item in draft.items.values() if not item.deletion_requested), names)
+    remaining: dict[str, set[RecordType]] = {name: set() for name in names}
+    # A copy stands only for its own type. That of an AAAA record must not end the wait for the A record.
+    for item in draft.items.values():
+        if item.name not in names or item.deletion_requested:
+            continue
+        if included_from(claim_of(item.key)) is None:
+            remaining[item.name].add(item.type)
+        else:
+            included[item.name].discard(item.type)
     for claim in draft.claims.values():
         is_copy = derivation_of(claim) is INCLUDED and is_active(claim)
         if is_copy and claim.spec.name in names:
-            remaining[claim.spec.name].add(claim.spec.type)
+            included[claim.spec.name].discard(claim.spec.type)
     held = set()
     for item in deletions:
         if _awaits_copy(item.type, included[item.name], remaining[item.name]):
@@ -117,7 +125,7 @@ def _may_wait_for_copy(draft: Draft, item: UnitRecordSet) -> bool:
 def _awaits_copy(deleted: RecordType, included: set[RecordType], remaining: set[RecordType]) -> bool:
     """Return whether an included record set will take the place of a deleted one. The arguments are types at one name."""
     for original in included:
-        # What remains is either the copy, or another override that still hides the original.
+        # Another override can still hide the original.
         is_settled = any(overrides(each, original) for each in remaining)
         if can_replace(original, deleted) and not is_settled:
             return True
