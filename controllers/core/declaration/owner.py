@@ -175,7 +175,7 @@ class OcclusionIndex:
             return True  # The owner has revoked the grant for `other`.
         if other.record_set_namespace == self._zone.meta.namespace and self._is_from_zone_owner(cut):
             return True  # The owner's records override those that it includes.
-        return _replaces(cut, other)
+        return self._are_included_together(cut, other) or _replaces(cut, other)
 
     def _masked_wildcards(self, item: UnitRecordSet) -> Iterator[str]:
         """Yield a conflict if the item makes a name exist that a foreign wildcard matches and that was not granted."""

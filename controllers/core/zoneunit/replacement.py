@@ -68,7 +68,7 @@ def find_reserved(draft: Draft, additions: Iterable[RecordSet]) -> set[ObjectKey
 
     Their source still wants its hostname, so another tenant must not take that in between.
     """
-    candidates = _match_deletions(draft, filter(is_generated, additions))
+    candidates = _match_deletions(draft, additions)
     return {key for key in candidates if is_generated(draft.claims[key])}
 
 
@@ -89,25 +89,28 @@ def hold_for_included_records(draft: Draft, claim_of: Callable[[ObjectKey], Reco
         return set()
     names = {item.name for item in deletions}
     included = _types_by_name(inputs.find_included(names), names)
-    remaining: dict[str, set[RecordType]] = {name: set() for name in names}
-    # A copy stands only for its own type. That of an AAAA record must not end the wait for the A record.
-    for item in draft.items.values():
-        if item.name not in names or item.deletion_requested:
-            continue
-        if included_from(claim_of(item.key)) is None:
-            remaining[item.name].add(item.type)
-        else:
-            included[item.name].discard(item.type)
-    for claim in draft.claims.values():
-        is_copy = derivation_of(claim) is INCLUDED and is_active(claim)
-        if is_copy and claim.spec.name in names:
-            included[claim.spec.name].discard(claim.spec.type)
+    live = [item for item in draft.items.values() if item.name in names and not item.deletion_requested]
+    copies = {item.key: item for item in live if included_from(claim_of(item.key)) is not None}
+    remaining = _types_by_name((item for item in live if item.key not in copies), names)
+    copied = _copied_types(draft, copies.values(), names)
     held = set()
     for item in deletions:
-        if _awaits_copy(item.type, included[item.name], remaining[item.name]):
+        # A copy stands only for its own type. That of an AAAA record must not end the wait for the A record.
+        not_copied = included[item.name] - copied[item.name]
+        if _awaits_copy(item.type, not_copied, remaining[item.name]):
             draft.keep_stored(item.key, AWAITING_COPY)
             held.add(item.key)
     return held
+
+
+def _copied_types(draft: Draft, admitted: Iterable[UnitRecordSet], names: set[str]) -> dict[str, set[RecordType]]:
+    """Return the types at each name that have a copy, either among the `admitted` ones or about to be admitted."""
+    copied = _types_by_name(admitted, names)
+    for claim in draft.claims.values():
+        is_copy = derivation_of(claim) is INCLUDED and is_active(claim)
+        if is_copy and claim.spec.name in names:
+            copied[claim.spec.name].add(claim.spec.type)
+    return copied
 
 
 def _may_wait_for_copy(draft: Draft, item: UnitRecordSet) -> bool:

@@ -116,3 +116,25 @@ def test_copy_may_mask_only_a_wildcard_that_its_original_masks(wildcard_is_inclu
     zone = including(grant("a", r"x\.www"), grant("b"))
     wildcard = zone.add("team * A", **copy_of("b")) if wildcard_is_included else zone.add("c * A")
     assert (wildcard, zone.add("team x.www A", **copy_of("a"))) == (OK, reason)
+
+
+@pytest.mark.parametrize(("glue_is_included", "reason"), [(True, OK), (False, CONFLICT)])
+def test_delegation_may_be_copied_after_the_glue_from_the_owner(glue_is_included: bool, reason: str) -> None:
+    zone = including(grant("a"))
+    metadata = copy_of("team") if glue_is_included else {}
+    assert zone.add("team ns.sub A", **metadata) == OK
+    assert zone.add("team sub NS", **copy_of("a")) == reason
+
+
+@pytest.mark.parametrize(("overridden", "other"), [("A", "AAAA"), ("AAAA", "A")])
+def test_deleted_override_stays_until_its_own_type_is_copied(overridden: str, other: str) -> None:
+    public = SharedZone()
+    assert (public.add("a www A"), public.add("a www AAAA")) == (OK, OK)
+    zone = including(grant("a"))
+    zone.overrides["find_included"] = lambda _: public.units[0].spec.record_sets
+    assert zone.add(f"c www {overridden}") == OK
+    zone.delete(f"c www {overridden}")
+    zone.declare(f"team www {other}", **copy_of("team"))
+    assert f"c www {overridden}" in zone.published()
+    zone.declare(f"team www {overridden}", **copy_of("team"))
+    assert zone.published() == {"team www A", "team www AAAA"}

@@ -116,6 +116,16 @@ def test_source_keeps_its_hostname_while_its_new_type_is_blocked(waiting: str) -
     assert zone.published() == {waiting, "b shop TXT"}
 
 
+@pytest.mark.parametrize(("generated", "winner"), [("a shop A", "a shop A"), ("a shop CNAME", "b shop AAAA")])
+def test_blocked_hand_written_replacement_leaves_one_tenant_on_the_hostname(generated: str, winner: str) -> None:
+    zone, labels = SharedZone(), {generated: {OWNER_NAME_LABEL: "web"}}
+    assert zone.add("a shop A", labels=labels.get("a shop A", {})) == OK
+    assert (zone.add("b shop TXT"), zone.add("b shop AAAA")) == (OK, CONFLICT)
+    zone.declare("a shop CNAME", labels=labels.get("a shop CNAME", {}))
+    zone.delete("a shop A")
+    assert zone.published() == {winner, "b shop TXT"}
+
+
 @pytest.mark.parametrize("atomic", [True, False])
 def test_hostname_passes_on_when_its_records_are_deleted(atomic: bool) -> None:
     zone = SharedZone(atomic=atomic)
