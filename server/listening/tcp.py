@@ -383,7 +383,7 @@ class TcpListener:
         self._address = (address.host, address.port)
         self._context = context
         self._certificate = certificate
-        self.connections: set[Connection] = set()
+        self.connections: dict[Connection, None] = {}  # in order of arrival
         self._server: asyncio.Server | None = None
 
     async def start(self) -> None:
@@ -415,6 +415,6 @@ class TcpListener:
     def _accept(self, received: bytes = b"", unsent: bytes = b"") -> Connection:
         channel = None if self._certificate is None else TlsChannel(self._certificate.context)
         connection = Connection(self._context, self._address, channel, received, unsent)
-        self.connections.add(connection)
-        connection.closed.add_done_callback(lambda _: self.connections.discard(connection))
+        self.connections[connection] = None
+        connection.closed.add_done_callback(lambda _: self.connections.pop(connection))
         return connection

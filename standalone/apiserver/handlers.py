@@ -79,7 +79,7 @@ class ResourceHandlers:
         # A second queue for large requests, so that the owner and the controllers do not wait behind other users.
         self._untrusted_api = replace(api, executor=SerialExecutor())
         self._virtual_resources = virtual_resources
-        self._watches: set[watch.Watch] = set()
+        self._watches: dict[watch.Watch, None] = {}  # in order of arrival
         self._object_handlers: dict[str, tuple[str, VerbHandler]] = {
             "GET": ("get", self._get),
             "PUT": ("update", self._update),
@@ -153,10 +153,10 @@ class ResourceHandlers:
                 raise
             return Response(200, watch.encode_error_frame(error))
         opened.initial = context.present(opened.initial)
-        self._watches.add(opened)
+        self._watches[opened] = None
 
         def release() -> None:
-            self._watches.discard(opened)
+            del self._watches[opened]
             opened.close()
 
         return Stream(opened.chunks(), release)

@@ -359,8 +359,8 @@ class ContentCache:
         """Return the items of the parts that were added or removed. An edited part is both."""
         old = {id(part.items): part.items for part in self._parts}
         new = {id(items): items for items in parts}
-        both = old | new
-        return [item for part_id in old.keys() ^ new.keys() for item in both[part_id]]
+        changed = old.keys() ^ new.keys()
+        return [item for part_id, items in (old | new).items() if part_id in changed for item in items]
 
     def _merge_entries(self, dirty_items: Iterable[DesiredRecordSet], rebuilt: SnapshotEntries) -> SnapshotEntries:
         """Return the previous entries, with `rebuilt` in place of those that `dirty_items` had."""

@@ -134,7 +134,7 @@ class HealthMonitor:
         self._check = check or self._checker.check
         self._clock = clock
         self._dns = NetworkDnsClient()
-        self._subscriptions: dict[Target, set[Subscription]] = {}
+        self._subscriptions: dict[Target, dict[Subscription, None]] = {}  # in order of arrival
         self._targets_by_namespace: defaultdict[str, Counter[Target]] = defaultdict(Counter)
         self._over_limit: defaultdict[str, dict[Subscription, None]] = defaultdict(dict)  # in order of arrival
         # The namespace limit bounds the work. With a limit on workers, servers that time out would delay all others.
@@ -161,7 +161,7 @@ class HealthMonitor:
         self._over_limit.get(namespace, {}).pop(subscription, None)
         if subscription not in self._subscriptions.get(target, ()):
             return
-        self._subscriptions[target].remove(subscription)
+        del self._subscriptions[target][subscription]
         if not self._subscriptions[target]:
             del self._subscriptions[target]
         in_use = self._targets_by_namespace[namespace]
@@ -204,7 +204,7 @@ class HealthMonitor:
 
     def _start(self, subscription: Subscription) -> None:
         target, interval_s = subscription.target, subscription.settings.interval_seconds
-        others = self._subscriptions.setdefault(target, set())
+        others = self._subscriptions.setdefault(target, {})
         if subscription.state in (HealthState.PENDING, HealthState.NOT_CHECKED):
             # A new or renamed RecordSet must not send traffic to a server that is already known to be down.
             known = self._find_neighbor(subscription)
@@ -213,11 +213,11 @@ class HealthMonitor:
             subscription.is_silent = known is not None and known.is_silent
         spread_s = min(interval_s, len(self._subscriptions) / START_RATE_PER_S)
         self.controller.queue.add_after(target, interval_s if others else system.uniform(0, spread_s))
-        others.add(subscription)
+        others[subscription] = None
         self._targets_by_namespace[subscription.namespace][target] += 1
 
     def _find_neighbor(self, subscription: Subscription) -> Subscription | None:
-        """Return a subscription to the same target from the same namespace.
+        """Return the oldest subscription to the same target from the same namespace.
 
         Another tenant's state cannot be trusted: its interval and thresholds can keep a value unhealthy for hours.
         """

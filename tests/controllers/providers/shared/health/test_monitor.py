@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 import pytest
@@ -66,6 +67,16 @@ def test_equal_targets_share_a_check_until_the_last_is_gone() -> None:
     checks.monitor.unsubscribe(second)
     checks.run()
     assert checks.checked == [ONE, ONE]
+
+
+def test_subscriptions_are_updated_in_order_of_arrival() -> None:
+    """If memory addresses decided the order, a simulation would not repeat from its seed."""
+    checks = FakeChecks()
+    updated: list[int] = []
+    for number in range(50):
+        subscribe(checks).on_update = partial(updated.append, number)
+    checks.run()
+    assert updated == list(range(50))
 
 
 def test_a_shorter_interval_does_not_hurry_other_record_sets() -> None:
