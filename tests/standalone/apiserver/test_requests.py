@@ -340,7 +340,7 @@ async def test_only_schemas_of_crds_are_checked_and_each_once(api: ApiContext) -
 
 async def test_ordinary_write_does_not_scan_watches_or_count_objects(api: ApiContext) -> None:
     router = Router(api, lambda _: None, {})
-    router._handlers._watches.add(Mock())
+    router._handlers._watches[Mock()] = None
     api.store.add_listener(CrdFinalizer(api).on_event)
     target = target_of(api, await create(api, config_map("a")), "a")
     with spy(api.registry, "lookup") as lookup, spy(api.store, "size") as size:
