@@ -341,6 +341,7 @@ class Client:
             query["continue"] = token
             if len(body) < MAX_PAGE_BYTES // _PAGE_SHRINK_FACTOR:
                 page_limit = min(page_limit * 2, limit)
+            del body, page  # Otherwise they stay in memory while the next page is read and decoded.
 
     def _decode_page(self, ref: ResourceRef, body: bytes, *, allow_filtered: bool) -> tuple[ObjectList, str | None]:
         """Return a list page and its continue token."""

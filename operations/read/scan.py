@@ -67,4 +67,5 @@ async def _scan_namespace(
             for obj in page.items:
                 obj["metadata"].pop("managedFields", None)  # No check reads it, and it is half of a typical object.
                 yield obj
+            del page  # Otherwise it stays in memory while the next one is read.
             check_free_memory()

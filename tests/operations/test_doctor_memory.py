@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import tracemalloc
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
+from controllers.api.group import ZONES
 from kube.client import Client
-from kube.transport import ClientConfig
+from kube.objects import dump_json
+from kube.transport import ClientConfig, TransportFactory
 from operations.diagnose.doctor.zones import MAX_REPORTED_OBJECTS, check_objects
 from operations.read import scan as memory
 from operations.read.reader import Reader
@@ -86,3 +90,24 @@ async def test_no_further_page_is_read_when_memory_runs_short(api: FakeApi, cgro
         with pytest.raises(memory.LowMemoryError):
             await check_while_memory_runs_out(client)
     assert sum(request.path == RECORD_SETS for request in api.requests) == 1
+
+
+@pytest.mark.usefixtures("cgroup")
+async def test_scan_releases_each_page_before_it_requests_the_next() -> None:
+    page_bytes = 4_000_000
+    item = {"metadata": {"name": "a", "annotations": {"note": "x" * (page_bytes // 100)}}}
+    held: list[int] = []
+
+    async def request(*_: object, **__: object) -> bytes:
+        held.append(tracemalloc.get_traced_memory()[0])
+        metadata = {"resourceVersion": "1", "continue": "next" if len(held) < 3 else None}
+        return dump_json({"metadata": metadata, "items": [item] * 100})
+
+    async with Client(TransportFactory(lambda *_: AsyncMock(request=request))) as client:
+        tracemalloc.start()
+        try:
+            names = [each["metadata"]["name"] async for each in memory.scan(Reader(client, "team"), ZONES)]
+        finally:
+            tracemalloc.stop()
+    assert len(names) == 300
+    assert max(held) < page_bytes // 4
