@@ -63,6 +63,7 @@ class Run:
         self.monitors = Monitors(cluster)
         self.checker = Checker(cluster, self.model, self.report)
         self.findings: list[Finding] = []
+        self.last_output = ""
         self.commands: set[str] = set()
         self.transcript: list[str] = []
         self._repeat_edit = repeat_edit
@@ -146,6 +147,7 @@ class Run:
         except _KilledError:
             result = Result(KILLED, "", "killed")
             self.world.sleep(0.1)  # Its last request is still on its way.
+        self.last_output = result.stdout
         if result.code == 0:
             self.commands |= {arguments[0], " ".join(arguments[:2])}
         else:

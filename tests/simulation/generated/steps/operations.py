@@ -47,7 +47,11 @@ def roll_back(run: Run, dice: Dice) -> None:
     run.world.sleep(2.0)
     record.history.declare(_make_a_mistake(run, dice, record))
     interruption = edits.draw_interruption(run, dice, _elsewhere(run, record), 2)
-    if run.insist(record.zone, "zone rollback", "--to", checkpoint, "--yes", interruption=interruption):
+    if not run.insist(record.zone, "zone rollback", "--to", checkpoint, "--yes", interruption=interruption):
+        return
+    # If a killed attempt has saved everything, the next has an empty plan. It neither waits nor reports a rollback.
+    has_empty_plan = "Plan: 0 to create, 0 to change, 0 to delete" in run.last_output
+    if not has_empty_plan:
         run.expect_done("zone rollback", [each for each in run.probes_of(record.zone, record) if each.kind == "record"])
 
 
