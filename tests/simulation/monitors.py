@@ -114,7 +114,9 @@ class Monitors:
     def _has_twin(self, spec: Object) -> bool:
         """Return whether another RecordSet asks for the same name and type."""
         specs = [each["spec"] for each in self._cluster.list(RECORD_SETS)]
-        return sum(all(each[field] == spec[field] for field in ("zoneRef", "name", "type")) for each in specs) > 1
+        # A reference may leave out the namespace, as that of an included copy does.
+        in_zone = [each for each in specs if each["zoneRef"]["name"] == spec["zoneRef"]["name"]]
+        return sum((each["name"], each["type"]) == (spec["name"], spec["type"]) for each in in_zone) > 1
 
 
 def _reports_programmed(record_set: Object) -> bool:
