@@ -23,6 +23,7 @@ from controllers.apps.source.writer import endpoint_key
 from kube.objects import ObjectKey
 from kube.timestamp import format_time, utc_now
 from tests.controllers.apps.conftest import NAMESPACE, Harness
+from tools.polling import wait_until
 
 EDGE = endpoint_key(GATEWAYS, ObjectKey(NAMESPACE, "edge")).name
 A = ("a", "A", "192.0.2.1")
@@ -48,11 +49,18 @@ async def test_route_is_published_only_when_all_parents_accept_it(harness: Harne
     await harness.route("one", "edge", "a.example.test")
     parents = [{"name": "edge"}, {"name": "other"}]
     await harness.create(HTTP_ROUTES, "two", {"hostnames": ["b.example.test"], "parentRefs": parents})
-    await harness.set_route_status("two", "edge", accepted=True)
     await harness.until_records(A)
     await harness.until_reason(EDGE, "b.example.test", "False/RouteNotAccepted")
-    reported = (await harness.hostname(EDGE, "b.example.test"))["conditions"][0]["message"]
-    assert "Gateway default/other" in reported
+    await harness.set_route_status("two", "edge", accepted=True)
+
+    # The reason stays the same, so only the message shows that the controller has seen the new status.
+    async def waits_for_other_parent() -> bool:
+        entry = await harness.hostname(EDGE, "b.example.test")
+        return "Gateway default/other" in entry["conditions"][0]["message"]
+
+    await wait_until(waits_for_other_parent)
+    assert await harness.reason(EDGE, "b.example.test") == "False/RouteNotAccepted"
+    assert await harness.records() == {A}
 
 
 async def test_route_hostnames_are_intersected_with_listener(harness: Harness) -> None:
