@@ -136,5 +136,7 @@ def test_deleted_override_stays_until_its_own_type_is_copied(overridden: str, ot
     zone.delete(f"c www {overridden}")
     zone.declare(f"team www {other}", **copy_of("team"))
     assert f"c www {overridden}" in zone.published()
+    # In the next composition, the other copy is in the ZoneUnit, where it must not count as an override.
+    assert zone.published() == {f"c www {overridden}", f"team www {other}"}
     zone.declare(f"team www {overridden}", **copy_of("team"))
     assert zone.published() == {"team www A", "team www AAAA"}
