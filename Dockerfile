@@ -78,6 +78,8 @@ USER 65532:65532
 VOLUME /var/lib/dns-api
 # Commands that are run in the container use this file to reach the API.
 ENV KUBECONFIG=/var/lib/dns-api/kubeconfig
+# The backups of deleted zones must outlive the container.
+ENV XDG_STATE_HOME=/var/lib/dns-api/state
 EXPOSE 5353/udp 5353/tcp
 CMD ["up", "--data-dir", "/var/lib/dns-api", "--dns", ":5353"]
 

@@ -11,7 +11,7 @@ import typer
 from cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
 from kube.client import Client
 from kube.errors import Forbidden
-from operations.backup.archive import collect_backup, encode_backup, write_private
+from operations.backup.archive import Backup, collect_backup, encode_backup, write_private
 from operations.read.name_servers import list_joined_servers
 
 
@@ -41,6 +41,6 @@ async def _backup(client: Client, file: Path) -> int:
     with suppress(Forbidden):  # The names only serve a warning of `restore`.
         servers = await list_joined_servers(client, "")
         joined = [{"name": each.name, "group": each.group, "address": each.address} for each in servers]
-    write_private(file, encode_backup(objects, joined))
+    write_private(file, encode_backup(Backup(objects, joined)))
     typer.echo(f"saved {sum(map(len, objects.values())):,} objects to {file}")
     return 0

@@ -6,6 +6,7 @@ The command holds the manager's Lease while it writes, so that no controller dec
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
 
@@ -13,9 +14,10 @@ import typer
 
 from cli.connection import ContextOption, KubeconfigOption, connect, run_with_client
 from kube.client import Client
-from operations.backup.archive import SOURCES, load_backup, load_joined_servers
+from operations.backup.archive import SOURCES, load_backup
 from operations.backup.restore import RestoreRequest, check_restore, preview_restore, restore_backup
 from operations.backup.restore_scope import find_saved_zone
+from operations.output.errors import CommandError
 from operations.read.name_servers import describe_locked_out
 
 
@@ -24,7 +26,7 @@ def register(app: typer.Typer) -> None:
 
 
 def restore_command(
-    file: Annotated[Path, typer.Argument(metavar="FILE", help="File written by `dns-api backup`.")],
+    file: Annotated[Path, typer.Argument(metavar="FILE", help="File written by `dns-api backup` or `zone delete`.")],
     prune: Annotated[
         bool, typer.Option("--prune", help="Delete RecordSets that were added to the restored zones after the backup.")
     ] = False,
@@ -56,13 +58,14 @@ def restore_command(
 
     async def run(client: Client) -> int:
         backup = load_backup(file)
+        if backup.zone and sources is not None:
+            raise CommandError(f"{file} has only Zone {backup.zone}, and no sources", "omit --sources and --no-sources")
         if sources is False:
-            backup = backup | {ref: {} for ref in SOURCES}
-        request = RestoreRequest(
-            backup, find_saved_zone(backup, zone, destructive=prune) if zone else None, prune, sources
-        )
+            backup = replace(backup, objects=backup.objects | {ref: {} for ref in SOURCES})
+        selected = find_saved_zone(backup.objects, zone, destructive=prune) if zone else backup.zone
+        request = RestoreRequest(backup, selected, prune, sources)
         scope = await check_restore(client, request)
-        locked_out = await describe_locked_out(client, load_joined_servers(file))
+        locked_out = await describe_locked_out(client, backup.joined_servers)
         _print_warnings(scope.warnings)
         if dry_run:
             typer.echo("\n".join(await preview_restore(client, scope)))

@@ -22,6 +22,12 @@ LIFE_CYCLE_WAIT_S: Final = 60
 
 
 @dataclass(frozen=True, slots=True)
+class Download:
+    file_name: str
+    path: str
+
+
+@dataclass(frozen=True, slots=True)
 class Dialog:
     """The wording and navigation of one page's review.
 
@@ -32,6 +38,7 @@ class Dialog:
         has_form: The user came from a form, and can go back to it.
         always_asks: False if that form says all there is to say, unless the review has a warning.
         wait_s: How long to wait for the effect, if not WAIT_S. 0 is for a page that shows the progress itself.
+        backup: The backup to offer, if the change deletes the `zone`.
     """
 
     done: Redirect
@@ -41,6 +48,7 @@ class Dialog:
     has_form: bool = False
     always_asks: bool = True
     wait_s: float | None = None
+    backup: Download | None = None
 
 
 async def review_change(request: Request, proposal: Proposal, dialog: Dialog) -> Page | Redirect:

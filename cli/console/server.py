@@ -36,7 +36,6 @@ from operations.read.reader import is_partial
 from operations.read.setting import SOA_SETTINGS
 from operations.read.store import is_overridable, summarize_status
 from operations.read.views import server_group_of
-from operations.zones.holders import is_being_undeleted
 from operations.zones.secondary import secondary_status
 from standalone.tokens import name_of_token
 from standalone.up.console_login import Login, LoginStore
@@ -120,7 +119,6 @@ class Console:
             zone_path,
         )
         self._templates.globals.update({each.__name__: each for each in functions}, IN_PROGRESS=IN_PROGRESS)
-        self._templates.globals["is_being_undeleted"] = is_being_undeleted
         self._templates.globals["SOA_SETTINGS"] = [each.name for each in SOA_SETTINGS]
         self.app = web.Application(middlewares=[self._guard], client_max_size=MAX_FORM_BYTES)
         self.app.on_response_prepare.append(_add_headers)

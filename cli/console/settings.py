@@ -4,15 +4,20 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from aiohttp import web
+
 from cli.console.changes import collect_errors
 from cli.console.cluster import zone_path
-from cli.console.review import LIFE_CYCLE_WAIT_S, Dialog, review_change
+from cli.console.review import LIFE_CYCLE_WAIT_S, Dialog, Download, review_change
 from cli.console.server import Page, Redirect, Request
 from kube.text import pluralize
+from operations.backup.archive import encode_backup
+from operations.backup.zone_backup import backup_name, collect_zone_backup
 from operations.output.errors import CommandError
 from operations.read.objects import StoredZone
+from operations.read.reader import Reader, fetch_zone
 from operations.read.setting import DNSSEC, SETTINGS, Edits, normalize, settings_of
-from operations.read.store import describe_delegation, format_keys
+from operations.read.store import describe_delegation
 from operations.zones import sharing
 from operations.zones.deletion import Deletion, propose_deletion
 from operations.zones.parent import TTL_FIELD, propose_delegation
@@ -23,7 +28,7 @@ from operations.zones.settings import (
     read_inherited_settings,
     read_shared_domains,
 )
-from operations.zones.undelete import list_deleted_zones, propose_cancellation, propose_restoration
+from operations.zones.undelete import propose_cancellation
 
 
 async def read_own_zone(request: Request) -> StoredZone:
@@ -115,30 +120,30 @@ async def delete(request: Request, *, keep_records: bool = False) -> Page | Redi
     proposal = await propose_deletion(client, zone, records, keep_records=keep_records, force=True)
     (deletion,) = proposal.steps_of(Deletion)
     done = Redirect("/", f"Deleted {deletion.subject}.")
-    dialog = Dialog(done, zone, f"Delete {deletion.subject}", "Delete zone", wait_s=LIFE_CYCLE_WAIT_S)
+    heading = f"Delete {deletion.subject}"
+    download = Download(backup_name(zone), f"{zone_path(zone)}/backup{'?erased=1' if deletion.erases_zone else ''}")
+    dialog = Dialog(done, zone, heading, "Delete zone", wait_s=LIFE_CYCLE_WAIT_S, backup=download)
     if proposal.delay_s >= LIFE_CYCLE_WAIT_S:
         dialog = replace(dialog, done=Redirect("/", f"The deletion of {deletion.subject} has started."), wait_s=0)
     return await review_change(request, proposal, dialog)
 
 
+async def backup(request: Request) -> web.Response:
+    """Download the file with which `dns-api restore` undoes the deletion of the zone."""
+    zone = await read_own_zone(request)
+    # The console's cache can lag behind the API server.
+    reader = Reader(request.cluster.client, request.cluster.namespace)
+    reader.other_namespaces = request.cluster.other_namespaces
+    zone = await fetch_zone(reader.client, zone.key)
+    content = encode_backup(await collect_zone_backup(reader, zone, is_erased="erased" in request.form))
+    headers = {"Content-Disposition": f"attachment; filename={backup_name(zone)}"}
+    return web.Response(body=content, content_type="application/json", headers=headers)
+
+
 async def undelete(request: Request) -> Page | Redirect:
-    client, zone = request.cluster.client, await read_own_zone(request)
+    zone = await read_own_zone(request)
     if not request.is_post:
         return Redirect(zone_path(zone), "")
-    proposal = await propose_cancellation(client, zone, await request.cluster.records(zone))
+    proposal = propose_cancellation(zone, await request.cluster.records(zone))
     done = Redirect(zone_path(zone), f"Restored the zone and {pluralize(len(proposal.changes), 'deleted record set')}.")
     return await review_change(request, proposal, Dialog(done, zone, verb="Undelete zone", always_asks=False))
-
-
-async def deleted_zones(request: Request) -> Page | Redirect:
-    """List the zones that can be undeleted, or show or restore the one in the `id` field."""
-    client = request.cluster.client
-    saved = await list_deleted_zones(client, request.cluster.namespace, prune=request.is_post)
-    chosen = next((each for each in saved if each.id == request.field("id")), None)
-    if chosen is None:
-        return Page("deleted", saved=saved, names=format_keys([each.key for each in saved]))
-    proposal = await propose_restoration(client, chosen)
-    done = Redirect(zone_path(proposal.effects[0].zone), f"Restored {chosen.domain}.")
-    return await review_change(
-        request, proposal, Dialog(done, heading=f"Restore {chosen.domain}", verb="Undelete zone")
-    )

@@ -25,9 +25,7 @@ from controllers.audit.resolver import AuditConfig
 from controllers.providers.shared.health.monitor import HealthConfig
 from controllers.registry import REGISTRATIONS
 from kube import system
-from kube.client import Client
 from kube.errors import KubeError
-from operations.read.objects import StoredZone
 from server.listening.sockets import ListenError as DnsListenError
 from standalone.apiserver.server import ListenError as ApiListenError
 from standalone.store.errors import DataDirError
@@ -228,15 +226,8 @@ def up_command(
         apps=apps,
         health=replace(health, config_file=str(config_file)),
         audit=audit,
-        save_zone=_save_zone,
     )
     return _Settings(up_config, dns_options, servers)
-
-
-async def _save_zone(client: Client, zone: dict[str, Any]) -> None:
-    from operations.zones.deletion import save_before_deletion  # Slow to import, and rarely needed.
-
-    await save_before_deletion(client, StoredZone.parse(zone))
 
 
 def _run(settings: _Settings, reloader: _Reloader, early: EarlyStart | None) -> None:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import shlex
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Annotated, Final
 
@@ -19,7 +21,7 @@ from cli.zone.settings_command import require_allowed
 from controllers.api.group import ZONES
 from kube.client import Client
 from kube.text import pluralize
-from kube.timestamp import format_time
+from operations.backup.zone_backup import first_backup_file, with_backup
 from operations.change.checks import Severity
 from operations.change.plan import Plan
 from operations.change.proposal import Proposal, Step, join_proposals
@@ -38,23 +40,16 @@ from operations.read.reader import CachingReader, Reader, fetch_zone
 from operations.read.selection import with_domain
 from operations.read.setting import DNSSEC
 from operations.read.store import describe_delegation, dnssec_status, get_zone, list_records, short_name
-from operations.read.values import parse_domain
+from operations.read.values import InputError, parse_domain
 from operations.read.views import server_group_of
 from operations.zones.creation import CreateZone, describe_network
 from operations.zones.deletion import Deletion, propose_deletion
 from operations.zones.lifecycle import ZoneRequest, is_requested_zone, parse_provider
 from operations.zones.reverse import describe_forward_zones
-from operations.zones.saved import SavedZone
 from operations.zones.secondary import secondary_status, with_primaries
 from operations.zones.settings import EditClass, edit_classes, is_disabling, is_signed, propose_settings
 from operations.zones.split import TakeRecords, with_parents_records
-from operations.zones.undelete import (
-    RestoreZone,
-    find_undeletable,
-    propose_cancellation,
-    propose_restoration,
-    uses_unsealed_copy,
-)
+from operations.zones.undelete import propose_cancellation
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import Fqdn
 
@@ -317,18 +312,31 @@ def delete_command(
     """Delete a zone. If it has records or a hand-written delegation, or is a catalog, ask first.
 
     The ZoneClass that `zone create` made for it is deleted too, unless you set --no-wait.
+    The command first saves a backup in ~/.local/state/dns-api/backups, and prints the command that restores it.
     """
 
     async def propose(reader: Reader) -> Proposal:
         zone = await get_zone(reader.client, name, reader.namespace, destructive=True)
         flags.require_namespace(zone.manifest, f"zone {zone.domain}")
         records = await list_records(reader.client, [zone], reader.namespace)
-        return await propose_deletion(reader.client, zone, records, keep_records=keep_records, force=force)
+        proposal = await propose_deletion(reader.client, zone, records, keep_records=keep_records, force=force)
+        return with_backup(proposal, zone, reader.namespace)
 
     plan = run_change(flags, propose, ask=None if with_records else _ask_to_delete)
     (deletion,) = plan.proposal.steps_of(Deletion)
     verb = "deleted" if flags.wait else "deleting"
     flags.report(f"{'would delete' if flags.dry_run else verb} {_describe_deleted(deletion)}")
+    if not flags.dry_run:
+        flags.report(f"an administrator can get it back with `{_format_restore_command(deletion.zone, flags)}`")
+
+
+def _format_restore_command(zone: StoredZone, flags: WriteFlags) -> str:
+    args = ["dns-api", "restore", str(first_backup_file(zone)), "--zone", str(zone.key)]
+    if flags.kubeconfig:
+        args += ["--kubeconfig", str(flags.kubeconfig)]
+    if flags.context:
+        args += ["--context", flags.context]
+    return shlex.join(args)
 
 
 def _ask_to_delete(plan: Plan) -> str:
@@ -346,38 +354,30 @@ def _describe_deleted(deletion: Deletion) -> str:
     return f"{deletion.subject} and {pluralize(len(deletion.records), 'record set')}"
 
 
-def _ask_to_restore(plan: Plan) -> str:
-    return "Restore the zone with these settings?" if uses_unsealed_copy(plan.proposal) else ""
+def undelete_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
+    """Cancel the deletion of a Zone that is still terminating, without interrupting its records.
 
-
-def undelete_command(
-    name: ZoneArgument,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask if the copy cannot be verified.")] = False,
-    *,
-    flags: WriteFlags,
-) -> None:
-    """Bring back a zone that `zone delete` removed in the last 7 days, or cancel a deletion that is in progress.
-
-    The zone gets its records, settings, history and DNSSEC keys back. Use --dry-run to see them first.
+    To get back a zone that is gone, run the `dns-api restore` command that `zone delete` printed.
     """
 
     async def propose(reader: Reader) -> Proposal:
-        client = reader.client
-        found = await find_undeletable(client, name, reader.namespace)
-        if isinstance(found, SavedZone):
-            proposal = await propose_restoration(client, found)
-        else:
-            proposal = await propose_cancellation(client, found, await list_records(client, [found], reader.namespace))
-        flags.require_namespace(proposal.effects[0].zone.manifest, f"zone {found.domain}")
-        return proposal
+        try:
+            zone = await get_zone(reader.client, name, reader.namespace)
+        except InputError as error:
+            hint = "if its deletion has finished, get it back from a backup with `dns-api restore`"
+            raise CommandError(f"{error}\n  {hint}") from error
+        flags.require_namespace(zone.manifest, f"zone {zone.domain}")
+        proposal = propose_cancellation(zone, await list_records(reader.client, [zone], reader.namespace))
+        if first_backup_file(zone).exists():
+            command = _format_restore_command(zone, flags)
+            warning = f"records that `zone delete` has already removed return only with `{command}`"
+            proposal = replace(proposal, warnings=[warning])
+        # For a moment, the objects exist only in this process.
+        return with_backup(proposal, zone, reader.namespace)
 
-    proposal = run_change(flags, propose, ask=None if yes else _ask_to_restore).proposal
-    detail = f"and {pluralize(len(proposal.changes), 'deleted record set')}"
-    if restorations := proposal.steps_of(RestoreZone):
-        detail = f"as of {format_time(restorations[0].saved.deleted_at)}"
-    flags.report(f"{'would restore' if flags.dry_run else 'restored'} zone {proposal.effects[0].zone.domain} {detail}")
-    if proposal.skipped:
-        raise typer.Exit(1)
+    proposal = run_change(flags, propose).proposal
+    detail = f"{proposal.effects[0].zone.domain} and {pluralize(len(proposal.changes), 'deleted record set')}"
+    flags.report(f"{'would restore' if flags.dry_run else 'restored'} zone {detail}")
 
 
 def enable_command(

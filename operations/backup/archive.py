@@ -7,8 +7,9 @@ import os
 import tempfile
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import orjson
 
@@ -82,6 +83,29 @@ RESOURCES: Final = (
 """In restore order. RecordSets precede Zones because admission is stricter once the Zone exists."""
 
 
+class HeldDomain(NamedTuple):
+    """A domain, and the Zone that holds it."""
+
+    zone: ObjectKey
+    domain: str
+
+
+@dataclass(frozen=True, slots=True)
+class Backup:
+    """The content of a backup file.
+
+    Attributes:
+        joined_servers: The name, group and address of each name server with a credential.
+        zone: The only zone in the backup, if it was made for the deletion of that zone.
+        neighbors: The other Zones at, above or below the domain of that `zone`, which its `objects` do not show.
+    """
+
+    objects: Objects
+    joined_servers: Sequence[Mapping[str, str]] = ()
+    zone: ObjectKey | None = None
+    neighbors: Sequence[HeldDomain] = ()
+
+
 def referenced_secrets(objects: Objects) -> list[ObjectKey]:
     """Return the Secrets that identities, update keys and secondary zones refer to."""
     paths = {ref: path for ref, path in IDENTITY_SECRET_REFS.items() if path}
@@ -118,10 +142,17 @@ async def collect_backup(client: Client) -> Objects:
     return objects
 
 
-def encode_backup(objects: Objects, joined_servers: Sequence[Mapping[str, str]] = ()) -> bytes:
-    """Return the file's content. `joined_servers` has the name, group and address of each server with a credential."""
-    content = {_section(ref): list(found.values()) for ref, found in objects.items()}
-    return orjson.dumps({"format": FORMAT, "objects": content, "joinedServers": list(joined_servers)})
+def encode_backup(backup: Backup) -> bytes:
+    """Return the content of the file."""
+    return orjson.dumps(
+        {
+            "format": FORMAT,
+            "objects": {_section(ref): list(found.values()) for ref, found in backup.objects.items()},
+            "joinedServers": list(backup.joined_servers),
+            "zone": backup.zone._asdict() if backup.zone else None,
+            "neighbors": [{"zone": each.zone._asdict(), "domain": each.domain} for each in backup.neighbors],
+        }
+    )
 
 
 def _section(ref: ResourceRef) -> str:
@@ -158,35 +189,24 @@ async def read_objects(client: Client, refs: Iterable[ResourceRef] = RESOURCES) 
     return objects
 
 
-def load_backup(file: Path) -> Objects:
-    """Read a backup. Raises CommandError if it is truncated, too old or has another format."""
+def load_backup(file: Path) -> Backup:
+    """Read a backup. Raises CommandError if it is truncated or has another format."""
     try:
-        content = orjson.loads(file.read_bytes())
-        if content["format"] != FORMAT:
-            raise ValueError(f"the format is {content['format']}, but this release reads {FORMAT}")
-        if "joinedServers" not in content:  # Development versions used the same format name, but lack this key.
-            raise CommandError(
-                f"{file} was written by a development version, which this release cannot read; restore it with that "
-                "version, run `dns-api zone export` there, and import the zones"
-            )
-        # A provider or source that was added after the backup has no objects in it.
-        saved = {_section(ref): [] for ref in (*IDENTITIES, *SOURCES)} | content["objects"]
-        return {ref: {ObjectKey.parse(obj): obj for obj in saved[_section(ref)]} for ref in RESOURCES}
+        return _parse_backup(orjson.loads(file.read_bytes()))
     except (ValueError, LookupError, TypeError) as error:
-        raise _invalid_backup(file, error) from error
+        raise CommandError(f"{file} is not a valid backup ({error}); use a file from `dns-api backup`") from error
 
 
-def load_joined_servers(file: Path) -> list[dict[str, str]]:
-    """Read the `joined_servers` of a file that `load_backup` has accepted. Raises CommandError."""
-    try:
-        saved = orjson.loads(file.read_bytes())["joinedServers"]
-        return [{field: str(each[field]) for field in ("name", "group", "address")} for each in saved]
-    except (ValueError, LookupError, TypeError) as error:
-        raise _invalid_backup(file, error) from error
-
-
-def _invalid_backup(file: Path, error: Exception) -> CommandError:
-    return CommandError(f"{file} is not a valid backup ({error}); use a file from `dns-api backup`")
+def _parse_backup(content: Object) -> Backup:
+    if content["format"] != FORMAT:
+        raise ValueError(f"the format is {content['format']}, but this release reads {FORMAT}")
+    # A provider or source that was added after the backup has no objects in it.
+    saved = {_section(ref): [] for ref in (*IDENTITIES, *SOURCES)} | content["objects"]
+    objects = {ref: {ObjectKey.parse(obj): obj for obj in saved[_section(ref)]} for ref in RESOURCES}
+    servers = [{name: str(each[name]) for name in ("name", "group", "address")} for each in content["joinedServers"]]
+    zone = ObjectKey(**content["zone"]) if content.get("zone") else None
+    neighbors = [HeldDomain(ObjectKey(**each["zone"]), each["domain"]) for each in content.get("neighbors", ())]
+    return Backup(objects, servers, zone, neighbors)
 
 
 def _has_dns_annotation(service: Object) -> bool:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from controllers.api.group import HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.move import place_name
 from controllers.api.zone_unit import part_name
 from kube.objects import ObjectKey
 from operations.backup.archive import Object, Objects
-from operations.backup.restore_scope import Scope, zone_of_snapshot, zone_of_unit
+from operations.backup.items import zone_of_unit
+from operations.backup.restore_scope import Scope, zone_of_snapshot
 from operations.read.objects import select_active_units
 
 
@@ -23,7 +25,7 @@ def keep_places(scope: Scope) -> Scope:
         backup = _keep_place(backup, live[ZONES][key], units)
         if saved_moves != live_moves:
             warnings.append(f"Zone {key} has other moves than in the backup; it is restored where it is now")
-    return Scope(backup, live, tuple(warnings))
+    return replace(scope, backup=backup, warnings=tuple(warnings))
 
 
 def _active_units(objects: Objects, zone: ObjectKey) -> list[Object]:

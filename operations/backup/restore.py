@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
+from controllers.api.delegation import DELEGATION_FINALIZER
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import (
     CORE_FINALIZER,
@@ -25,18 +26,29 @@ from controllers.api.group import (
 from controllers.api.move import place_name, zone_name_of
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS
 from controllers.api.update_key import UPDATE_KEYS
+from controllers.api.zone_history import ZONE_HISTORIES
 from controllers.providers.hosted.dnssec.secret import merge_keys
 from kube import system
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey, ResourceRef
-from operations.backup.archive import IDENTITIES, RESOURCES, SOURCES, Object, Objects, read_objects
+from operations.backup.archive import IDENTITIES, RESOURCES, SOURCES, Backup, Object, Objects, read_objects
+from operations.backup.holders import find_displaced, find_domain_conflicts, without_refused
+from operations.backup.items import (
+    is_being_deleted,
+    is_generated,
+    items_of,
+    owner_of,
+    results_of,
+    with_items,
+    zone_of_unit,
+)
 from operations.backup.places import keep_places
-from operations.backup.restore_scope import Scope, format_preview, is_generated, select_zone, zone_of_unit
+from operations.backup.restore_scope import Scope, format_preview, select_zone
 from operations.output.errors import CommandError
 from operations.output.notices import inform, warn
+from operations.read.manifests import zone_ref_key
 from operations.read.store import dnssec_status
-from zonemodel.name import is_at_or_below
 from zonemodel.snapshot import next_serial
 
 LEASE_NAME: Final = "dns-api-manager"
@@ -55,11 +67,17 @@ REPLACED: Final = (
     ZONE_UNITS,
 )
 """Resources that are reset to the backup. The others are only created if they are missing."""
+_IDENTIFYING_FIELDS: Final = {
+    RECORD_SETS: ("zoneRef", "name", "type"),
+    ZONES: ("domainName", "provider", "zoneClassRef"),
+}
+"""The resources that are recreated while they are terminating, and the fields that must still be those in the backup."""
+_REVIVABLE_FINALIZERS: Final = frozenset({CORE_FINALIZER, DELEGATION_FINALIZER})
 
 
 @dataclass(frozen=True, slots=True)
 class RestoreRequest:
-    backup: Objects
+    backup: Backup
     zone: ObjectKey | None
     prune: bool
     sources: bool | None
@@ -78,7 +96,7 @@ async def preview_restore(client: Client, scope: Scope) -> list[str]:
         with suppress(NotFound):
             secrets[key] = await client.get(SECRETS, **key._asdict())
     backup = _without_live_ds(scope.backup, scope.live)
-    pruned = set(_added_record_sets(backup, scope.live))
+    pruned = _record_sets_to_delete(backup, scope.live)
     return list(format_preview(Scope(backup, scope.live | {SECRETS: secrets}), REPLACED, pruned))
 
 
@@ -93,7 +111,7 @@ async def restore_backup(client: Client, request: RestoreRequest) -> RestoreResu
     try:
         await asyncio.sleep(STEP_DOWN_S)
         scope = await check_restore(client, request)
-        pruned = await _write_all(client, scope.backup, scope.live)
+        pruned = await _write_all(client, scope)
         await _patch_leases(client, leases, RESUMED)
     except BaseException:
         warn(
@@ -111,10 +129,11 @@ async def _patch_leases(client: Client, leases: Iterable[ObjectKey], spec: Objec
 
 async def check_restore(client: Client, request: RestoreRequest) -> Scope:
     """Return the saved and the live objects, or raise CommandError with everything that prevents the restore."""
-    scope = Scope(request.backup, await read_objects(client))
+    live = await read_objects(client)
+    scope = Scope(without_refused(request.backup.objects), live)
     if request.zone:
-        scope = select_zone(scope.backup, scope.live, request.zone)
-    problems = list(_domain_conflicts(scope.backup, scope.live))
+        scope = select_zone(scope.backup, live, request.zone, prune=request.prune)
+    problems = list(find_domain_conflicts(scope.backup, live, request.backup))
     scope = keep_places(scope)
     backup, live = scope.backup, scope.live
     if not request.prune:
@@ -154,28 +173,20 @@ async def _check_existing(client: Client, ref: ResourceRef, current: Object, sav
     return None
 
 
-def _domain_conflicts(backup: Objects, live: Objects) -> Iterator[str]:
-    """Report Zones that acquired a domain while its backed-up holder was absent. A ZoneUnit bypasses the authority rule."""
-    saved, current = (
-        {zone_of_unit(unit): unit["spec"]["zone"]["domainName"] for unit in each[ZONE_UNITS].values()}
-        for each in (backup, live)
-    )
-    missing = sorted(saved.items() - current.items())
-    for key, domain in sorted(current.items() - saved.items()):
-        for holder, held in missing:
-            if domain == held or (
-                key.namespace != holder.namespace and (is_at_or_below(domain, held) or is_at_or_below(held, domain))
-            ):
-                yield f"Zone {key} holds {domain}, which overlaps Zone {holder} in the backup; delete Zone {key} first"
-
-
 def _added_record_sets(backup: Objects, live: Objects) -> Iterator[ObjectKey]:
-    """Yield the RecordSets to prune. Generated ones follow their source instead."""
+    """Yield the RecordSets that need `--prune`. Generated ones follow their source instead."""
+    # The backup of a deleted zone has only the item of a RecordSet that the deleting user could not read.
+    published = {owner_of(item) for unit in backup[ZONE_UNITS].values() for item in items_of(unit)}
     for key, obj in live[RECORD_SETS].items():
-        ref = obj["spec"]["zoneRef"]
-        zone = ObjectKey(ref.get("namespace") or key.namespace, ref["name"])
-        if key not in backup[RECORD_SETS] and zone in backup[ZONES] and not is_generated(obj):
+        is_saved = key in backup[RECORD_SETS] or key in published
+        if not is_saved and zone_ref_key(obj) in backup[ZONES] and not is_generated(obj):
             yield key
+
+
+def _record_sets_to_delete(backup: Objects, live: Objects) -> set[ObjectKey]:
+    """Return the added RecordSets, and the generated ones that lose their name. Their sources ask for it again."""
+    displaced = find_displaced(backup, live).intersection(live[RECORD_SETS])
+    return displaced.difference(backup[RECORD_SETS]).union(_added_record_sets(backup, live))
 
 
 def _is_dnssec(obj: Object) -> bool:
@@ -195,24 +206,25 @@ def _without_live_ds(backup: Objects, live: Objects) -> Objects:
                 ObjectKey(key.namespace, zone_name_of(each["name"]))
                 for each in obj["metadata"].get("ownerReferences", ())
             )
-            if not published.isdisjoint([ObjectKey(**obj["spec"]["zoneRef"]), *children]):
+            if not published.isdisjoint([zone_ref_key(obj), *children]):
                 stale.add(key)
     units = {}
     for key, unit in backup[ZONE_UNITS].items():
-        items = [item for item in unit["spec"].get("recordSets", ()) if _owner_of(item) not in stale]
-        units[key] = unit | {"spec": unit["spec"] | {"recordSets": items}}
+        units[key] = with_items(unit, (item for item in items_of(unit) if owner_of(item) not in stale))
     return backup | {
         ZONE_UNITS: units,
         RECORD_SETS: {key: obj for key, obj in backup[RECORD_SETS].items() if key not in stale},
     }
 
 
-async def _write_all(client: Client, backup: Objects, live: Objects) -> list[ObjectKey]:
+async def _write_all(client: Client, scope: Scope) -> list[ObjectKey]:
     """Write the saved objects, and return the RecordSets that were pruned."""
-    backup = _without_live_ds(backup, live)
-    pruned = set(_added_record_sets(backup, live))
-    backup = backup | {ZONE_UNITS: dict(_merge_units(backup, live, pruned))}
-    uids: dict[str, str] = {}
+    backup, live = _without_live_ds(scope.backup, scope.live), scope.live
+    pruned = _record_sets_to_delete(backup, live)
+    removed = pruned | find_displaced(backup, live)
+    backup = backup | {ZONE_UNITS: dict(_merge_units(backup, live, removed))}
+    # A restored delegation keeps its owner, the child's ZoneUnit, if that still exists.
+    uids = {each["metadata"]["uid"]: each["metadata"]["uid"] for each in live[ZONE_UNITS].values()}
     errors = []
     for ref in RESOURCES:
         oldest_first = sorted(backup[ref].items(), key=lambda item: item[1]["metadata"]["creationTimestamp"])
@@ -284,6 +296,12 @@ async def _create_or_reset(client: Client, ref: ResourceRef, saved: Object, desi
     if ref in REPLACED:
         reset = {field: desired["metadata"].get(field) for field in ("labels", "annotations", "managedFields")}
         return await client.update(ref, obj | {"metadata": obj["metadata"] | reset, "spec": desired["spec"]}), True
+    if ref == ZONE_HISTORIES and (owners := desired["metadata"].get("ownerReferences")):
+        # If the Zone has just been recreated, the garbage collector is about to delete the history of the old one.
+        try:
+            obj = await client.update(ref, obj | {"metadata": obj["metadata"] | {"ownerReferences": owners}})
+        except NotFound:
+            return await client.create(ref, desired), True
     if ref == SECRETS and _is_dnssec(saved):
         obj = await client.update(ref, obj | {"data": merge_keys(obj.get("data", {}), saved.get("data", {}))})
     return obj, False
@@ -335,8 +353,11 @@ def _with_generation(value: Any, generation: int) -> Any:
     return [_with_generation(item, generation) for item in value] if isinstance(value, list) else value
 
 
-def _merge_units(backup: Objects, live: Objects, pruned: set[ObjectKey]) -> Iterator[tuple[ObjectKey, Object]]:
-    """Yield the ZoneUnits of the restored zones, with the backed-up owners and the newest provider state."""
+def _merge_units(backup: Objects, live: Objects, removed: set[ObjectKey]) -> Iterator[tuple[ObjectKey, Object]]:
+    """Yield the ZoneUnits of the restored zones, with the backed-up owners and the newest provider state.
+
+    The live items of the `removed` RecordSets request their deletion.
+    """
     live_by_place = _group_by_place(live[ZONE_UNITS])
     for place, saved_parts in _group_by_place(backup[ZONE_UNITS]).items():
         live_parts = live_by_place.get(place, {})
@@ -346,8 +367,8 @@ def _merge_units(backup: Objects, live: Objects, pruned: set[ObjectKey]) -> Iter
         reused = {key: unit for key, unit in live_parts.items() if key in saved_parts and _is_pruned(saved_parts[key])}
         for key, unit in (live_parts | saved_parts | reused).items():
             current = live_parts.get(key, {"spec": {}})
-            items = _items_of(saved_parts[key]) if key in saved_parts else []
-            items += saved_items.select_later(_items_of(current), pruned)
+            items = items_of(saved_parts[key]) if key in saved_parts else []
+            items += saved_items.select_later(items_of(current), removed)
             spec = unit["spec"] | {"recordSets": items, "withdrawals": current["spec"].get("withdrawals")}
             newest = current.get("status") or _without(unit.get("status", {}), "withdrawals")
             status = _without_conditions(newest) | {"recordSets": _take_states(states, items)}
@@ -369,18 +390,18 @@ class _SavedItems:
         self._owners: set[ObjectKey] = set()
         self._types_by_name: dict[str, set[str]] = {}
         for part in parts:
-            for item in _items_of(part):
-                self._owners.add(_owner_of(item))
+            for item in items_of(part):
+                self._owners.add(owner_of(item))
                 self._types_by_name.setdefault(item["name"], set()).add(item["type"])
 
-    def select_later(self, live_items: Iterable[Object], pruned: set[ObjectKey]) -> Iterator[Object]:
+    def select_later(self, live_items: Iterable[Object], removed: set[ObjectKey]) -> Iterator[Object]:
         """Yield the items that were added after the backup and stay, so that the provider can still delete them."""
         for item in live_items:
             saved_types = self._types_by_name.get(item["name"], set())
-            if _owner_of(item) in self._owners or item["type"] in saved_types:
+            if owner_of(item) in self._owners or item["type"] in saved_types:
                 continue  # A restored item takes its place.
             conflicts_with_cname = bool(saved_types) and "CNAME" in {item["type"], *saved_types}
-            if _owner_of(item) in pruned:
+            if owner_of(item) in removed:
                 yield item | {"deletionRequested": True}
             elif not conflicts_with_cname:
                 yield item
@@ -393,9 +414,9 @@ def _provider_states(parts: Iterable[Object]) -> dict[tuple[str, str], Object]:
     """
     states = {}
     for part in parts:
-        results = {_owner_of(result): result for result in part.get("status", {}).get("recordSets", ())}
-        for item in sorted(_items_of(part), key=_is_being_deleted):
-            result = results.get(_owner_of(item), {})
+        results = results_of(part)
+        for item in sorted(items_of(part), key=is_being_deleted):
+            result = results.get(owner_of(item), {})
             if result.get("provider") and not result.get("deletionCompleted"):
                 states[item["name"], item["type"]] = _without(result, "conditions")
     return states
@@ -405,7 +426,7 @@ def _take_states(states: dict[tuple[str, str], Object], items: Iterable[Object])
     """Return status entries for `items`, and remove them from `states` so that each has one owner."""
     entries = []
     # During a replacement, two items have the same record. The one that is being deleted keeps its state.
-    for item in sorted(items, key=_is_being_deleted, reverse=True):
+    for item in sorted(items, key=is_being_deleted, reverse=True):
         state = states.pop((item["name"], item["type"]), None)
         if state:
             owner = {field: item[field] for field in ("recordSetNamespace", "recordSetName")}
@@ -421,27 +442,13 @@ def _without_conditions(status: Object) -> Object:
     return status
 
 
-def _items_of(unit: Object) -> list[Object]:
-    return list(unit["spec"].get("recordSets", ()))
-
-
-def _is_being_deleted(item: Object) -> bool:
-    return bool(item.get("deletionRequested"))
-
-
-def _owner_of(item: Object) -> ObjectKey:
-    return ObjectKey(item["recordSetNamespace"], item["recordSetName"])
-
-
 def _can_revive(ref: ResourceRef, current: Object, saved: Object) -> bool:
-    """Return whether a terminating RecordSet can be recreated at once. Its records stay, because its item does."""
-    return (
-        ref == RECORD_SETS
-        and _is_terminating(current)
-        and not _is_terminating(saved)
-        and current["metadata"].get("finalizers") == [CORE_FINALIZER]
-        and all(current["spec"][field] == saved["spec"][field] for field in ("zoneRef", "name", "type"))
-    )
+    """Return whether a terminating object can be recreated at once. Its records stay, because the ZoneUnits do."""
+    if ref not in _IDENTIFYING_FIELDS or not _is_terminating(current) or _is_terminating(saved):
+        return False
+    has_only_our_finalizers = _REVIVABLE_FINALIZERS.issuperset(current["metadata"].get("finalizers", ()))
+    is_same = all(current["spec"][field] == saved["spec"][field] for field in _IDENTIFYING_FIELDS[ref])
+    return has_only_our_finalizers and is_same
 
 
 def _is_terminating(obj: Object) -> bool:
@@ -449,7 +456,7 @@ def _is_terminating(obj: Object) -> bool:
 
 
 def _is_pruned(unit: Object) -> bool:
-    return _is_terminating(unit) and bool(unit["spec"].get("part")) and not _items_of(unit)
+    return _is_terminating(unit) and bool(unit["spec"].get("part")) and not items_of(unit)
 
 
 def _without(obj: Object, *fields: str) -> Object:

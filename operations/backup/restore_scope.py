@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.endpoint_group import ENDPOINT_MANAGER, ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.move import zone_name_of
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
@@ -14,22 +14,18 @@ from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from kube.objects import ObjectKey, ResourceRef
 from operations.backup.archive import IDENTITIES, RESOURCES, Object, Objects, referenced_secrets
+from operations.backup.holders import select_returning
+from operations.backup.items import is_generated, items_of, owner_of, with_items, zone_of_unit
 from operations.change.diff import compare_lines
 from operations.output.errors import CommandError
 from operations.read.manifests import zone_ref_key
 from operations.read.moves import classes_in_use
 from operations.read.objects import StoredZone, parse_each
-from operations.read.store import Record, choose_zone, derivation_in, dnssec_status
+from operations.read.store import Record, choose_zone, dnssec_status
 from zonemodel.name import Fqdn
 
 _DERIVED: Final = (ZONE_HISTORIES, ZONE_UNITS, HOSTED_ZONES)
 """Kinds that follow from the others, so a preview omits them."""
-
-
-def is_generated(record_set: Object) -> bool:
-    """Return whether a RecordSet follows a source or a signed child zone."""
-    labels = record_set["metadata"].get("labels", {})
-    return labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER or derivation_in(record_set) is not None
 
 
 def find_saved_zone(backup: Objects, text: str, *, destructive: bool = False) -> ObjectKey:
@@ -50,12 +46,12 @@ class Scope:
     warnings: tuple[str, ...] = ()
 
 
-def select_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Scope:
+def select_zone(backup: Objects, live: Objects, zone: ObjectKey, *, prune: bool = False) -> Scope:
     """Narrow a restore to one zone, so that it changes no other.
 
-    Sources can publish in several zones. They are left as they are, and so are the records that they generate.
+    Sources can publish in several zones, so they are left as they are. See `select_returning` for their records.
     """
-    selected = _objects_of_zone(backup, zone)
+    selected = _objects_of_zone(backup, live, zone)
     others = parse_each(StoredZone.parse, (each for key, each in live[ZONES].items() if key != zone))
     shared, warnings = set[ObjectKey]().union(*map(classes_in_use, others)), list[str]()
     needed = classes_in_use(StoredZone.parse(backup[ZONES][zone]))
@@ -74,17 +70,14 @@ def select_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Scope:
     used = {key.namespace for found in selected.values() for key in found}
     selected[NAMESPACES] = {key: each for key, each in backup[NAMESPACES].items() if key.name in used}
 
-    # The zones that existed together with this one do not compete for its domain, and need no warning.
-    neighbors = backup[ZONES].keys() - {zone}
-    narrowed = {
-        ZONES: _only(live[ZONES], {zone}),
-        ZONE_UNITS: {key: each for key, each in live[ZONE_UNITS].items() if zone_of_unit(each) not in neighbors},
-        ENDPOINT_RECORD_SETS: {},
-    }
+    narrowed = {ZONES: _only(live[ZONES], {zone}), ENDPOINT_RECORD_SETS: {}}
+    if zone not in live[ZONES] and not prune:
+        # These requests wait for the Zone. They may stay, because they get only the names that nobody held.
+        narrowed[RECORD_SETS] = _only(live[RECORD_SETS], selected[RECORD_SETS])
     return Scope(selected, live | narrowed, tuple(warnings))
 
 
-def _objects_of_zone(backup: Objects, zone: ObjectKey) -> Objects:
+def _objects_of_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Objects:
     def where(ref: ResourceRef, belongs: Callable[[Object], bool]) -> dict[ObjectKey, Object]:
         return {key: each for key, each in backup[ref].items() if belongs(each)}
 
@@ -93,26 +86,21 @@ def _objects_of_zone(backup: Objects, zone: ObjectKey) -> Objects:
     selected[ZONE_HISTORIES] = _only(backup[ZONE_HISTORIES], {zone, zone._replace(name=archive_name(zone.name))})
     for ref in (UPDATE_KEYS, RECORD_WITHDRAWALS):
         selected[ref] = where(ref, lambda each: zone_ref_key(each) == zone)
-    selected[RECORD_SETS] = where(RECORD_SETS, lambda each: zone_ref_key(each) == zone and not is_generated(each))
     selected[HOSTED_ZONES] = where(HOSTED_ZONES, lambda each: zone_of_snapshot(each) == zone)
     claims = {each["metadata"]["uid"] for each in selected[RECORD_WITHDRAWALS].values()}
     selected[RECORD_WITHDRAWAL_WAIVERS] = where(
         RECORD_WITHDRAWAL_WAIVERS, lambda each: each["spec"]["claimRef"]["uid"] in claims
     )
-    generated = where(RECORD_SETS, is_generated)
+    returning = select_returning(backup, live, zone)
+    hand_written = where(RECORD_SETS, lambda each: zone_ref_key(each) == zone and not is_generated(each))
+    selected[RECORD_SETS] = hand_written | _only(backup[RECORD_SETS], returning)
     for key, unit in where(ZONE_UNITS, lambda each: zone_of_unit(each) == zone).items():
-        items = unit["spec"].get("recordSets", ())
-        kept = [each for each in items if (each["recordSetNamespace"], each["recordSetName"]) not in generated]
-        selected[ZONE_UNITS][key] = unit | {"spec": unit["spec"] | {"recordSets": kept}}
+        selected[ZONE_UNITS][key] = with_items(unit, (each for each in items_of(unit) if owner_of(each) in returning))
     return selected
 
 
 def _only(objects: dict[ObjectKey, Object], keys: Collection[ObjectKey]) -> dict[ObjectKey, Object]:
     return {key: each for key, each in objects.items() if key in keys}
-
-
-def zone_of_unit(unit: Object) -> ObjectKey:
-    return ObjectKey(**unit["spec"]["zone"]["ref"])
 
 
 def zone_of_snapshot(hosted: Object) -> ObjectKey:

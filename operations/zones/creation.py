@@ -122,7 +122,6 @@ async def wait_for_new_zone(
         return zone
     is_discarded = is_rejected(zone.manifest) or _is_hopeless(zone)
     if is_discarded:
-        # There is nothing to undelete, and a copy would keep the TSIG key.
-        await delete_zone(client, Deletion(zone, unsaved=[zone.meta.namespace]))
+        await delete_zone(client, Deletion(zone))
         problems += await finish_deletion(client, zone, timeout_s)
     raise wait_error(problems, discarded=is_discarded)

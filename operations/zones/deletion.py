@@ -26,7 +26,6 @@ from operations.output.errors import CommandError
 from operations.read.apex import is_hosted
 from operations.read.conditions import DeletionGoal, find_condition
 from operations.read.glue import read_zone_class, retains_records
-from operations.read.identity import has_role
 from operations.read.location import describe_location, provider_of
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
@@ -41,13 +40,11 @@ from operations.read.store import (
     is_for_child_zone,
     is_for_source,
     is_overridable,
-    list_records,
 )
 from operations.read.views import list_other_views
 from operations.read.waiting import wait_for
 from operations.zones.lifecycle import delete_dedicated_class
 from operations.zones.parent import is_delegated_by_hand, removal_wait_s
-from operations.zones.saved import RETENTION, find_unsaved_namespaces, save_zone
 from operations.zones.undelete import annotate_zone
 
 RELEASE_TIMEOUT_S: Final = 120.0
@@ -66,10 +63,8 @@ class Deletion(Step):
     records: Sequence[Record] = ()
     has_other_views: bool = False
     keeps_records: bool = False
-    unsaved: Sequence[str] = ()
-    """The namespaces that get no copy for `zone undelete`, usually because the user cannot store one."""
-    is_saved_by_server: bool = False
-    """Whether `dns-api up` stores the copy, because the user has a role and thus no access to Secrets."""
+    erases_zone: bool = False
+    """Whether the provider deletes its zone too."""
     withdrawals: Sequence[ObjectKey] = ()
     """The RecordWithdrawals that the Zone waits for. They are evidence, so only their owners delete them."""
 
@@ -77,15 +72,6 @@ class Deletion(Step):
     def withdrawal_note(self) -> str:
         names = format_list(self.withdrawals, MAX_LISTED_WITHDRAWALS)
         return f"the Zone cannot go while it has {pluralize(len(self.withdrawals), 'RecordWithdrawal')} ({names})"
-
-    @property
-    def undo_note(self) -> str:
-        if self.is_saved_by_server:
-            return f"Only the server's owner can undelete it, for {RETENTION.days} days."
-        if self.zone.meta.namespace in self.unsaved:
-            return "This cannot be undone, because you cannot create the Secret for a copy."
-        exception = f", except for the records of {', '.join(self.unsaved)}" if self.unsaved else ""
-        return f"You can undelete it for {RETENTION.days} days{exception}."
 
     @property
     def own_records(self) -> list[Record]:
@@ -176,12 +162,12 @@ async def propose_deletion(
     views: list[StoredZone] = []
     with suppress(Forbidden):
         views = await list_other_views(client, zone)
-    unsaved = await find_unsaved_namespaces(client, zone, records)
-    is_saved_by_server = bool(unsaved) and await has_role(client)
     withdrawals = await _list_withdrawals(client, zone)
-    deletion = Deletion(zone, records, bool(views), keep_records, unsaved, is_saved_by_server, withdrawals)
+    zone_class = await read_zone_class(client, zone)
+    erases_zone = not keep_records and _erases_zone(zone_class)
+    deletion = Deletion(zone, records, bool(views), keep_records, erases_zone, withdrawals)
 
-    effect = await describe_effect(client, zone, await read_zone_class(client, zone), keep_records=keep_records)
+    effect = await describe_effect(client, zone, zone_class, keep_records=keep_records)
     if keep_records and is_hosted(zone):
         effect += " The record sets stay saved, and are served again if you create the zone again."
     for label, owner in deletion.owners:
@@ -193,9 +179,7 @@ async def propose_deletion(
     warnings = [*_find_dependents(zone, views, await _list_keys(client, zone)), *_find_delegation_warnings(deletion)]
     if withdrawals:
         warnings.append(f"{deletion.withdrawal_note}; {_REMOVE_WITHDRAWALS}")
-    notes = [effect]
-    (warnings if unsaved else notes).append(deletion.undo_note)
-    return Proposal([deletion], notes=notes, warnings=warnings, delay_s=removal_wait_s(zone))
+    return Proposal([deletion], notes=[effect], warnings=warnings, delay_s=removal_wait_s(zone))
 
 
 def _find_dependents(zone: StoredZone, views: Sequence[StoredZone], keys: Sequence[ObjectKey]) -> Iterator[str]:
@@ -259,7 +243,6 @@ async def describe_effect(client: Client, zone: StoredZone, zone_class: ZoneClas
     if keep_records:
         await _require_keep_records(client, zone)
     location = await describe_location(client, zone, zone_class)
-    parameters = (zone_class.spec.parameters if zone_class else None) or {}
     if is_hosted(zone):
         return f"The zone will no longer be answered by {location}."
     if is_name_taken(zone):
@@ -267,9 +250,14 @@ async def describe_effect(client: Client, zone: StoredZone, zone_class: ZoneClas
     is_only_observed = provider_of(zone) == "external"
     if keep_records or is_only_observed or retains_records(zone_class):
         return f"The records will stay at {location}."
-    if parameters.get("zoneDeletionPolicy") == "Delete":
+    if _erases_zone(zone_class):
         return f"The zone and its records will be erased from {location}."
     return f"The records will be erased from {location}, including those that were imported from there."
+
+
+def _erases_zone(zone_class: ZoneClass | None) -> bool:
+    parameters = (zone_class.spec.parameters if zone_class else None) or {}
+    return parameters.get("zoneDeletionPolicy") == "Delete" and not retains_records(zone_class)
 
 
 async def _require_keep_records(client: Client, zone: StoredZone) -> None:
@@ -295,26 +283,9 @@ async def release_zone(client: Client, zone: StoredZone, timeout_s: float) -> No
         raise CommandError(f"the zone is not released yet; repeat the command\n  {problems[0]}")
 
 
-async def _is_retained(client: Client, zone: StoredZone, *, keep_records: bool) -> bool:
-    """Return whether the provider will still have the records."""
-    return not is_hosted(zone) and (keep_records or retains_records(await read_zone_class(client, zone)))
-
-
-async def save_before_deletion(client: Client, zone: StoredZone) -> None:
-    """Store the copy for `zone undelete` on behalf of a user who cannot. Raises KubeError."""
-    metadata = zone.manifest["metadata"]
-    keep_records = metadata.get("annotations", {}).get(KEEP_RECORDS) == metadata["uid"]
-    records = await list_records(client, [zone], metadata["namespace"])
-    await save_zone(
-        client, zone, records, (), keeps_records=await _is_retained(client, zone, keep_records=keep_records)
-    )
-
-
 async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = RELEASE_TIMEOUT_S) -> None:
     """Delete the Zone before its records, because the change guard would otherwise block them."""
     zone = deletion.zone
-    is_retained = await _is_retained(client, zone, keep_records=deletion.keeps_records)
-    await save_zone(client, zone, deletion.records, deletion.unsaved, keeps_records=is_retained)
     if deletion.leaves_delegation:  # The user has confirmed the warning.
         await annotate_zone(client, zone, CONFIRM_CHANGE)
     if deletion.keeps_records:

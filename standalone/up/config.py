@@ -15,7 +15,6 @@ if TYPE_CHECKING:  # The name servers start before the controllers are imported.
     from controllers.audit.resolver import AuditConfig
     from controllers.providers.registration import EnabledProvider
     from controllers.providers.shared.health.monitor import HealthConfig
-    from standalone.up.deleted_zones import SaveZone
 
 SYSTEM_NAMESPACE: Final = "dns-api-system"
 SERVER_SERVICE: Final = "dns-api-server"
@@ -28,7 +27,6 @@ class UpConfig:
     """Configuration of `dns-api up`.
 
     `manifests` are files and directories to apply and watch. `config_file` is where settings go, even if it is absent.
-    `save_zone` is called before a user with a role deletes a Zone.
     """
 
     data_dir: Path
@@ -45,7 +43,6 @@ class UpConfig:
     demo: bool = False
     prune: bool = False
     providers: tuple[EnabledProvider, ...] = ()
-    save_zone: SaveZone | None = None
 
     @property
     def kubeconfig(self) -> Path:

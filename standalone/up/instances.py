@@ -25,8 +25,13 @@ SERVICE_KUBECONFIG: Final = Path("/var/lib/dns-api/kubeconfig")
 """Where the documented systemd unit and the container image keep it. Only root can create that directory."""
 
 
+def state_directory() -> Path:
+    """Return where the current user's commands keep files. Raises RuntimeError if the user has no home directory."""
+    return Path(os.environ.get("XDG_STATE_HOME") or Path("~/.local/state").expanduser()) / "dns-api"
+
+
 def _directory() -> Path:
-    return Path(os.environ.get("XDG_STATE_HOME") or Path("~/.local/state").expanduser()) / "dns-api/running"
+    return state_directory() / "running"
 
 
 def _is_trusted(path: Path) -> bool:

@@ -26,7 +26,6 @@ from standalone.up.config import Reload, ReloadError, UpConfig
 from standalone.up.console import SampleQuery, UpConsole, find_sample_query
 from standalone.up.controllers import Controllers, publish_switches, run_in_background
 from standalone.up.degraded import DegradedMode
-from standalone.up.deleted_zones import save_zones_before_deletion
 from standalone.up.install import demo_manifests, install, publish_server_endpoint, query_address
 from standalone.up.instances import register_instance
 from standalone.up.kubeconfig import write_kubeconfig
@@ -190,8 +189,6 @@ async def run_components(config: UpConfig, servers: NameServers, console: UpCons
         if not had_kubeconfig:
             on_failure.callback(config.kubeconfig.unlink, missing_ok=True)
         client = await stack.enter_async_context(Client(api.in_process()))
-        if config.save_zone is not None:
-            save_zones_before_deletion(api, client, config.save_zone)
         async with _blame_failing_writes(api):
             await install(client)
             await publish_switches(client, config)

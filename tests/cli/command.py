@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import queue
+import re
+import shlex
 import subprocess
 import sys
 import threading
@@ -46,6 +48,12 @@ def with_overrides(args: Sequence[str], overrides: Sequence[str]) -> list[str]:
 
     replaced = {name_of(each) for each in overrides if each.startswith("--")}
     return [*(each for each in args if name_of(each) not in replaced), *overrides]
+
+
+def printed_restore(output: str) -> list[str]:
+    """Return the arguments of the `dns-api restore` command that `zone delete` has printed."""
+    (command,) = re.findall(r"`dns-api (restore .*)`", output)
+    return shlex.split(command)
 
 
 @dataclass(frozen=True, slots=True)

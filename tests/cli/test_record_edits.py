@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.cli.command import Cli
+from tests.cli.command import Cli, printed_restore
 from tests.cli.test_record import resolve
 from tests.product.product import Up
 from tests.support.objects import to_yaml, zone_class
@@ -105,7 +105,7 @@ def test_network_is_renumbered(up: Up, cli: Cli, run: Callable[[str], str], doma
 
 @pytest.mark.slow
 def test_deleted_zone_returns_with_its_records_and_history(
-    up: Up, cli: Cli, run: Callable[[str], str], domain: str
+    up: Up, cli: Cli, cluster_cli: Cli, run: Callable[[str], str], domain: str
 ) -> None:
     run(f"zone create {domain} --name-server ns.{domain}=192.0.2.53")
     run(f"record add www.{domain} A 192.0.2.1")
@@ -114,10 +114,12 @@ def test_deleted_zone_returns_with_its_records_and_history(
     run(f"record set old.{domain} TXT --disable")
     run(f"zone history {domain}")
     before = run(f"record list www.{domain} -o json"), run(f"record list old.{domain} -o json")
-    run(f"zone delete {domain} --yes")
-    assert "192.0.2.2" in run(f"zone undelete {domain} --dry-run")
+    restore = printed_restore(run(f"zone delete {domain} --yes"))
+    assert "192.0.2.2" in cluster_cli.ok(*restore, "--dry-run")
     assert resolve(up, f"www.{domain}", "A") == []
-    run(f"zone undelete {domain}")
+    cluster_cli.ok(*restore)
+    cli.ok("wait", f"zone/{domain}")
+    cli.ok("wait", "recordsets")
     assert resolve(up, f"www.{domain}", "A") == ["300 192.0.2.2"]
     assert (run(f"record list www.{domain} -o json"), run(f"record list old.{domain} -o json")) == before
     assert "192.0.2.1" in run(f"zone history {domain}")

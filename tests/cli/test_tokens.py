@@ -9,7 +9,7 @@ import orjson
 import pytest
 
 from controllers.api.group import DELETED_BY_ANNOTATION
-from tests.cli.command import Cli
+from tests.cli.command import Cli, printed_restore
 from tests.support.objects import record_set, to_yaml, zone
 
 
@@ -116,11 +116,10 @@ def test_administrator_of_a_namespace(cluster_cli: Cli, served_zone: str, namesp
     assert "has the role admin" in admin.fails("key", "create", "router", "--zone", domain)
 
     owner, history = cluster_cli.in_namespace(namespace), authors(admin, domain)
-    admin.ok("zone", "delete", domain, "--dry-run")
-    assert "deleted-zone" not in owner.ok("get", "secrets", "-o", "name")
-    assert "owner can undelete" in admin.run("zone", "delete", domain, "--yes").stderr
-    admin.fails("zone", "undelete", domain)
-    owner.ok("zone", "undelete", domain)
+    restore = printed_restore(admin.ok("zone", "delete", domain, "--yes"))
+    replace(admin, namespace=None).fails(*restore)
+    cluster_cli.ok(*restore)
+    owner.ok("wait", f"zone/{domain}")
     assert "192.0.2.1" in admin.ok("record", "list", domain)
     assert authors(admin, domain)[: len(history)] == history
 

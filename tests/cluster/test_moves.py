@@ -1,16 +1,13 @@
-"""Moves and undeletion with the chart's RBAC, admission webhook and a real garbage collector."""
+"""Moves and restores with the chart's RBAC, admission webhook and a real garbage collector."""
 
 from __future__ import annotations
 
-import gzip
-import json
-from base64 import b64decode, b64encode
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.cli.command import Cli
+from tests.cli.command import Cli, printed_restore
 from tests.cluster.harness import ClusterHarness, run_cluster
 from tests.cluster.site import Api, ApiError, Site, grant, new_object, object_path
 from tests.controllers.providers.route53 import harness as route53
@@ -75,25 +72,13 @@ def test_a_shared_zone_moves_away_and_back(cluster: ClusterHarness, site: Site, 
         site.api.patch(object_path(domain.zone), {"spec": {"moves": None}})
 
 
-def test_an_editor_cannot_choose_the_class_of_an_undeleted_zone(site: Site, cli: Cli) -> None:
+def test_deleted_zone_is_restored_with_its_history(site: Site, cli: Cli) -> None:
     namespace = site.new_namespace("team")
-    editor = site.api.with_role(namespace, "edit")
     cli.ok("zone", "create", "f.test", "-n", namespace, "--provider", "hosted", "--name-server", "ns.example.net")
-    cli.ok("record", "add", "www.f.test", "A", "192.0.2.1", "-n", namespace)
-    cli.ok("zone", "delete", "f.test", "-n", namespace, "--with-records", "--yes")
-    secrets = f"/api/v1/namespaces/{namespace}/secrets"
-    (secret,) = editor.get(secrets)["items"]
-    path = f"{secrets}/{secret['metadata']['name']}"
-    copy = json.loads(gzip.decompress(b64decode(secret["data"]["objects.json.gz"])))
-    copy["zoneClass"]["spec"]["parameters"]["allowedPrimaries"] = ["10.0.0.0/8"]
-    editor.patch(path, {"data": {"objects.json.gz": b64encode(gzip.compress(json.dumps(copy).encode())).decode()}})
-    undelete = ("zone", "undelete", f"{namespace}/f.test")
+    for address in ("192.0.2.1", "192.0.2.2"):
+        cli.ok("record", "set", "www.f.test", "A", address, "-n", namespace)
 
-    with pytest.raises(ApiError, match="403"):
-        editor.patch(f"/api/v1/namespaces/{namespace}", {"metadata": {"annotations": None}})
-    assert "was changed" in cli.fails(*undelete, "--dry-run")
-    assert "was changed" in cli.fails(*undelete, "--yes")
+    cli.ok(*printed_restore(cli.ok("zone", "delete", "f.test", "-n", namespace, "--yes")))
 
-    editor.patch(path, {"data": secret["data"]})
-    cli.ok(*undelete, "--yes")
-    assert site.query("www.f.test") == ["192.0.2.1"]
+    site.wait_for_answer("www.f.test", ["192.0.2.2"], 30)
+    assert "192.0.2.1" in cli.ok("zone", "history", "f.test", "-n", namespace)

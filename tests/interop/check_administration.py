@@ -192,7 +192,7 @@ async def test_console(lab: Lab, page: Page) -> None:  # noqa: F811 - a fixture
     await user.click("Zones")
     await look("13-zones", COPY)
     await user.click(COPY, "Settings", "Delete zone")
-    await look("14-delete", "You can undelete it")
+    await look("14-delete", "Download a backup first")
     await user.click("Delete zone")
     await lab.expect(f"{COPY} SOA", "REFUSED")
     await user.sees(f"Deleted zone {COPY}")

@@ -47,14 +47,14 @@ async def test_identities_of_a_new_provider_are_saved(monkeypatch: pytest.Monkey
         return {ref: {ObjectKey("team", "pen"): PEN} if ref == PENS else {} for ref in refs}
 
     collect.__globals__["read_objects"] = read_objects
-    saved = orjson.loads(backup.encode_backup(await collect(Api())))["objects"]
+    saved = orjson.loads(backup.encode_backup(backup.Backup(await collect(Api()))))["objects"]
     assert (saved["Pen"], saved["Secret"]) == ([PEN], [SECRET])
 
 
-def test_backup_of_a_development_version_is_refused_unchanged(tmp_path: Path) -> None:
+def test_incomplete_backup_is_refused_unchanged(tmp_path: Path) -> None:
     file, objects = tmp_path / "backup.json", {ref.kind: list[object]() for ref in backup.RESOURCES}
     content = orjson.dumps({"format": backup.FORMAT, "objects": objects})
     file.write_bytes(content)
-    with pytest.raises(CommandError, match=rf"{file} was written by a development version.*zone export"):
+    with pytest.raises(CommandError, match=rf"{file} is not a valid backup"):
         backup.load_backup(file)
     assert file.read_bytes() == content

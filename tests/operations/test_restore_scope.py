@@ -21,12 +21,13 @@ def objects(*manifests: dict[str, Any]) -> Objects:
     found: Objects = {ref: {} for ref in RESOURCES}
     for each in manifests:
         each["metadata"].setdefault("namespace", "n")
+        each["metadata"].setdefault("uid", each["metadata"]["name"])
         found[next(ref for ref in RESOURCES if ref.kind == each["kind"])][ObjectKey.parse(each)] = each
     return found
 
 
 def unit(name: str, *record_sets: str) -> dict[str, Any]:
-    items = [{"recordSetNamespace": "n", "recordSetName": each} for each in record_sets]
+    items = [{"recordSetNamespace": "n", "recordSetName": each, "name": each} for each in record_sets]
     return manifest("ZoneUnit", name, {"zone": {"ref": {"namespace": "n", "name": name}}, "recordSets": items})
 
 
@@ -54,11 +55,11 @@ def test_only_the_zones_own_objects_are_selected() -> None:
     ]
     units = [unit("zone", "zone-www", "source", "ds"), unit("other")]
     backup = objects(signed, zone("b.test", "other"), *owned_by("zone"), *owned_by("other"), *generated, *units)
-    scope = select_zone(backup, objects(zone("b.test", "other"), unit("other"), unit("usurper")), KEY)
+    scope = select_zone(backup, objects(zone("b.test", "other"), unit("other"), unit("zone")), KEY)
     selected = {(ref.kind, key.name) for ref, found in scope.backup.items() for key in found}
     assert selected == {(each["kind"], each["metadata"]["name"]) for each in (signed, units[0], *owned_by("zone"))}
     assert [each["recordSetName"] for each in scope.backup[ZONE_UNITS][KEY]["spec"]["recordSets"]] == ["zone-www"]
-    assert (scope.live[ZONES], [key.name for key in scope.live[ZONE_UNITS]]) == ({}, ["usurper"])
+    assert scope.live[ZONES] == {}
 
 
 @pytest.mark.parametrize(

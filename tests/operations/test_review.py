@@ -37,7 +37,6 @@ from operations.change.deletions import check_deletions
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
 from operations.read.reader import Reader
-from operations.zones.saved import copy_id, save_zone
 from tests.kube.fake_api import FakeApi
 from tests.operations.zone.conftest import api, client, write_kubeconfig
 from tests.operations.zone.objects import (
@@ -49,7 +48,6 @@ from tests.operations.zone.objects import (
     SERVED,
     blocked,
     content,
-    parsed_zone,
     record,
     record_set,
     report,
@@ -112,7 +110,6 @@ OPERATIONS = {
     "create": Operation("create", "zone create z.test --zone-class c", "//zones/new", {"zone": "z.test", "class": "c"}),
     "delete zone": Operation("remove", "zone delete z --force", "/delete", exempt=UNPREDICTED),
     "release": Operation("configure", "zone delete z --keep-records", "/release"),
-    "restore": Operation("create", "zone undelete z", "//zones/deleted", {"id": "{copy}"}, "copy"),
     # The audit leaves out terminating and secondary zones.
     "undelete": Operation(
         "add", "zone undelete z", "/undelete", {}, "terminating", [*UNPREDICTED, checks.broken_records]
@@ -242,14 +239,12 @@ class Site:
         file = self.directory / "source.zone"
         file.write_text(HEAD + line)
         self.values = {"name": subject.name, "type": subject.type, "value": subject.values[0], "line": line}
-        self.values |= {"file": str(file), "copy": copy_id(parsed_zone())}
+        self.values |= {"file": str(file)}
 
         if situation.kind != "create":
             self._store_zone(operation.needs, situation)
         settings = zone_class(provider=situation.provider, **situation.parameters)
         store(self.api, settings | {"spec": settings["spec"] | situation.class_spec, "status": LIVE}, *situation.others)
-        if operation.needs == "copy":
-            await save_zone(self.cluster.client, parsed_zone(), (), (), keeps_records=False)
         transfer(self.monkeypatch, HEAD + line)
         self.api.requests.clear()
 

@@ -10,8 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from operations.zones.saved import SAVED_LABEL
-from tests.cli.command import Cli
+from tests.cli.command import Cli, printed_restore
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET
 from tests.product.run import Products
 from tests.simulation.primary import FakePrimary
@@ -39,12 +38,8 @@ class Site:
         return ["zone", "create", domain, "--provider", "rfc2136", *server]
 
     def objects(self) -> dict[str, int]:
-        """Count the objects of each kind, except the labelled Secrets in which deleted zones are saved."""
-        listed = {kind: json.loads(self.cli.ok("get", kind, "-o", "json"))["items"] for kind in GENERATED}
-        return {
-            kind: sum(SAVED_LABEL not in each["metadata"].get("labels", {}) for each in items)
-            for kind, items in listed.items()
-        }
+        """Count the objects of each kind."""
+        return {kind: len(json.loads(self.cli.ok("get", kind, "-o", "json"))["items"]) for kind in GENERATED}
 
 
 @pytest.fixture
@@ -72,7 +67,6 @@ def test_zone_is_connected_edited_and_deleted_without_leftovers(site: Site) -> N
     refusal = cli.fails(*site.connect("absent.test"))
     assert "has no zone absent.test. Create" in refusal
     assert "default/" not in refusal
-    cli.fails("zone", "undelete", "absent.test", "--dry-run")
     assert "was rejected" in cli.fails(*site.connect(DOMAIN, f"{HOST}:9"))
     cli.ok(*site.connect(DOMAIN), "--dry-run")
     assert site.objects() == nothing
@@ -87,9 +81,10 @@ def test_zone_is_connected_edited_and_deleted_without_leftovers(site: Site) -> N
     cli.ok("record", "add", f"www.{DOMAIN}", "A", "192.0.2.2")
 
     cli.ok("verify", DOMAIN)
-    cli.ok("zone", "delete", DOMAIN, "--yes")
+    restore = printed_restore(cli.ok("zone", "delete", DOMAIN, "--yes"))
     assert site.objects() == nothing
-    cli.ok("zone", "undelete", DOMAIN)
+    cli.ok(*restore)
+    cli.ok("wait", "recordsets")
     cli.ok("verify", DOMAIN)
 
 

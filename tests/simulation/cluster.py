@@ -153,7 +153,7 @@ class Cluster:
         self.primary = FakePrimary(PRIMARY_PORT)
         self.ready_since: dict[str, float] = {}
         self.user = Process(world, "user", "10.0.1.1")
-        self.cli = Cli({"KUBECONFIG": str(folder / "kubeconfig"), "HOME": str(folder)})
+        self.cli = Cli({"KUBECONFIG": str(folder / "kubeconfig"), "HOME": str(folder), "XDG_STATE_HOME": str(folder)})
         self._managers: dict[str, Manager] = {}
         self._servers: dict[str, NameServer] = {}
         self._providers: list[EnabledProvider] = []

@@ -19,6 +19,7 @@ from controllers.runtime.metrics import STALE_SERVERS
 from controllers.runtime.recorder import EVENTS
 from kube.errors import KubeError
 from standalone.store.record import Event
+from tests.cli.command import printed_restore
 from tests.product.harness import condition, is_programmed
 from tests.simulation import faults, refusals
 from tests.simulation.backends import ExternalBackend
@@ -443,6 +444,22 @@ def records_move_with_their_zone(trial: Trial) -> None:
             if not trial.path.features.gateway:  # The gateway itself waits for both places.
                 place.wait_for("www", change.value)
             assert place.answers("www") == only(change.value)
+
+
+@promise()
+def deleted_zone_returns_to_its_tenants(trial: Trial) -> None:
+    """The backup of `zone delete` gives a name back to its writer, although a rival has asked for it meanwhile."""
+    cluster, site, view = trial.cluster, trial.site, trial.view
+    change = trial.publish(trial.author, "www")
+    cluster.world.sleep(QUIET_S)
+    output = cluster.cli.ok("zone", "delete", f"{view.namespace}/{view.name}", "--keep-records", "--yes", "--force")
+    cluster.apply(view.record_set(site.change(RIVAL, "www")))
+
+    cluster.cli.ok(*printed_restore(output))
+
+    view.wait_for("www", change.value)
+    trial.assert_stays("www", change.value)
+    trial.publish(trial.author, "www")
 
 
 def _is_gone(cluster: Cluster, manifest: Object) -> bool:

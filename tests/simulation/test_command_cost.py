@@ -20,7 +20,6 @@ from kube.errors import BadRequest
 from operations.diagnose.references import Neighborhood
 from operations.read.reader import Reader
 from operations.read.selection import ListRequest
-from operations.zones.saved import SAVED_LABEL
 from tests.cli.command import Cli, Result
 from tests.simulation.up import SimulatedUp
 from tests.simulation.world import World, simulate
@@ -133,8 +132,6 @@ def test_cost_does_not_depend_on_unrelated_zones(tmp_path: Path) -> None:
         site.write_record("small.example", "new", "10.0.0.9")
         add_unrelated(1, hosts=MAX_PART_ITEMS)  # The first part of the reverse zone is always read, so fill it.
         before = {each: site.measure(each) for each in COMMANDS}
-        for copy in site.cli.object("secrets", "-l", SAVED_LABEL)["items"]:  # A deletion looks for expired copies.
-            site.run(f"delete secret {copy['metadata']['name']}")
         for number in (2, 3):
             add_unrelated(number, hosts=3)
         for command, old in before.items():

@@ -14,6 +14,7 @@ import yaml
 
 from controllers.api.condition import QUEUED_MESSAGE
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from tests.cli.command import printed_restore
 from tests.simulation.cluster import Cluster, Features, Object, run_cluster
 from tests.simulation.site import (
     HOSTED,
@@ -194,7 +195,7 @@ def test_finish_waits_for_the_delegation_and_names_lost_settings() -> None:
         owner.move("--finish")
 
 
-def test_undelete_and_restore_during_and_after_a_move() -> None:
+def test_restore_during_and_after_a_move() -> None:
     with run_owner("rfc2136", HOSTED) as owner:
         run, cluster, home, away = owner.run, owner.cluster, owner.site.public, owner.away
         cluster.apply(home.record_set(owner.site.change(SHOP, "shop")))
@@ -204,14 +205,15 @@ def test_undelete_and_restore_during_and_after_a_move() -> None:
         owner.move("--name-server ns.example.net")
         run(f"backup {during}")
 
-        for way_back in ("zone undelete example", f"restore {during} --zone example"):
-            assert "its copy" in run("zone delete example --with-records")
+        for backup in (None, during):
+            output = run("zone delete example --with-records")
+            assert "its copy" in output
             assert (set(owner.classes), cluster.list(ZONES), cluster.list(ZONE_UNITS)) == (
                 {"example", "next"},
                 [],
                 [],
             )
-            run(way_back)
+            run(f"restore {backup or printed_restore(output)[1]} --zone example")
             home.wait_for("www", "192.0.2.1")
             away.wait_for("www", "192.0.2.1")
 
@@ -227,9 +229,9 @@ def test_undelete_and_restore_during_and_after_a_move() -> None:
         assert [each["spec"]["provider"] for each in cluster.list(ZONE_UNITS)] == [provider_ref(HOSTED)]
 
         count = len(cluster.list(RECORD_SETS))
-        run("zone delete example --with-records")
-        run("zone undelete example")
-        assert (away.answers("www"), len(cluster.list(RECORD_SETS))) == (only("192.0.2.1"), count)
+        cluster.cli.ok(*printed_restore(run("zone delete example --with-records")))
+        away.wait_for("www", "192.0.2.1")
+        assert len(cluster.list(RECORD_SETS)) == count
         run("dnssec enable example")
         assert json.loads(run("zone show example -o json"))["dnssec"]["keys"]
 
@@ -242,7 +244,7 @@ def test_unimported_records_stop_the_finish_but_a_confined_user_causes_no_transf
             assert "legacy.example.test" not in owner.move("")
 
 
-def test_pointers_outlive_the_generated_class_and_kept_records_are_adopted_again() -> None:
+def test_pointers_outlive_the_generated_class_and_kept_records_are_managed_again() -> None:
     with run_owner(HOSTED, "rfc2136") as owner:
         run, reverse = owner.run, View(owner.cluster, "reverse", "2.0.192.in-addr.arpa")
         run("zone create 192.0.2.0/24 --name-server ns.example.org")
@@ -253,7 +255,6 @@ def test_pointers_outlive_the_generated_class_and_kept_records_are_adopted_again
         run("record add mail.example.test A 192.0.2.25")
         reverse.wait_for("25", "mail.example.test.", rdtype="PTR")
 
-        run("zone delete example --keep-records --yes")
-        run("zone undelete example")
+        owner.cluster.cli.ok(*printed_restore(run("zone delete example --keep-records --yes")))
         run("record set www.example.test A 192.0.2.7")
         assert owner.away.answers("www") == only("192.0.2.7")

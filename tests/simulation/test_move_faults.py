@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.cli.command import printed_restore
 from tests.simulation.cluster import INTERNAL_GROUP, Object
 from tests.simulation.site import ANCHOR, FOREIGN, HOSTED, PLATFORM, RIVAL, SHOP, View, only, wait_until_programmed
 from tests.simulation.test_delegation import child_of
@@ -101,14 +102,13 @@ def test_a_reverted_move_can_start_again_as_its_status_advises() -> None:
 
 
 @pytest.mark.parametrize(("first", "second"), [("route53", None), ("cloudflare", None), (HOSTED, "route53")])
-def test_an_undeleted_zone_adopts_the_cloud_zone_that_it_kept(first: str, second: str | None) -> None:
+def test_a_restored_zone_manages_the_cloud_zone_that_it_kept(first: str, second: str | None) -> None:
     with run_site(first, second or first) as (site, zone):
         cli, place = site.cluster.cli, site.public
         if second is not None:
             place = zone.destination(second)
             zone.start(place, step="Finish")
             zone.wait_for("Finished")
-        cli.ok("zone", "delete", f"{PLATFORM}/example", "--keep-records", "--yes")
-        cli.ok("zone", "undelete", f"{PLATFORM}/example")
+        cli.ok(*printed_restore(cli.ok("zone", "delete", f"{PLATFORM}/example", "--keep-records", "--yes")))
         cli.ok("record", "set", f"{ANCHOR}.{site.domain}", "A", "192.0.2.9", "-n", PLATFORM)
         assert place.answers(ANCHOR) == only("192.0.2.9")

@@ -27,7 +27,6 @@ from controllers.core.declaration.eviction import EVICTED, is_claim_evicted
 from controllers.core.declaration.grant import evaluate_grants, evaluate_record_set_grant, find_held_cut, may_adopt
 from controllers.core.declaration.name_servers import find_name_server, name_server_names
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_record_set, evaluate_record_set_payload
-from controllers.core.declaration.undeletion import is_former_holder
 from controllers.core.providercontract.field import format_errors, validate_reference
 from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
 from zonemodel.field import Field, require_string
@@ -56,10 +55,9 @@ def evaluate_record_set(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> Acc
 def _find_adoption(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> dict[str, Any] | None:
     """Return the adoption that applies. One that is not granted gets a warning, because the name may be unused."""
     adoption = claim.spec.adoption
-    is_returning = is_former_holder(claim, zone)
-    if adoption is None and (is_returning or derivation_of(claim) is not None):
+    if adoption is None and derivation_of(claim) is not None:
         adoption = generated_adoption(zone, contracts_of(inputs)[0].version)
-    if adoption is None or is_returning or may_adopt(claim, zone, inputs.labels_of(claim.meta.namespace)):
+    if adoption is None or may_adopt(claim, zone, inputs.labels_of(claim.meta.namespace)):
         return adoption
     return adoption if _is_granted_delegation(claim, [zone], inputs) else None
 

@@ -15,7 +15,6 @@ from controllers.api.derived import possible_tenants
 from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
 from controllers.api.ttl import minimum_ttl_s
-from controllers.api.undeletion import read_former_holders
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.declaration.name_servers import name_server_names
@@ -207,8 +206,7 @@ class CompositionCache:
         versions, provider = inputs.versions, inputs.provider
         provider_revision = (provider.meta.uid, provider.meta.generation) if provider is not None else None
         class_settings = (name_server_names(zone, inputs.zone_class), minimum_ttl_s(inputs.zone_class))
-        adoption_rule = (adopts_generated(zone), read_former_holders(zone.meta) or None)
-        zone_revision = (zone.meta.uid, zone.meta.generation, class_settings, adoption_rule)
+        zone_revision = (zone.meta.uid, zone.meta.generation, class_settings, adopts_generated(zone))
         included_spec = inputs.included_zone.spec if inputs.included_zone is not None else None
         cache_key: CacheKey = (zone_revision, included_spec, versions.served, versions.storage, provider_revision)
         cache_key += (inputs.place, zone.spec.zone_class_ref, place_revision(inputs.standby))

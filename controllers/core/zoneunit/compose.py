@@ -32,7 +32,6 @@ from controllers.core.declaration.hostname import HostnameIndex
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
 from controllers.core.declaration.payload_rule import resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result
-from controllers.core.declaration.undeletion import check_undeletion, is_former_holder
 from controllers.core.declaration.zone_rule import (
     check_zone_unit_binding,
     describe_finalizers,
@@ -662,12 +661,8 @@ class _ZoneComposer:
                 self.draft.results[claim.key] = evaluated
             elif not (taken := self.draft.inputs.authority.check_inherited(evaluated, self.zone)).accepted:
                 self.draft.results[claim.key] = taken
-            elif not (waiting := check_undeletion(claim, self.zone)).accepted:
-                self.draft.results[claim.key] = waiting
             else:
                 valid.append((claim, evaluated))
-        # The Zone's namespace can join a tenant's hostname, but not the other way around.
-        valid.sort(key=lambda pair: not is_former_holder(pair[0], self.zone))
         return sorted(valid, key=lambda pair: (gives_way(pair[0]), hostnames.is_newcomer(pair[1])))
 
     def _admit(

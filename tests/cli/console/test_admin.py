@@ -146,7 +146,9 @@ async def test_move(url: str, up: Up, cli: Cli, served_zone: str) -> None:
     assert resolve(up, f"www.{served_zone}", "A") == ["300 192.0.2.1"]
 
 
-async def test_undelete_and_delete(url: str, up: Up, cli: Cli, served_zone: str) -> None:
+async def test_undelete_and_delete(
+    url: str, up: Up, cli: Cli, cluster_cli: Cli, served_zone: str, tmp_path: Path
+) -> None:
     path, name = f"/zones/{cli.namespace}/zone", f"www.{served_zone}"
     await asyncio.to_thread(cli.ok, "record", "add", name, "A", "192.0.2.1")
     await asyncio.to_thread(cli.ok, "delete", "zone/zone", "--no-wait")
@@ -163,13 +165,12 @@ async def test_undelete_and_delete(url: str, up: Up, cli: Cli, served_zone: str)
         while "not reviewed" not in (await session.send(path))[1]:
             pass  # The console's cache follows a watch.
         assert (await session.send(f"{path}/delete", {"confirm": token}))[0] == 409
+        (link,) = re.findall(f'({path}/backup)" download', (await session.send(f"{path}/delete"))[1])
+        (tmp_path / "backup.json").write_text((await session.send(link))[1])
         assert "Deleted zone" in await confirm(session, f"{path}/delete", {})
         await asyncio.to_thread(poll_until, lambda: not resolve(up, served_zone, "SOA"), "the zone to disappear")
 
-        page = (await session.send("/zones/deleted"))[1]
-        (copy,) = re.findall(f'id=(\\w+)" aria-label="Undelete {served_zone}', page)
-        assert "not reviewed" in (await session.send(f"/zones/deleted?id={copy}"))[1]
-        assert "Restored" in await confirm(session, "/zones/deleted", {"id": copy})
+        await asyncio.to_thread(cluster_cli.ok, "restore", str(tmp_path / "backup.json"))
         await asyncio.to_thread(poll_until, lambda: resolve(up, name, "A") == ["300 192.0.2.1"], "the zone to return")
 
 

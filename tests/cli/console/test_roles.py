@@ -59,8 +59,8 @@ TABLE: Final = {
     "/tokens": Row("owner", "owner", {"name": "from-the-console", "role": "view"}),
     "/search": Row(changes="edit", form={"value": "192.0.2.1", "new": "192.0.2.2"}),
     "/zones/new": Row(changes="namespace", form={"zone": "new.{domain}", "namespace": "{namespace}", "class": "class"}),
-    "/zones/deleted": Row(),
     "ZONE": Row(),
+    "ZONE/backup": Row(),
     "ZONE/export": Row(),
     "ZONE/history": Row(),
     "ZONE/record": Row(changes="edit", form={"name": "api", "values": "192.0.2.3"}),
@@ -223,7 +223,7 @@ async def test_each_role_can_do_exactly_what_the_table_says(
 async def test_pages_offer_only_what_the_role_allows(site: Site, namespace: str, role: Role, offered: set[str]) -> None:
     session, path = await site.with_token(TokenRequest(f"offers-{role}", role, namespace)), f"/zones/{namespace}/zone"
     pages = "".join([(await session.send(each))[1] for each in ("/", path, f"{path}/keys")])
-    actions = "Add record", "Import", "Create zone", "Create key", "Deleted zones", "Open"
+    actions = "Add record", "Import", "Create zone", "Create key", "Open"
     assert {each for each in actions if f">{each}<" in pages} == offered
     assert f"You have the role {role}" in (await session.send(f"{path}/dnssec"))[1]
 

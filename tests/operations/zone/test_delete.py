@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
+import asyncio
+from pathlib import Path
 
 import pytest
 from aiohttp import web
@@ -11,18 +12,17 @@ from controllers.api.group import CONFIRM_CHANGE, CORE_FINALIZER, UNDELETE
 from controllers.api.zone import Eviction
 from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
 from kube.client import Client
-from kube.objects import ObjectKey
-from kube.timestamp import format_now, utc_now
+from operations.backup.archive import load_backup
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.store import Record, find_owner
-from operations.zones import saved
 from operations.zones.approval import Approve, propose_approval
 from operations.zones.deletion import Deletion
 from operations.zones.eviction import set_eviction
 from operations.zones.lifecycle import delete_dedicated_class
-from operations.zones.undelete import find_undeletable
+from standalone.up.instances import state_directory
+from tests.cli.command import printed_restore
 from tests.kube.fake_api import FakeApi, Request
 from tests.operations.zone.objects import (
     DEDICATED,
@@ -169,54 +169,29 @@ async def test_undeletion_restores_the_records_that_are_still_published(api: Fak
     assert "deletionTimestamp" not in stored(api, "RecordSet")["www"]["metadata"]
 
 
-async def test_copy_keeps_namespaces_apart_and_expires(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(saved, "PART_BYTES", 100)
-    deleted = zone(meta={"uid": "1"})
-    records = [Record(record_set(name), Fqdn("z.test")) for name in ("www", "shop/cart", "blog/post")]
-    await saved.save_zone(client, StoredZone.parse(deleted), records, (), keeps_records=False)
-    (copy,) = await saved.list_saved_zones(client, "own")
-    assert "cart" not in str(await saved._read(client, "own", copy.id))
+async def test_backup_has_only_what_the_deletion_removes(api: FakeApi, run: Run) -> None:
+    units = unit(record_set("www"), record_set("shop/cart")), unit(zone_name="y")
+    store(api, zone(), zone_class(), *units, record_set("www"), record_set("shop/cart"))
+    await run("zone delete z --dry-run")
+    await run("zone delete z", 1, "n\n")
+    assert not state_directory().exists()
 
-    await saved._write(client, "blog", copy.id, {"recordSets": [record_set("blog/forged")]}, {})
-    objects = await saved.load_zone(client, copy)
-    assert [each["metadata"]["name"] for each in objects.record_sets] == ["www", "cart"]
-    assert "namespace blog" in objects.problems[0]
+    _, file, *zone_option = printed_restore(await run("zone delete z --yes --no-wait"))
 
-    monkeypatch.setattr(saved, "utc_now", lambda: utc_now() + timedelta(days=7))
-    assert await saved.list_saved_zones(client, "own", prune=True) == []
-    with pytest.raises(CommandError, match="damaged"):
-        await saved.load_zone(client, copy)
+    assert zone_option[:2] == ["--zone", "own/z"]
+    assert (await asyncio.to_thread(Path(file).stat)).st_mode & 0o777 == 0o600
+    saved = {f"{ref.kind} {key}" for ref, found in load_backup(Path(file)).objects.items() for key in found}
+    assert saved == {"Namespace own", "Zone own/z", "ZoneUnit own/z", "RecordSet own/www", "RecordSet shop/cart"}
 
 
-@pytest.mark.parametrize("forged", [{}, {saved._NAME: "../z"}, {saved._DOMAIN: "\x1b[2J"}])
-async def test_tenant_cannot_pass_its_part_off_as_a_copy(client: Client, forged: dict[str, str]) -> None:
-    await saved.save_zone(client, StoredZone.parse(zone(meta={"uid": "1"})), (), (), keeps_records=False)
-    (copy,) = await saved.list_saved_zones(client, "own")
-    marks = {saved._NAME: "z", saved._UID: "1", saved._DOMAIN: "z.test", saved._DELETED_AT: format_now()} | forged
-    identifier = saved._build_id(ObjectKey("shop", marks[saved._NAME]), "1") if forged else copy.id
-    await saved._write(client, "shop", identifier, {}, marks)
-    assert await saved.list_saved_zones(client, "own") == [copy]
-
-
-async def test_copy_of_another_namespace_must_be_named_with_it(client: Client) -> None:
-    await saved.save_zone(client, StoredZone.parse(zone("shop/z", meta={"uid": "1"})), (), (), keeps_records=False)
-    with pytest.raises(CommandError, match="specify it as shop/z"):
-        await find_undeletable(client, "z.test", "own")
-    assert isinstance(await find_undeletable(client, "shop/z", "own"), saved.SavedZone)
-
-
-async def test_secrets_of_a_tenant_do_not_prevent_a_deletion(api: FakeApi, run: Run) -> None:
-    store(api, zone(), record_set("shop/cart"))
-    refuse(api, "POST", "namespaces/shop/secrets", "AlreadyExists")
-    assert "namespace shop cannot be undeleted" in await run("zone delete z --yes --force --no-wait")
-
-
-async def test_prompt_says_if_no_copy_can_be_stored(api: FakeApi, run: Run) -> None:
+async def test_nothing_is_deleted_without_a_backup(
+    api: FakeApi, run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     store(api, zone(), record_set("www"))
-    assert "undelete it for 7 days" in await run("zone delete z", 1, "n\n")
-    refuse(api, "POST", "secrets")
-    refuse(api, "POST", "selfsubjectreviews")
-    assert "cannot be undone" in await run("zone delete z", 0, "y\n")
+    (tmp_path / "file").touch()
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "file"))
+    assert "set XDG_STATE_HOME" in await run("zone delete z --yes", 1)
+    assert requests(api) == []
 
 
 async def test_eviction_deletes_only_the_selected_records_after_confirmation(api: FakeApi, run: Run) -> None:

@@ -39,7 +39,7 @@ async def test_acme_key_works_with_nsupdate_until_it_is_deleted(product: Up, har
         add("www")
     assert (await run("list")).split()[-3:] == ["_acme-challenge,_acme-challenge.*", "TXT", "Accepted"]
     await asyncio.to_thread(cli.ok, "backup", str(tmp_path / "backup"))
-    backup = load_backup(tmp_path / "backup")
+    backup = load_backup(tmp_path / "backup").objects
     assert ObjectKey(harness.namespace, "acme") in backup[UPDATE_KEYS]
     assert ObjectKey(harness.namespace, "acme-tsig") in backup[SECRETS]
     await run("delete", "acme")

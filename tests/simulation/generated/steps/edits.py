@@ -308,7 +308,7 @@ def allow_unsaved_health(run: Run) -> None:
 
 
 def allow_unchecked_addresses(zone: Zone) -> None:
-    """A RecordSet that is created, also by a move or an undelete, starts with all of its addresses."""
+    """A RecordSet that is created, also by a move or a restore, starts with all of its addresses."""
     for record in (each for each in zone.records.values() if each.writer == "health"):
         latest = record.history.latest
         for each in ({BLUE}, {GREEN}, {BLUE, GREEN}):

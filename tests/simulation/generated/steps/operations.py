@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from base64 import b64encode
+from pathlib import Path
 from typing import Any, Final, cast
 
 from kube.timestamp import format_now
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET
 from tests.simulation.backends import RFC2136_PORT
 from tests.simulation.generated.dice import Dice
-from tests.simulation.generated.model import ABSENT, Answer, Record
+from tests.simulation.generated.model import ABSENT, Answer, Record, Zone
 from tests.simulation.generated.run import Run, step
 from tests.simulation.generated.steps import edits
 from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, TTL
@@ -65,7 +66,12 @@ def restore_zone(run: Run, dice: Dice) -> None:
         run.abandon(zone, "command_can_be_repeated", "backup", "it fails although there are no faults")
         return
     record.history.declare(_make_a_mistake(run, dice, record))
-    arguments = ("restore", str(file), "--zone", f"{zone.namespace}/{zone.name}", "--prune")
+    restore(run, dice, zone, file, "--prune")
+
+
+def restore(run: Run, dice: Dice, zone: Zone, file: Path, *options: str) -> bool:
+    """Restore a zone, and repeat the command if it fails. Return False if it cannot be finished."""
+    arguments = ("restore", str(file), "--zone", f"{zone.namespace}/{zone.name}", *options)
     result = run.command(*arguments, interruption=edits.draw_interruption(run, dice, [], 6))
     run.disturb()  # A restore pauses the controllers.
     if result.code != 0:
@@ -73,6 +79,7 @@ def restore_zone(run: Run, dice: Dice) -> None:
         run.disturb()
     if result.code != 0:
         run.abandon(zone, "command_can_be_repeated", "restore", result.stderr)
+    return result.code == 0
 
 
 @step(0.7, "name-server add", "name-server delete")

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from pathlib import Path
 
 from controllers.api.group import ZONE_CLASSES
-from controllers.api.undeletion import FORMER_HOLDERS
+from operations.backup.zone_backup import backup_name
+from operations.read.objects import StoredZone
 from tests.simulation.cluster import Object
 from tests.simulation.generated.checks import REGISTRY
 from tests.simulation.generated.dice import Dice
@@ -21,6 +23,7 @@ from tests.simulation.generated.installation import (
 from tests.simulation.generated.model import ABSENT, Record, Zone
 from tests.simulation.generated.run import Run, step
 from tests.simulation.generated.steps import edits
+from tests.simulation.generated.steps.operations import restore
 from tests.simulation.generated.steps.tenants import attack_zone, withdraw_attacks
 from tests.simulation.paths import SecondaryPath
 from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, PLATFORM, TTL, Site, active_class_name
@@ -121,7 +124,7 @@ def _is_at_rest(run: Run) -> Callable[[Zone], bool]:
 # Deletion
 
 
-@step(3, "zone delete", "zone undelete")
+@step(3, "zone delete", "zone undelete", "restore")
 def delete_zone(run: Run, dice: Dice) -> None:
     """Delete a zone, and usually get it back at once. If the command dies, its user can also change their mind."""
     zone = dice.pick("zone", (each for each in run.open_zones if _can_be_deleted(run, each)))
@@ -133,6 +136,7 @@ def delete_zone(run: Run, dice: Dice) -> None:
         set_foreign_record(run, zone)  # It would rightly block the deletion of the zone at the provider.
     run.settle()
     others = edits.editable(run, (each for each in run.model.zones if each is not zone))
+    backup = run.cluster.folder / "dns-api/backups" / backup_name(StoredZone.parse(run.stored(zone) or {}))
     zone.is_open = False
     zone.features.add("delete")
     zone.events.add("deleted")
@@ -151,7 +155,7 @@ def delete_zone(run: Run, dice: Dice) -> None:
             return
     else:
         return
-    _undelete(run, dice.about("undelete"), zone, others)
+    _bring_back(run, dice.about("undelete"), zone, backup)
 
 
 def _can_be_deleted(run: Run, zone: Zone) -> bool:
@@ -170,7 +174,7 @@ def _including(run: Run, zone: Zone) -> list[Zone]:
     return [each for each in run.model.zones if each.included is zone and each.is_including.target is not False]
 
 
-def _undelete(run: Run, dice: Dice, zone: Zone, others: list[Record]) -> None:
+def _bring_back(run: Run, dice: Dice, zone: Zone, backup: Path) -> None:
     if "tenants" in zone.features and dice.chance("attack", 0.4):
         attack_zone(run, dice, zone)
         run.world.sleep(2.0)
@@ -179,15 +183,12 @@ def _undelete(run: Run, dice: Dice, zone: Zone, others: list[Record]) -> None:
     edits.allow_unchecked_addresses(zone)
     for view in _including(run, zone):
         view.is_including.turn(True)
-    interruption = edits.draw_interruption(run, dice, others, 8)
-
-    def has_zone() -> bool:
-        stored = run.stored(zone)
-        if stored is None or "deletionTimestamp" in stored["metadata"]:
-            return False
-        return FORMER_HOLDERS not in stored["metadata"].get("annotations", {})
-
-    if run.insist(zone, "zone undelete", interruption=interruption, is_done=has_zone):
+    is_terminating = "deletionTimestamp" in (run.stored(zone) or {}).get("metadata", {})
+    if is_terminating and dice.chance("cancel first", 0.5):
+        # The restore below finishes an interrupted cancellation too.
+        run.zone_command(zone, "zone undelete", interruption=edits.draw_interruption(run, dice.about("cancel"), [], 6))
+    # Without a backup, the command was killed before it changed anything.
+    if not backup.exists() or restore(run, dice, zone, backup):
         run.settle()
         zone.is_open = not zone.is_abandoned
 

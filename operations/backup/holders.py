@@ -1,0 +1,170 @@
+"""Who holds each name and domain after a restore. Nothing here does I/O.
+
+The ZoneUnits of a backup say which RecordSet had each name, and which of the provider's records were ours. A restore
+writes them back while the controllers are paused. It thus needs no adoption, and the age of a RecordSet decides nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from controllers.api.condition import Reason
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
+from kube.objects import ObjectKey
+from operations.backup.archive import Backup, HeldDomain, Object, Objects
+from operations.backup.items import (
+    is_being_deleted,
+    is_generated,
+    items_of,
+    owner_of,
+    results_of,
+    tenant_of,
+    with_items,
+    zone_of_unit,
+)
+from operations.read.store import derivation_in
+from zonemodel.hostname import hostnames_of
+from zonemodel.name import APEX, is_at_or_below
+
+
+def without_refused(backup: Objects) -> Objects:
+    """Omit the items that the provider had refused because someone else's records were there. Their RecordSets ask again.
+
+    Suppose that `shop` asked in vain for the hand-made `www`, which the Zone's owner adopted after the backup. The restored
+    item of `shop` would take the place of the owner's item, and with it the records.
+    """
+    units = {}
+    for key, unit in backup[ZONE_UNITS].items():
+        refused = {owner for owner, result in results_of(unit).items() if _is_refusal(result)}
+        units[key] = with_items(unit, (each for each in items_of(unit) if owner_of(each) not in refused))
+    return backup | {ZONE_UNITS: units}
+
+
+def _is_refusal(result: Object) -> bool:
+    is_conflict = any(each["reason"] == Reason.PROVIDER_CONFLICT for each in result.get("conditions", ()))
+    # With provider state, the item has records of its own, and only its latest change was refused.
+    return is_conflict and not result.get("provider")
+
+
+def select_returning(backup: Objects, live: Objects, zone: ObjectKey) -> set[ObjectKey]:
+    """Return the RecordSets whose saved items return when only one zone is restored.
+
+    Hand-written RecordSets always return. The sources and the other zones are not restored, so a generated RecordSet
+    returns only to keep a name for its tenant. Its controller then brings the records up to date.
+    """
+    saved_items, live_items = _items_by_zone(backup).get(zone, []), _items_by_zone(live).get(zone)
+    still_held = {(tenant_of(each), each["name"]) for each in live_items or () if not is_being_deleted(each)}
+    requested = _requested_names(live, backup[ZONES][zone]["spec"]["domainName"])
+    live_uids = {each["metadata"]["uid"] for each in live[ZONE_UNITS].values()}
+    returning = set()
+    for item in saved_items:
+        key, name = owner_of(item), (tenant_of(item), item["name"])
+        # The backup of a deleted zone lacks the RecordSets that the deleting user could not read.
+        record_set = backup[RECORD_SETS].get(key) or live[RECORD_SETS].get(key)
+        if record_set is not None and not is_generated(record_set):
+            returns = True
+        elif is_being_deleted(item) or name in still_held:
+            returns = False
+        elif record_set is not None and derivation_in(record_set) is not None:
+            # While the zone exists, its derived records are current. A delegation goes with the child's ZoneUnit.
+            owners = {each["uid"] for each in record_set["metadata"].get("ownerReferences", ())}
+            returns = live_items is None and owners <= live_uids
+        else:
+            returns = name in requested
+        if returns:
+            returning.add(key)
+    return returning
+
+
+def _requested_names(live: Objects, domain: str) -> set[tuple[str, str]]:
+    """Return the namespace and the relative name of each hostname in a domain that a source asks for."""
+    requested = set()
+    for key, endpoint in live[ENDPOINT_RECORD_SETS].items():
+        for hostname in endpoint["spec"].get("hostnames", ()):
+            if is_at_or_below(hostname, domain):
+                requested.add((key.namespace, APEX if hostname == domain else hostname.removesuffix(f".{domain}")))
+    return requested
+
+
+def find_displaced(backup: Objects, live: Objects) -> set[ObjectKey]:
+    """Return the RecordSets whose live records must go, because the backup gives their hostname to another tenant.
+
+    For example, `shop` had the A records of `www`, and `blog` has since published AAAA records there.
+    """
+    displaced = set()
+    live_items = _items_by_zone(live)
+    for zone, saved_items in _items_by_zone(backup).items():
+        owners = set(map(owner_of, saved_items))
+        holders = _holders_by_hostname(saved_items)
+        for item in live_items.get(zone, ()):
+            if owner_of(item) not in owners and _intrudes(item, holders, zone):
+                displaced.add(owner_of(item))
+    return displaced
+
+
+def _holders_by_hostname(items: Sequence[Object]) -> dict[str, set[str]]:
+    holders: dict[str, set[str]] = {}
+    for item in items:
+        if is_being_deleted(item):
+            continue
+        for hostname in hostnames_of(item["name"], item["type"]):
+            holders.setdefault(hostname, set()).add(tenant_of(item))
+    return holders
+
+
+def _intrudes(item: Object, holders: Mapping[str, set[str]], zone: ObjectKey) -> bool:
+    tenant = tenant_of(item)
+    if tenant == zone.namespace:
+        return False  # The Zone's namespace may join any hostname.
+    held = (holders[name] for name in hostnames_of(item["name"], item["type"]) if name in holders)
+    return any(tenant not in tenants for tenants in held)
+
+
+def _items_by_zone(objects: Objects) -> dict[ObjectKey, list[Object]]:
+    items: dict[ObjectKey, list[Object]] = {}
+    for unit in objects[ZONE_UNITS].values():
+        items.setdefault(zone_of_unit(unit), []).extend(items_of(unit))
+    return items
+
+
+def find_domain_conflicts(restored: Objects, live: Objects, backup: Backup) -> Iterator[str]:
+    """Report the Zones that acquired a domain while its holder was absent. A ZoneUnit bypasses the authority rule.
+
+    `restored` is the part of the `backup` that is about to be written.
+    """
+    saved, current = _units_by_domain(restored), _units_by_domain(live)
+    # A Zone that was denied at the time of the backup had no ZoneUnit, so it is not among these.
+    coexisted = {*_units_by_domain(backup.objects), *backup.neighbors}
+    missing = sorted(saved.keys() - current.keys())
+    for newcomer in sorted(current.keys() - coexisted):
+        for holder in missing:
+            if _competes(current[newcomer], saved[holder]):
+                yield (
+                    f"Zone {newcomer.zone} holds {newcomer.domain}, which overlaps Zone {holder.zone} in the backup; "
+                    f"delete Zone {newcomer.zone} first"
+                )
+
+
+def _units_by_domain(objects: Objects) -> dict[HeldDomain, Object]:
+    """Return one ZoneUnit of each zone."""
+    units = objects[ZONE_UNITS].values()
+    return {HeldDomain(zone_of_unit(each), each["spec"]["zone"]["domainName"]): each for each in units}
+
+
+def _competes(unit: Object, other: Object) -> bool:
+    domain, other_domain = (each["spec"]["zone"]["domainName"] for each in (unit, other))
+    if zone_of_unit(unit).namespace == zone_of_unit(other).namespace:
+        return domain == other_domain and _servers_of(unit) == _servers_of(other)  # Otherwise they are two views.
+    if _was_admitted_below(unit, other) or _was_admitted_below(other, unit):
+        return False
+    return is_at_or_below(domain, other_domain) or is_at_or_below(other_domain, domain)
+
+
+def _servers_of(unit: Object) -> tuple[str, str | None]:
+    return unit["spec"]["provider"]["name"], unit["spec"]["zone"].get("serverGroup")
+
+
+def _was_admitted_below(child: Object, parent: Object) -> bool:
+    """Return whether the authority rule has linked two zones. It keeps checking the consent of such a parent."""
+    return parent["spec"]["zone"]["ref"] in child["spec"]["zone"].get("parentRefs", ())

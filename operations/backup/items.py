@@ -1,0 +1,46 @@
+"""Accessors for the ZoneUnits and RecordSets of a backup, which stay in the form that the API server returned."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
+from kube.objects import ObjectKey
+from operations.backup.archive import Object
+from operations.read.store import derivation_in
+
+
+def zone_of_unit(unit: Object) -> ObjectKey:
+    return ObjectKey(**unit["spec"]["zone"]["ref"])
+
+
+def items_of(unit: Object) -> list[Object]:
+    return list(unit["spec"].get("recordSets", ()))
+
+
+def with_items(unit: Object, items: Iterable[Object]) -> Object:
+    return unit | {"spec": unit["spec"] | {"recordSets": list(items)}}
+
+
+def results_of(unit: Object) -> dict[ObjectKey, Object]:
+    """Return the provider's status entry of each RecordSet."""
+    return {owner_of(result): result for result in unit.get("status", {}).get("recordSets", ())}
+
+
+def owner_of(item: Object) -> ObjectKey:
+    """Return the RecordSet of an item or of a status entry."""
+    return ObjectKey(item["recordSetNamespace"], item["recordSetName"])
+
+
+def tenant_of(item: Object) -> str:
+    return str(item.get("tenantNamespace") or item["recordSetNamespace"])
+
+
+def is_being_deleted(item: Object) -> bool:
+    return bool(item.get("deletionRequested"))
+
+
+def is_generated(record_set: Object) -> bool:
+    """Return whether a controller writes a RecordSet, for a source or for another zone."""
+    labels = record_set["metadata"].get("labels", {})
+    return labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER or derivation_in(record_set) is not None

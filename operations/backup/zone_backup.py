@@ -1,0 +1,198 @@
+"""The backup of one zone that is about to be deleted. It has what the deletion removes, as far as the user can read it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from itertools import count
+from pathlib import Path
+from typing import Final
+
+from controllers.api.condition import ConditionType, is_condition_true
+from controllers.api.group import NAMESPACES, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.zone import count_switched
+from controllers.api.zone_history import ZONE_HISTORIES, archive_name
+from kube.client import Client
+from kube.errors import Forbidden, NotFound, ResourceNotServed
+from kube.objects import ObjectKey, ResourceRef
+from operations.backup.archive import (
+    RESOURCES,
+    Backup,
+    HeldDomain,
+    Object,
+    Objects,
+    encode_backup,
+    write_private,
+)
+from operations.backup.items import is_being_deleted, items_of, owner_of, zone_of_unit
+from operations.change.builder import DEDICATED_ANNOTATION
+from operations.change.proposal import Effect, Proposal, Step, WriteContext
+from operations.change.records import Change
+from operations.output.errors import CommandError
+from operations.read.connection import RFC2136_IDENTITIES
+from operations.read.objects import StoredZone, select_active_units
+from operations.read.reader import Reader, is_partial
+from operations.read.selection import Selection, named, units_of
+from operations.zones.connection import uses_own_server
+from operations.zones.deletion import Deletion
+from operations.zones.tsig import secret_key_of
+from operations.zones.undelete import without_deletion
+from standalone.up.instances import state_directory
+
+_MAX_NAME_CHARS: Final = 200
+"""A domain can be longer than a file name."""
+_CHOOSE_DIRECTORY: Final = "set XDG_STATE_HOME to a directory that you can write"
+
+
+@dataclass(frozen=True, slots=True)
+class SaveBackup(Step):
+    """Write the backup of a zone to a file, before the steps that remove its objects."""
+
+    zone: StoredZone
+    namespace: str
+    """The user's own namespace."""
+    file: Path
+    is_erased: bool
+
+    def effects(self) -> Sequence[Effect]:
+        return ()
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        return ()
+
+    async def write(self, context: WriteContext) -> None:
+        backup = await collect_zone_backup(Reader(context.client, self.namespace), self.zone, is_erased=self.is_erased)
+        try:
+            self.file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            write_private(self.file, encode_backup(backup))
+        except OSError as error:
+            problem = f"cannot write the backup {self.file} ({error.strerror}), so nothing was changed"
+            raise CommandError(problem, _CHOOSE_DIRECTORY) from error
+
+
+def backup_name(zone: StoredZone) -> str:
+    """Return the file name of a Zone's backup. It differs for each Zone that has had the domain."""
+    return f"{zone.domain.replace('/', '_')[:_MAX_NAME_CHARS]}-{zone.meta.uid[:8]}.json"
+
+
+def first_backup_file(zone: StoredZone) -> Path:
+    """Return the file that has a zone as it was before its deletion began. Raises CommandError."""
+    try:
+        return state_directory() / "backups" / backup_name(zone)
+    except RuntimeError as error:
+        raise CommandError("there is no home directory for the backup of the zone", _CHOOSE_DIRECTORY) from error
+
+
+def with_backup(proposal: Proposal, zone: StoredZone, namespace: str) -> Proposal:
+    """Save a zone before the steps of a proposal. `namespace` is the user's own. Raises CommandError."""
+    first = file = first_backup_file(zone)
+    # An interrupted deletion has removed some records, so its backup must not be replaced.
+    numbers = count(2)
+    while zone.deleting and file.exists():
+        file = first.with_stem(f"{first.stem}-{next(numbers)}")
+    is_erased = any(each.erases_zone for each in proposal.steps_of(Deletion))
+    steps = [SaveBackup(zone, namespace, file, is_erased), *proposal.steps]
+    return replace(proposal, steps=steps, notes=[*proposal.notes, f"A backup is saved first, as {file}."])
+
+
+async def collect_zone_backup(reader: Reader, zone: StoredZone, *, is_erased: bool) -> Backup:
+    """Read the objects that `restore --zone` needs to undo the deletion of a zone. Raises KubeError.
+
+    Shared classes and credentials, DNSSEC keys and update keys outlive the Zone, so they stay out of the file.
+    If the provider's zone `is_erased` too, so does its ID, and the restored Zone creates a new one.
+    """
+    client, key = reader.client, zone.key
+    objects: Objects = {ref: {} for ref in RESOURCES}
+    objects[ZONES][key] = without_deletion(zone.manifest)
+    # The ZoneUnits come first, so that none refers to a RecordSet that was created in the meantime.
+    units = await _list(reader, ZONE_UNITS, key.namespace, units_of([key]))
+    objects[ZONE_UNITS] = _by_key(without_deletion(each) for each in units if _is_unit_in_use(each, key))
+    objects[RECORD_SETS] = await _read_record_sets(reader, key, objects[ZONE_UNITS].values())
+    histories = await _list(reader, ZONE_HISTORIES, key.namespace, named([key.name, archive_name(key.name)]))
+    objects[ZONE_HISTORIES] = _by_key(histories)
+    for ref, dependency in _dependencies(zone):
+        found = await _get(client, ref, dependency)
+        if found is not None and DEDICATED_ANNOTATION in found["metadata"].get("annotations", {}):
+            objects[ref][dependency] = found
+    for name in sorted({each.namespace for found in objects.values() for each in found}):
+        if namespace := await _get(client, NAMESPACES, ObjectKey("", name)):
+            objects[NAMESPACES][ObjectKey("", name)] = namespace
+    if is_erased:
+        _forget_provider_zone(objects, zone)
+    return Backup(objects, zone=key, neighbors=await _list_neighbors(reader, zone))
+
+
+def _forget_provider_zone(objects: Objects, zone: StoredZone) -> None:
+    """Remove the references to the provider's zone at the active place, and to its records. Nothing will be left to adopt.
+
+    If the deletion does not get that far, the live ZoneUnits still have the state, and a restore prefers theirs.
+    """
+    for unit in select_active_units(list(objects[ZONE_UNITS].values())):
+        spec = unit["spec"] | {"zone": _without_adoption(unit["spec"]["zone"])}
+        spec["recordSets"] = [_without_adoption(each) for each in items_of(unit)]
+        objects[ZONE_UNITS][ObjectKey.parse(unit)] = unit | {"spec": spec, "status": {}}
+    for key, record_set in objects[RECORD_SETS].items():
+        objects[RECORD_SETS][key] = record_set | {"spec": _without_adoption(record_set["spec"])}
+    manifest = objects[ZONES][zone.key]
+    spec = manifest["spec"]
+    if switched := count_switched(zone.spec, zone.status):
+        moves = list(spec["moves"])
+        moves[switched - 1] = _without_adoption(moves[switched - 1])
+        objects[ZONES][zone.key] = manifest | {"spec": spec | {"moves": moves}}
+    else:
+        objects[ZONES][zone.key] = manifest | {"spec": _without_adoption(spec)}
+
+
+def _without_adoption(fields: Object) -> Object:
+    return {name: value for name, value in fields.items() if name != "adoption"}
+
+
+def _is_unit_in_use(unit: Object, zone: ObjectKey) -> bool:
+    is_emptied_part = "deletionTimestamp" in unit["metadata"] and not items_of(unit) and unit["spec"].get("part")
+    return zone_of_unit(unit) == zone and not is_emptied_part
+
+
+async def _read_record_sets(reader: Reader, zone: ObjectKey, units: Iterable[Object]) -> dict[ObjectKey, Object]:
+    """Return the RecordSets of a zone. One whose deletion is blocked still has its records, so it is saved as present."""
+    published = {owner_of(item) for unit in units for item in items_of(unit) if not is_being_deleted(item)}
+    readable = _by_key(each for each in await reader.list_record_sets([zone]) if not is_partial(each))
+    return {key: without_deletion(each) if key in published else each for key, each in readable.items()}
+
+
+def _dependencies(zone: StoredZone) -> list[tuple[ResourceRef, ObjectKey]]:
+    """Return the objects that `zone create` or `zone move` may have generated for a Zone."""
+    found = [(SECRETS, secret_key_of(zone.key))] if zone.spec.secondary is not None else []
+    for place in zone.spec.places:
+        placed = replace(zone, spec=zone.spec.at(place))
+        found.append((ZONE_CLASSES, placed.class_key))
+        if uses_own_server(placed):
+            found += [(RFC2136_IDENTITIES, placed.class_key), (SECRETS, secret_key_of(placed.class_key))]
+    return found
+
+
+async def _list_neighbors(reader: Reader, zone: StoredZone) -> list[HeldDomain]:
+    """Return the other Zones that hold a domain at, above or below that of `zone`."""
+    overlapping = [*await reader.list_zones_above([zone.domain]), *await reader.list_zones_below([zone.domain])]
+    return [HeldDomain(each.key, each.domain) for each in overlapping if each.key != zone.key and _holds_domain(each)]
+
+
+def _holds_domain(zone: StoredZone) -> bool:
+    # A Zone that is rejected later keeps its ZoneUnit, and the name servers in its status come from there.
+    return is_condition_true(zone.status.conditions, ConditionType.ACCEPTED) or bool(zone.status.name_servers)
+
+
+async def _list(reader: Reader, ref: ResourceRef, namespace: str, where: Selection) -> list[Object]:
+    with suppress(Forbidden, ResourceNotServed):
+        return await reader.list_objects(ref, namespace, where)
+    return []
+
+
+async def _get(client: Client, ref: ResourceRef, key: ObjectKey) -> Object | None:
+    with suppress(Forbidden, NotFound, ResourceNotServed):
+        return await client.get(ref, **key._asdict())
+    return None
+
+
+def _by_key(objects: Iterable[Object]) -> dict[ObjectKey, Object]:
+    return {ObjectKey.parse(each): each for each in objects}

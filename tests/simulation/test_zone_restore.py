@@ -1,0 +1,353 @@
+"""`dns-api restore --zone` after `zone delete`: each name returns to its tenant, and a refused request stays refused."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from controllers.api.group import RECORD_SETS, ZONE_UNITS
+from kube.objects import ObjectKey
+from operations.output.errors import CommandError
+from operations.zones import deletion, undelete
+from tests.cli.command import printed_restore
+from tests.conformance.drivers import CloudDriver
+from tests.product.harness import condition
+from tests.simulation.cluster import Features, run_cluster
+from tests.simulation.paths import PATHS
+from tests.simulation.site import (
+    ANCHOR,
+    ANCHOR_ADDRESS,
+    FOREIGN,
+    FOREIGN_ADDRESS,
+    HOSTED,
+    OUTSIDER,
+    PLATFORM,
+    RIVAL,
+    SHOP,
+    TTL,
+    Change,
+    Site,
+    create_namespaces,
+    only,
+    wait_until_programmed,
+)
+from tests.simulation.test_delegation import LABEL, child_of, run_site, wait_for_reason, wait_until_gone
+
+ZONE = f"{PLATFORM}/example"
+INGRESS = PATHS["ingress"]
+SETTLE_S = 30.0
+pytestmark = pytest.mark.slow
+
+
+@contextmanager
+def run_shared_site(provider: str = HOSTED, *, tracking: bool = False) -> Iterator[Site]:
+    """Start a zone with the chart's settings, in which every namespace can ask for names."""
+    features = Features(providers=() if provider == HOSTED else (provider,), sources=INGRESS.features.sources)
+    with run_cluster(features) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "example", provider)
+        site.create()
+        if tracking:
+            ownership = {"mode": "Snapshot", "ownerID": "prod"}
+            cluster.patch(site.public.zone_class(), {"spec": {"parameters": {"ownership": ownership}}})
+        cluster.apply(site.public.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}]))
+        yield site
+
+
+def delete_zone(site: Site, *options: str) -> list[str]:
+    """Delete the zone, and return the arguments of the command that restores it."""
+    site.cluster.world.sleep(SETTLE_S)
+    return printed_restore(site.cluster.cli.ok("zone", "delete", ZONE, "--yes", "--force", *options))
+
+
+def publish(site: Site, path: str, change: Change) -> Change:
+    PATHS[path].publish(site, change)
+    site.public.wait_for(change.label, change.value, rdtype=change.type)
+    return change
+
+
+def assert_holds(site: Site, path: str, change: Change) -> None:
+    """Check that a name has the tenant's value, and that the tenant can change it."""
+    site.cluster.world.sleep(SETTLE_S)
+    assert site.public.answers(change.label, change.type) == only(change.value)
+    publish(site, path, site.change(change.author, change.label, change.type))
+
+
+@pytest.mark.parametrize(
+    ("provider", "options", "tracking"),
+    [
+        (HOSTED, (), False),
+        (HOSTED, ("--keep-records",), False),
+        ("route53", ("--keep-records",), True),
+        ("cloudflare", ("--keep-records",), False),
+        ("rfc2136", (), True),
+        ("webhook", ("--keep-records",), False),
+    ],
+)
+def test_names_return_to_their_tenants_although_rivals_are_older(
+    provider: str, options: tuple[str, ...], tracking: bool
+) -> None:
+    with run_shared_site(provider, tracking=tracking) as site:
+        cart = publish(site, "recordset", site.change(SHOP, "cart"))
+        web = publish(site, "ingress", site.change(SHOP, "web"))
+        joined = publish(site, "recordset", site.change(PLATFORM, "cart", "AAAA"))
+        INGRESS.publish(site, site.change(RIVAL, "cart"))
+        PATHS["recordset"].publish(site, site.change(RIVAL, "web"))
+        restore = delete_zone(site, *options)
+        free = site.change(OUTSIDER, "free")
+        for each in (free, site.change(OUTSIDER, "web", "AAAA"), site.change(OUTSIDER, ANCHOR)):
+            site.cluster.apply(site.public.record_set(each))
+        site.cluster.world.sleep(2.0)
+
+        site.cluster.cli.ok(*restore)
+
+        site.public.wait_for("free", free.value)
+        for path, change in (("recordset", cart), ("ingress", web), ("recordset", joined)):
+            assert_holds(site, path, change)
+        assert site.public.answers("web", "AAAA") == only()
+        assert site.public.answers(ANCHOR) == only(ANCHOR_ADDRESS)
+
+
+@pytest.mark.parametrize(("provider", "tracking"), [("route53", True), ("cloudflare", False), ("rfc2136", False)])
+def test_request_for_a_foreign_record_stays_refused(provider: str, tracking: bool) -> None:
+    with run_shared_site(provider, tracking=tracking) as site:
+        INGRESS.publish(site, Change(RIVAL, FOREIGN, FOREIGN_ADDRESS))
+        restore = delete_zone(site, "--keep-records")
+
+        site.cluster.cli.ok(*restore)
+        site.cluster.world.sleep(SETTLE_S)
+        INGRESS.publish(site, site.change(RIVAL, FOREIGN))
+        site.cluster.world.sleep(SETTLE_S)
+
+        assert site.public.answers(FOREIGN) == only(FOREIGN_ADDRESS)
+        (request,) = (each for each in site.cluster.list(RECORD_SETS) if each["metadata"]["namespace"] == RIVAL)
+        assert (condition(request, "Programmed") or {})["reason"] == "ProviderConflict"
+
+
+@pytest.mark.parametrize("provider", ["route53", "cloudflare", "rfc2136"])
+def test_refused_request_does_not_inherit_what_was_published_after_the_backup(provider: str) -> None:
+    with run_shared_site(provider) as site:
+        cluster, backup = site.cluster, str(site.cluster.folder / "backup.json")
+        request = site.public.record_set(site.change(RIVAL, FOREIGN))
+        cluster.apply(request)
+        cluster.world.sleep(SETTLE_S)
+        cluster.cli.ok("backup", backup)
+        cluster.delete(request)
+        cluster.backends[provider].set_addresses(site.domain, f"{FOREIGN}.{site.domain}")
+        later = publish(site, "ingress", site.change(SHOP, FOREIGN))
+
+        cluster.cli.ok("restore", backup, "--zone", ZONE)
+
+        assert_holds(site, "ingress", later)
+
+
+@pytest.mark.parametrize(
+    ("provider", "policy"),
+    [("route53", "Retain"), ("route53", "Delete"), ("cloudflare", "Retain"), ("cloudflare", "Delete"), ("rfc2136", "")],
+)
+def test_adopted_records_that_were_erased_are_created_again(provider: str, policy: str) -> None:
+    with run_shared_site(provider) as site:
+        cluster = site.cluster
+        if policy:
+            cluster.patch(site.public.zone_class(), {"spec": {"parameters": {"zoneDeletionPolicy": policy}}})
+        backend = cluster.backends[provider]
+        adopter = site.public.record_set(Change(PLATFORM, FOREIGN, FOREIGN_ADDRESS))
+        adopter["spec"]["adoption"] = backend.record_adoption(site.domain, f"{FOREIGN}.{site.domain}")
+        cluster.apply(adopter)
+        wait_until_programmed(cluster, adopter)
+        if isinstance(backend, CloudDriver):
+            cluster.patch(site.public.zone(), {"spec": {"adoption": backend.zone_adoption(site.domain)}})
+        restore = delete_zone(site)
+        assert backend.has_zone(site.domain) is (policy != "Delete")
+
+        cluster.cli.ok(*restore)
+
+        site.public.wait_for(FOREIGN, FOREIGN_ADDRESS)
+
+
+@pytest.mark.parametrize(("provider", "rdtype"), [(HOSTED, "A"), (HOSTED, "AAAA"), ("webhook", "AAAA")])
+def test_name_returns_after_the_zone_was_created_again_and_a_rival_was_first(provider: str, rdtype: str) -> None:
+    with run_shared_site(provider) as site:
+        cluster = site.cluster
+        web = publish(site, "ingress", site.change(SHOP, "web"))
+        restore = delete_zone(site)
+        cluster.delete(*INGRESS.objects(site, web))
+        cluster.apply(site.public.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}]))
+        publish(site, "ingress", site.change(RIVAL, "web", rdtype))
+        INGRESS.publish(site, web)
+        cluster.world.sleep(SETTLE_S)
+
+        cluster.cli.ok(*restore)
+
+        assert_holds(site, "ingress", web)
+        assert site.public.answers("web", "AAAA") == only()
+
+
+def test_records_of_a_deleted_source_do_not_return() -> None:
+    with run_shared_site() as site:
+        web = publish(site, "ingress", site.change(SHOP, "web"))
+        restore = delete_zone(site)
+        site.cluster.delete(*INGRESS.objects(site, web))
+        site.cluster.world.sleep(SETTLE_S)
+        served: set[frozenset[str]] = set()
+        site.cluster.listeners.append(lambda _: served.update(site.public.answers("web")))
+
+        site.cluster.cli.ok(*restore)
+
+        site.public.wait_for(ANCHOR, ANCHOR_ADDRESS)
+        assert served == only()
+
+
+def test_included_record_keeps_its_name_in_a_restored_view() -> None:
+    with run_site(internal=True) as site:
+        cluster, view = site.cluster, site.internal
+        assert view is not None
+        cluster.patch(view.zone(), {"spec": {"allowedRecordSets": [{"namespaces": {"from": "All"}}]}})
+        cart = site.change(SHOP, "cart")
+        cluster.apply(site.public.record_set(cart))
+        view.wait_for("cart", cart.value)
+        cluster.apply(view.record_set(site.change(RIVAL, "cart")))
+        cluster.world.sleep(SETTLE_S)
+        assert view.answers("cart") == only(cart.value)
+
+        cluster.cli.ok(*printed_restore(cluster.cli.ok("zone", "delete", f"{PLATFORM}/{view.name}", "--yes")))
+
+        cluster.world.sleep(SETTLE_S)
+        assert view.answers("cart") == only(cart.value)
+
+
+def test_zone_that_took_the_domain_prevents_the_restore() -> None:
+    with run_site() as site:
+        cluster, usurper = site.cluster, replace(site.public, namespace=RIVAL)
+        cluster.apply(usurper.zone())
+        cluster.world.sleep(SETTLE_S)
+        cluster.cli.ok("backup", str(cluster.folder / "backup.json"))
+        restore = delete_zone(site)
+        cluster.delete(usurper.zone())
+        wait_until_gone(usurper)
+        cluster.apply(usurper.zone())
+        wait_until_programmed(cluster, usurper.zone())
+
+        for each in (restore, ["restore", str(cluster.folder / "backup.json"), "--zone", ZONE]):
+            assert f"delete Zone {RIVAL}/example first" in cluster.cli.fails(*each)
+        assert {each["metadata"]["namespace"] for each in cluster.list(ZONE_UNITS)} == {RIVAL}
+
+
+def test_records_that_the_provider_kept_are_managed_again() -> None:
+    with run_site("rfc2136", parent="rfc2136") as site:
+        cluster, public, child = site.cluster, site.public, child_of(site)
+        cluster.apply(child.zone_class(), child.zone(delegation={"ttl": TTL}))
+        wait_for_reason(child, "Delegated")
+
+        cluster.cli.ok(*delete_zone(site, "--keep-records"))
+
+        cluster.world.sleep(SETTLE_S)
+        wait_for_reason(child, "Delegated")
+        cluster.delete(child.zone())
+        wait_until_gone(child)
+        assert public.answers(LABEL, "NS") == public.answers(f"{child.name_server}.{LABEL}") == only()
+        assert public.answers(FOREIGN) == only(FOREIGN_ADDRESS)
+
+
+def test_delegation_to_a_child_that_was_deleted_meanwhile_does_not_return() -> None:
+    with run_site("rfc2136", parent="rfc2136") as site:
+        cluster, child = site.cluster, child_of(site)
+        cluster.apply(child.zone_class(), child.zone(delegation={"ttl": TTL}))
+        wait_for_reason(child, "Delegated")
+        restore = delete_zone(site)
+        cluster.delete(child.zone())
+        wait_until_gone(child)
+        served: set[frozenset[str]] = set()
+        cluster.listeners.append(lambda _: served.update(site.public.answers(LABEL, "NS")))
+
+        cluster.cli.ok(*restore)
+
+        site.public.wait_for(ANCHOR, ANCHOR_ADDRESS)
+        assert served == only()
+
+
+def interrupt_after(patch: pytest.MonkeyPatch, module: object, name: str) -> None:
+    original = getattr(module, name)
+
+    async def interrupt(*arguments: object) -> None:
+        await original(*arguments)
+        raise CommandError("interrupted")
+
+    patch.setattr(module, name, interrupt)
+
+
+def announced_file(output: str) -> str:
+    return output.partition("A backup is saved first, as ")[2].splitlines()[0].removesuffix(".")
+
+
+@pytest.mark.parametrize("is_repeated", [False, True])
+def test_interrupted_deletion_is_restored_completely(is_repeated: bool) -> None:
+    with run_shared_site() as site:
+        cluster = site.cluster
+        records = [publish(site, "recordset", site.change(SHOP, label)) for label in ("a", "b")]
+        history = cluster.cli.ok("zone", "history", ZONE).splitlines()
+        with pytest.MonkeyPatch.context() as patch:
+            interrupt_after(patch, deletion, "apply_changes")
+            file = announced_file(cluster.cli.run("zone", "delete", ZONE, "--yes").stdout)
+        site.public.wait_for("a")
+        if is_repeated:
+            assert delete_zone(site) == ["restore", file, "--zone", ZONE]
+            assert len(list(Path(file).parent.iterdir())) == 2
+
+        cluster.cli.ok("restore", file)
+
+        for each in records:
+            assert_holds(site, "recordset", each)
+        assert set(history) <= set(cluster.cli.ok("zone", "history", ZONE).splitlines())
+        assert "is not being deleted" in cluster.cli.fails("zone", "undelete", ZONE)
+
+
+@pytest.mark.parametrize("last_call", ["_release", "_create_with_history"])
+def test_interrupted_cancellation_is_finished_by_a_restore(last_call: str) -> None:
+    with run_site() as site:
+        cluster, public = site.cluster, site.public
+        record_set = public.record_set(Change(PLATFORM, ANCHOR, ANCHOR_ADDRESS))
+        cluster.patch(public.zone_class(), {"spec": {"deletionProtection": True}})
+        for each in (public.zone(), record_set):
+            cluster.world.sleep(2.0)
+            cluster.delete(each)
+        served: set[frozenset[str]] = set()
+        cluster.listeners.append(lambda _: served.update(public.answers(ANCHOR)))
+        with pytest.MonkeyPatch.context() as patch:
+            interrupt_after(patch, undelete, last_call)
+            file = announced_file(cluster.cli.run("zone", "undelete", ZONE).stdout)
+        assert cluster.get(record_set) is None
+
+        cluster.cli.ok("restore", file)
+
+        wait_until_programmed(cluster, record_set)
+        assert served == only(ANCHOR_ADDRESS)
+
+
+def test_cancellation_waits_for_a_record_set_that_another_finalizer_keeps() -> None:
+    with run_site() as site:
+        cluster, public = site.cluster, site.public
+        record_set = public.record_set(Change(PLATFORM, ANCHOR, ANCHOR_ADDRESS))
+        finalizers = [*(cluster.get(record_set) or {})["metadata"]["finalizers"], "example.com/slow"]
+        cluster.patch(record_set, {"metadata": {"finalizers": finalizers}})
+        cluster.patch(public.zone_class(), {"spec": {"deletionProtection": True}})
+        for each in (public.zone(), record_set):
+            cluster.world.sleep(2.0)
+            cluster.delete(each)
+
+        async def release_later() -> None:
+            await asyncio.sleep(5.0)
+            patch = {"metadata": {"finalizers": None}}
+            await cluster.client.patch_merge(RECORD_SETS, patch, **ObjectKey.parse(record_set)._asdict())
+
+        cluster.user.start_task(release_later())
+        cluster.cli.ok("zone", "undelete", ZONE)
+
+        cluster.world.sleep(SETTLE_S)
+        wait_until_programmed(cluster, record_set)
+        assert public.answers(ANCHOR) == only(ANCHOR_ADDRESS)
