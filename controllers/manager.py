@@ -32,16 +32,16 @@ from controllers.apps.update.gateway import UpdateGateway
 from controllers.apps.update.view import Preview, UpdateContext
 from controllers.audit.controller import Auditor
 from controllers.audit.resolver import AuditConfig
-from controllers.core.declaration.grant import evaluate_grants, has_grant
 from controllers.core.history.controller import HistoryRecorder
+from controllers.core.preview.dry_run import find_rejection
 from controllers.core.providercontract.contract import ContractCache
+from controllers.core.state.grant import evaluate_grants, has_grant
+from controllers.core.state.inputs import ZONE_INDEX, CoreInformers
+from controllers.core.state.withdrawal_informers import WithdrawalInformers
 from controllers.core.waiver.controller import WaiverReconciler
 from controllers.core.webhook.handler import AdmissionHandlers, LookupUnavailableError
 from controllers.core.webhook.server import WebhookConfig, WebhookServer
-from controllers.core.withdrawal.informer import WithdrawalInformers
 from controllers.core.zoneunit.controller import CoreReconciler
-from controllers.core.zoneunit.dry_run import find_rejection
-from controllers.core.zoneunit.inputs import ZONE_INDEX, CoreInformers
 from controllers.core.zoneunit.metrics import UnprogrammedMetrics
 from controllers.providers.registration import EnabledProvider, ProviderContext
 from controllers.providers.shared.context import SharedInformers

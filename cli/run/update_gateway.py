@@ -20,7 +20,7 @@ from cli.run.manager import Identity, MetricsListen
 from cli.run.process import tune_gc
 from controllers.apps.update.dyndns_server import DyndnsConfig, serve_dyndns
 from controllers.apps.update.listener import listen as listen_on
-from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.core.state.inputs import CoreInformers
 from controllers.manager import UPDATE_LEASE_NAME, build_update_gateway
 from controllers.runtime.metrics_server import MetricsListenError, MetricsServer
 from kube.client import Client

@@ -145,8 +145,8 @@ def has_source_beside_it(namespace: str, labels: Mapping[str, str]) -> bool:
     A hand-written RecordSet cannot pass for one. Admission refuses to add these labels later, and the endpoint
     controller deletes a RecordSet that is created with them and has no source.
     """
-    is_generated = labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER and bool(labels.get(OWNER_NAME_LABEL))
-    return is_generated and labels.get(OWNER_NAMESPACE_LABEL) == namespace
+    is_managed = labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER and bool(labels.get(OWNER_NAME_LABEL))
+    return is_managed and labels.get(OWNER_NAMESPACE_LABEL) == namespace
 
 
 def source_of(claim: RecordSet) -> str | None:
@@ -188,3 +188,8 @@ def possible_tenants(claim: RecordSet) -> set[str]:
 
 def _is_local(claim: RecordSet) -> bool:
     return (claim.spec.zone_ref.namespace or claim.meta.namespace) == claim.meta.namespace
+
+
+def is_generated(claim: RecordSet) -> bool:
+    """Return whether the endpoint controller manages a RecordSet."""
+    return OWNER_NAME_LABEL in claim.meta.labels

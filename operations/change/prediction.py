@@ -39,7 +39,7 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
     if not changes:
         return Prediction()
     # These are slow to import, and most commands do not predict.
-    from controllers.core.zoneunit.dry_run import make_plan
+    from controllers.core.preview.dry_run import make_plan
     from operations.change.predict.derived import has_followers, predict_derived
     from operations.change.predict.dry_run import parse_state
     from operations.change.predict.name_servers import reject_name_server_redirects
@@ -76,7 +76,7 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
 
 async def predict_move(reader: Reader, zone: ObjectKey, written: Sequence[Manifest]) -> Sequence[str] | None:
     """Return the obstacles to a Zone's move once these objects are `written`, or None if the user cannot find out."""
-    from controllers.core.zoneunit.dry_run import make_plan
+    from controllers.core.preview.dry_run import make_plan
     from operations.change.predict.dry_run import PARSERS, parse_state
 
     try:

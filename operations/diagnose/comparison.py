@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from controllers.api.condition import ConditionResult
 from controllers.api.record_set import RecordSet
-from controllers.core.zoneunit.parts import build_item
+from controllers.core.state.parts import build_item
 from controllers.probe.answer import Answer, AnswerKind, build_question
 from controllers.probe.round import ProbeRound
 from controllers.providers.external.comparison import (

@@ -14,7 +14,7 @@ from controllers.api.delegation import read_dnskeys
 from controllers.api.move import Move, MovePhase, MoveStep
 from controllers.api.switches import provider_switch
 from controllers.api.zone import count_switched, pending_move
-from controllers.core.declaration.grant import evaluate_zone_grant
+from controllers.core.state.grant import evaluate_zone_grant
 from kube.client import Client
 from kube.text import format_list
 from operations.change.prediction import predict_move

@@ -13,7 +13,7 @@ from controllers.api.server_group import SERVER_GROUP_FIELD, group_in, group_of_
 from controllers.api.switches import provider_switch
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
-from controllers.core.declaration.grant import evaluate_zone_grant
+from controllers.core.state.grant import evaluate_zone_grant
 from controllers.providers.hosted.config import BINDING
 from kube.client import Client
 from kube.errors import Forbidden, NotFound

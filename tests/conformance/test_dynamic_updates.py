@@ -21,7 +21,7 @@ from controllers.apps.update.future_signatures import REPLAY_LEASE_NAME
 from controllers.apps.update.keys import KeyStore
 from controllers.apps.update.listener import listen
 from controllers.apps.update.writer import Transaction
-from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.core.state.inputs import CoreInformers
 from controllers.core.zoneunit.writer import ZoneUnitWriter
 from controllers.manager import build_update_gateway
 from controllers.providers.hosted.zoneunit.publisher import SnapshotPublisher
@@ -311,7 +311,7 @@ def test_key_explains_that_its_namespace_has_not_opted_in(harness: Harness) -> N
 
 @pytest.mark.slow
 def test_update_that_spans_parts_is_published_at_once(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_PART_ITEMS", 1)
+    monkeypatch.setattr("controllers.core.state.parts.MAX_PART_ITEMS", 1)
     scenario, published, writes = Scenario(harness, "hosted"), set(), count()
     patch, publish = ZoneUnitWriter._patch, SnapshotPublisher.publish
 

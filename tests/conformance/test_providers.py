@@ -357,11 +357,11 @@ def test_replacement_survives_failed_zone_unit_writes(
     harness: Harness, case: Scenario, monkeypatch: pytest.MonkeyPatch, split: bool
 ) -> None:
     if split:
-        monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_PART_ITEMS", 1)
+        monkeypatch.setattr("controllers.core.state.parts.MAX_PART_ITEMS", 1)
     old = case.a("www", OLD), case.record_set("www", "AAAA", {"addresses": ["2001:db8::1"]})
     with monkeypatch.context() as without_room:
         if split:
-            without_room.setattr("controllers.core.zoneunit.parts.MAX_UNIT_BYTES", 0)
+            without_room.setattr("controllers.core.state.parts.MAX_UNIT_BYTES", 0)
         case.publish(case.zone, *old)
     patch, marks = ZoneUnitWriter._patch, list[bool]()
 

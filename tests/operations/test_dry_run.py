@@ -6,7 +6,7 @@ import copy
 from typing import Any
 
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONES
-from controllers.core.zoneunit.dry_run import FieldChange
+from controllers.core.preview.dry_run import FieldChange
 from controllers.providers.hosted.contract import provider_manifest
 from kube.documents import Document, DocumentError
 from kube.objects import ObjectKey

@@ -81,7 +81,7 @@ RESTART_PERIOD_S: Final = 1.0
 READINESS_PERIOD_S: Final = 0.5
 STABLE_READINESS_S: Final = 60.0
 SMALL_SIZES: Final = {
-    "controllers.core.zoneunit.parts.MAX_PART_ITEMS": 4,
+    "controllers.core.state.parts.MAX_PART_ITEMS": 4,
     "zonemodel.snapshot.MAX_INLINE_BYTES": 256,
     "zonemodel.snapshot.PAGE_TARGET_BYTES": 512,
 }

@@ -14,7 +14,7 @@ from unittest.mock import patch
 import pytest
 
 from controllers.api.group import API_VERSION
-from controllers.core.zoneunit.parts import MAX_PART_ITEMS
+from controllers.core.state.parts import MAX_PART_ITEMS
 from kube.client import Client
 from kube.errors import BadRequest
 from operations.diagnose.references import Neighborhood

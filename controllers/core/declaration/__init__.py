@@ -1,1 +1,1 @@
-"""Acceptance rules for Zones and RecordSets."""
+"""Pure rules for Zones and RecordSets: acceptance, conflicts, and when a delegation may start or end."""

@@ -21,9 +21,9 @@ from controllers.api.endpoint_group import OWNER_NAMESPACE_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
-from controllers.core.declaration.grant import is_certificate_issuer
-from controllers.core.declaration.name_servers import find_name_server, name_server_names
-from controllers.core.zoneunit.inputs import ZoneInputs
+from controllers.core.state.grant import is_certificate_issuer
+from controllers.core.state.inputs import ZoneInputs
+from controllers.core.state.name_servers import find_name_server, name_server_names
 from kube.objects import ObjectKey
 from kube.text import format_list
 from zonemodel.hostname import hostnames_of, is_challenge

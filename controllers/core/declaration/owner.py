@@ -22,10 +22,10 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.celruntime.expression import Bindings
-from controllers.core.declaration.grant import evaluate_grants
 from controllers.core.providercontract.compiler import RuleSet
 from controllers.core.providercontract.contract import Contract
-from controllers.core.zoneunit.inputs import ZoneInputs
+from controllers.core.state.grant import evaluate_grants
+from controllers.core.state.inputs import ZoneInputs
 from kube.objects import ObjectKey
 from zonemodel.field import FieldError
 from zonemodel.name import APEX, ancestors

@@ -28,7 +28,7 @@ from controllers.core.providercontract.conversion import (
     plan_conversion,
 )
 from controllers.core.providercontract.field import format_errors
-from controllers.core.zoneunit.inputs import ZoneInputs
+from controllers.core.state.inputs import ZoneInputs
 from zonemodel.field import Field, FieldError, FieldErrorType, describe_value
 from zonemodel.name import APEX
 from zonemodel.records import RecordType, body_field, encode_bodies, present_body_fields, validate_body

@@ -24,12 +24,12 @@ from controllers.api.translation import translate_exactly
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import PART_NAME
 from controllers.core.declaration.eviction import EVICTED, is_claim_evicted
-from controllers.core.declaration.grant import evaluate_grants, evaluate_record_set_grant, find_held_cut, may_adopt
-from controllers.core.declaration.name_servers import find_name_server, name_server_names
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_record_set, evaluate_record_set_payload
 from controllers.core.declaration.undeletion import is_former_holder
 from controllers.core.providercontract.field import format_errors, validate_reference
-from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
+from controllers.core.state.grant import evaluate_grants, evaluate_record_set_grant, find_held_cut, may_adopt
+from controllers.core.state.inputs import ZoneInputs, class_key_of, contracts_of
+from controllers.core.state.name_servers import find_name_server, name_server_names
 from zonemodel.field import Field, require_string
 from zonemodel.hostname import hostnames_of
 from zonemodel.name import Fqdn, OwnerName, validate_name_length

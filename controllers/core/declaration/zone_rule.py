@@ -21,11 +21,11 @@ from controllers.api.switches import DISABLED_ANNOTATION
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import find_missing_part, part_name
-from controllers.core.declaration.grant import evaluate_zone_grant
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_zone, evaluate_zone_payload
 from controllers.core.providercontract.contract import UnresolvedVersion
 from controllers.core.providercontract.field import format_errors, validate_reference
-from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
+from controllers.core.state.grant import evaluate_zone_grant
+from controllers.core.state.inputs import ZoneInputs, class_key_of, contracts_of
 from kube.objects import ObjectMeta
 from zonemodel.field import Field
 

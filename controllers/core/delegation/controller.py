@@ -1,6 +1,6 @@
 """The controller that keeps parent Zones delegating to their children, keyed by namespace and domain.
 
-A Zone gets a finalizer before its parent gets the records, and loses it once no resolver has them (see `hold`).
+A Zone gets a finalizer before its parent gets the records, and loses it once no resolver has them (see `delegation_hold`).
 The core controller does not delete the zone while the finalizer is there.
 """
 
@@ -33,10 +33,10 @@ from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
-from controllers.core.delegation.family import Family, Lookups, current_data, read_family
-from controllers.core.delegation.hold import Evidence, Hold, next_hold
+from controllers.core.declaration.delegation_hold import Evidence, Hold, next_hold
 from controllers.core.delegation.plan import DelegationPlan, plan_delegations
-from controllers.core.zoneunit.inputs import (
+from controllers.core.state.family import Family, Lookups, current_data, read_family
+from controllers.core.state.inputs import (
     CHILD_INDEX,
     CLASS_INDEX,
     DOMAIN_INDEX,

@@ -22,9 +22,15 @@ from controllers.api.condition import (
 from controllers.api.derived import CHILD_DS, DELEGATION, source_of
 from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.ttl import minimum_ttl_s
-from controllers.core.delegation.family import Child, Family, Parent
-from controllers.core.delegation.records import MissingGlueError, build_ds, build_referral, delegation_ttl_s, derive
-from controllers.core.delegation.takeover import Handover
+from controllers.core.declaration.takeover import Handover
+from controllers.core.state.delegation_records import (
+    MissingGlueError,
+    build_ds,
+    build_referral,
+    delegation_ttl_s,
+    derive,
+)
+from controllers.core.state.family import Child, Family, Parent
 from controllers.generated.derived import DerivedPlan, DerivedRecord, plan_derived
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import GROUP as HOSTED

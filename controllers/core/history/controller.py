@@ -37,7 +37,7 @@ from controllers.api.zone_history import (
 )
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.declaration.eviction import is_claim_evicted
-from controllers.core.zoneunit.inputs import CoreInformers, zone_key_of
+from controllers.core.state.inputs import CoreInformers, zone_key_of
 from controllers.runtime.controller import Controller, Requeue, old_and_new
 from controllers.runtime.writes import run_concurrently
 from kube import system

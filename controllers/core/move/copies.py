@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from controllers.api.condition import ConditionResult, Reason, condition_unknown
-from controllers.api.derived import derivation_of
+from controllers.api.derived import derivation_of, is_generated
 from controllers.api.endpoint import CONVERTED_TYPES
 from controllers.api.group import GROUP
 from controllers.api.meta import ApiObject, NamespacedRef, ProviderRef
@@ -24,17 +24,16 @@ from controllers.core.declaration.payload_rule import convert_record_set, resolv
 from controllers.core.declaration.record_rule import evaluate_at_place, in_terms_of
 from controllers.core.declaration.zone_rule import evaluate_and_convert_payload, validate_references
 from controllers.core.move.progress import find_failure, is_in_conflict
-from controllers.core.zoneunit.cache import CacheKey, ClaimResult, place_revision
-from controllers.core.zoneunit.compose import build_empty_part
-from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
-from controllers.core.zoneunit.parts import (
+from controllers.core.state.inputs import ZoneInputs, contracts_of, place_revision
+from controllers.core.state.parts import (
+    ClaimResult,
     MergedZoneUnit,
     assign_parts,
+    build_empty_part,
     build_item,
     item_matches_claim,
     with_minimum_ttl,
 )
-from controllers.core.zoneunit.replacement import is_generated
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import APEX
@@ -71,7 +70,7 @@ class Translator:
     """A translator of one zone's items for another place. It remembers the result until an item or the place changes."""
 
     find_claim: Callable[[ObjectKey], RecordSet | None]
-    _revision: CacheKey = ()
+    _revision: tuple[object, ...] = ()
     _results: dict[ObjectKey, tuple[UnitRecordSet, ClaimResult]] = field(default_factory=dict)
 
     def prepare(self, place: ZoneInputs, items: Mapping[ObjectKey, UnitRecordSet]) -> None:

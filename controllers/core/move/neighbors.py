@@ -9,8 +9,8 @@ from controllers.api.delegation import read_dnskeys
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import items_of
-from controllers.core.delegation.family import Child, Lookups, Parent, read_family
-from controllers.core.zoneunit.inputs import ZoneInputs
+from controllers.core.state.family import Child, Lookups, Parent, read_family
+from controllers.core.state.inputs import ZoneInputs
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import is_at_or_below
 

@@ -13,8 +13,6 @@ from controllers.api.server_group import group_of_class
 from controllers.api.zone import BlockCause, Zone, ZoneStatus
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit, find_missing_part
-from controllers.core.declaration.name_servers import name_server_names
-from controllers.core.delegation.family import Lookups
 from controllers.core.move.copies import AWAITING_CONVERSION, Copies, evaluate_place
 from controllers.core.move.neighbors import find_missing_cuts
 from controllers.core.move.progress import is_in_conflict
@@ -22,8 +20,10 @@ from controllers.core.move.signing import find_signing_obstacle
 from controllers.core.move.views import find_view_changes
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.field import MAX_NAME_CHARS, format_errors
-from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
-from controllers.core.zoneunit.parts import MergedZoneUnit
+from controllers.core.state.family import Lookups
+from controllers.core.state.inputs import ZoneInputs, class_key_of, contracts_of
+from controllers.core.state.name_servers import name_server_names
+from controllers.core.state.parts import MergedZoneUnit
 from zonemodel.field import Field
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import Fqdn, OwnerName, ancestors, owner_fqdn

@@ -10,10 +10,10 @@ from controllers.api.group import GROUP
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
-from controllers.core.delegation.family import Child, Family
 from controllers.core.delegation.plan import has_records, is_live
-from controllers.core.delegation.records import MissingGlueError, build_referral
-from controllers.core.zoneunit.inputs import ZoneInputs, zone_key_of
+from controllers.core.state.delegation_records import MissingGlueError, build_referral
+from controllers.core.state.family import Child, Family
+from controllers.core.state.inputs import ZoneInputs, zone_key_of
 from zonemodel.records import RecordType
 
 RFC2136: Final = f"rfc2136.{GROUP}"

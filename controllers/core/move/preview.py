@@ -8,12 +8,12 @@ from dataclasses import replace
 from controllers.api.move import MoveStep
 from controllers.api.zone import Zone, pending_move
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, ZoneUnitStatus
-from controllers.core.delegation.family import Lookups
 from controllers.core.move import obstacles
 from controllers.core.move.copies import Translator
 from controllers.core.move.progress import live_items
-from controllers.core.zoneunit.inputs import PlaceReader, ZoneInputs, is_at
-from controllers.core.zoneunit.parts import MergedZoneUnit
+from controllers.core.state.family import Lookups
+from controllers.core.state.inputs import PlaceReader, ZoneInputs, is_at
+from controllers.core.state.parts import MergedZoneUnit
 
 
 def preview_move(

@@ -15,7 +15,7 @@ from controllers.api.condition import (
 )
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
-from controllers.core.zoneunit.parts import MergedZoneUnit
+from controllers.core.state.parts import MergedZoneUnit
 from kube.objects import ObjectKey
 
 

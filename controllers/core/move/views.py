@@ -8,10 +8,10 @@ from dataclasses import replace
 from controllers.api.condition import ConditionResult
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnit
-from controllers.core.delegation.family import Lookups, read_family
 from controllers.core.move.copies import evaluate_place, with_zone_fields
 from controllers.core.move.neighbors import is_revoked_tenant
-from controllers.core.zoneunit.inputs import ZoneInputs
+from controllers.core.state.family import Lookups, read_family
+from controllers.core.state.inputs import ZoneInputs
 from controllers.generated.forward_zones import Origins, select_forward_zones
 from kube.objects import ObjectKey
 from zonemodel.name import is_at_or_below

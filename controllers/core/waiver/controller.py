@@ -25,7 +25,7 @@ from controllers.api.record_withdrawal import (
     WithdrawalCondition,
     WithdrawalReason,
 )
-from controllers.core.withdrawal.informer import CLAIM_INDEX, WithdrawalInformers, claim_key_of
+from controllers.core.state.withdrawal_informers import CLAIM_INDEX, WithdrawalInformers, claim_key_of
 from controllers.core.withdrawal.waiver import waiver_mismatch
 from controllers.runtime.controller import Controller, Watches, own_key
 from controllers.runtime.recorder import EventRecorder, EventType

@@ -23,7 +23,6 @@ from controllers.api.zone import GrantFrom, Zone
 from controllers.api.zone_class import MAX_CLASS_TTL_S, NamespacesFrom
 from controllers.api.zone_unit import PART_NAME
 from controllers.core.celruntime.expression import Bindings
-from controllers.core.declaration.name_servers import find_name_server, name_server_names
 from controllers.core.providercontract.compiler import ClaimKind, claim_variables
 from controllers.core.providercontract.contract import Contract, UnresolvedVersion
 from controllers.core.providercontract.field import (
@@ -35,6 +34,7 @@ from controllers.core.providercontract.field import (
     validate_immutable,
     validate_reference,
 )
+from controllers.core.state.name_servers import find_name_server, name_server_names
 from controllers.core.webhook.secondary import validate_zone_kind
 from controllers.core.webhook.zone_sources import validate_include, validate_reverse, validate_sources
 from zonemodel.field import (

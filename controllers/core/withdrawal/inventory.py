@@ -27,11 +27,11 @@ from controllers.api.record_withdrawal import (
 )
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
-from controllers.core.declaration.grant import NAME_DENIED, NAMESPACE_DENIED, evaluate_grants
 from controllers.core.declaration.zone_rule import validate_references
 from controllers.core.providercontract.contract import Contract
+from controllers.core.state.grant import NAME_DENIED, NAMESPACE_DENIED, evaluate_grants
+from controllers.core.state.inputs import Resolution, ZoneInputs
 from controllers.core.withdrawal.waiver import find_waiver
-from controllers.core.zoneunit.inputs import Resolution, ZoneInputs
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn, OwnerName, validate_name_length, validate_owner_name
 

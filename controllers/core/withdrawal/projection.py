@@ -23,9 +23,9 @@ from controllers.api.record_withdrawal import (
 from controllers.api.zone import ProviderData
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
+from controllers.core.state.inputs import ZoneInputs
+from controllers.core.state.projected_status import ProjectedStatus
 from controllers.core.withdrawal.inventory import WithdrawalAcceptance, WithdrawalInventory
-from controllers.core.zoneunit.inputs import ZoneInputs
-from controllers.core.zoneunit.projection import ProjectedStatus
 
 NO_OBSERVATION_MESSAGE: Final = "No current identity-bound withdrawal observation is available."
 MOVING_MESSAGE: Final = "The zone has two places. The address is verified when its move has ended."

@@ -18,22 +18,20 @@ from controllers.api.ttl import minimum_ttl_s
 from controllers.api.undeletion import read_former_holders
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
-from controllers.core.declaration.name_servers import name_server_names
 from controllers.core.declaration.owner import PairRules, PairValidator, validate_cname_exclusivity
 from controllers.core.declaration.payload_rule import AcceptanceResult, resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_record_set, in_terms_of
 from controllers.core.declaration.zone_rule import evaluate_and_convert_payload
 from controllers.core.providercontract.conversion import ConversionOutcome, ConversionRequest, Converted
-from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
-from controllers.core.zoneunit.parts import MergedZoneUnit, build_item, with_minimum_ttl
+from controllers.core.state.inputs import ZoneInputs, contracts_of, place_revision
+from controllers.core.state.name_servers import name_server_names
+from controllers.core.state.parts import ClaimResult, MergedZoneUnit, build_item, with_minimum_ttl
 from controllers.core.zoneunit.progress import WriteProgress
 from kube.objects import ObjectKey
 from zonemodel.name import ancestors
 from zonemodel.records import RecordType
 
 CacheKey = tuple[object, ...]
-ClaimResult = ConditionResult | UnitRecordSet
-"""The rejection of a RecordSet, or its ZoneUnit item."""
 
 
 @dataclass(slots=True)
@@ -239,15 +237,6 @@ class CompositionCache:
         result = self._rules(first, other)
         self._pairs[first.key, other.key] = (first, other, result)
         return result
-
-
-def place_revision(place: ZoneInputs | None) -> CacheKey:
-    """Return what decides whether the other place of a moving zone can publish a record."""
-    if place is None:
-        return ()
-    zone_class = place.zone_class.spec if place.zone_class is not None else None
-    is_retired = bool(place.units) and place.units[0].deleting
-    return place.place, zone_class, place.versions.served, place.versions.storage, is_retired
 
 
 def _affected_by_delegations(

@@ -8,8 +8,8 @@ from typing import Final
 import structlog
 
 from controllers.api.group import CRDS, NAMESPACES, RECORD_SETS
+from controllers.core.state.inputs import ZoneInputs
 from controllers.core.zoneunit.compose import Composition
-from controllers.core.zoneunit.inputs import ZoneInputs
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectMeta, ResourceRef

@@ -18,16 +18,13 @@ from controllers.api.condition import (
     condition_unknown,
 )
 from controllers.api.delegation import DELEGATION_FINALIZER
-from controllers.api.derived import gives_way
+from controllers.api.derived import gives_way, is_generated
 from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, UNDELETE
-from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.record_set import RecordSet, is_active
-from controllers.api.server_group import group_of_class
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet, UnitZone, ZoneUnitSpec, is_torn_down
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, is_torn_down
 from controllers.core.declaration.eviction import EVICTED, evict_items, is_claim_evicted
-from controllers.core.declaration.grant import GrantUsage, evaluate_record_set_grant
 from controllers.core.declaration.hostname import HostnameIndex
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
 from controllers.core.declaration.payload_rule import resolve_conversion
@@ -40,6 +37,15 @@ from controllers.core.declaration.zone_rule import (
     validate_references,
 )
 from controllers.core.providercontract.conversion import Converted
+from controllers.core.state.grant import GrantUsage, evaluate_record_set_grant
+from controllers.core.state.inputs import ZoneInputs, contracts_of
+from controllers.core.state.parts import (
+    WITHDRAWAL_BYTES,
+    MergedZoneUnit,
+    assign_parts,
+    build_empty_part,
+    item_matches_claim,
+)
 from controllers.core.withdrawal.inventory import (
     EMPTY_INVENTORY,
     WithdrawalInventory,
@@ -57,8 +63,6 @@ from controllers.core.zoneunit.guard import (
     evaluate_changes,
     find_changes,
 )
-from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
-from controllers.core.zoneunit.parts import WITHDRAWAL_BYTES, MergedZoneUnit, assign_parts, item_matches_claim
 from controllers.core.zoneunit.rename import hold_for_replacement_zone, is_ready_to_switch
 from controllers.core.zoneunit.replacement import (
     AWAITING_DISPLACED,
@@ -66,7 +70,6 @@ from controllers.core.zoneunit.replacement import (
     hold_for_included_records,
     hold_in_accepted_zone,
     hold_in_rejected_zone,
-    is_generated,
     may_be_replaced,
 )
 from controllers.core.zoneunit.single_unit import MERGING, UnitCapacity, find_merge_obstacle
@@ -769,26 +772,13 @@ class _ZoneComposer:
         return assign_parts(items, self.draft.stored, unchanged, len(self.draft.inputs.withdrawals) * WITHDRAWAL_BYTES)
 
 
-def build_empty_part(zone: Zone, inputs: ZoneInputs, payloads: Converted) -> ZoneUnitSpec:
-    """Return the spec that all parts of an accepted Zone start from."""
-    meta, class_key, zone_class = zone.meta, class_key_of(zone), inputs.zone_class
-    assert zone_class is not None, "an accepted Zone has a ZoneClass"
-    unit_zone = UnitZone(
-        ref=FullRef(namespace=meta.namespace, name=meta.name),
-        observed_generation=meta.generation,
-        domain_name=zone.spec.domain_name,
-        zone_class_ref=FullRef(namespace=class_key.namespace, name=class_key.name),
-        controller_name=zone_class.spec.controller_name,
-        server_group=group_of_class(zone_class) or None,
-        adoption=payloads.payloads.get("adoption"),
-        parent_refs=inputs.authority.parent_refs or None,
-        deletion_protection=inputs.has_deletion_protection or None,
-        replaces=inputs.authority.replaces or None,
-        moved_from=inputs.authority.moved_from,
-        secondary=zone.spec.secondary,
-        place=inputs.place or None,
-        catalog=zone.spec.catalog or None,
-        awaits=inputs.awaits,
-    )
-    provider = ProviderRef(name=zone.spec.provider.name, version=contracts_of(inputs)[1].version.name)
-    return ZoneUnitSpec(provider=provider, zone=unit_zone)
+def first_rejection(composition: Composition, changed: Sequence[RecordSet]) -> tuple[ConditionStatus, str] | None:
+    """Return the Accepted status and message of the first `changed` RecordSet that a composition blocks or rejects."""
+    for claim in changed:
+        if claim.key in composition.blocked:
+            message = "The change guard of the ZoneClass would block this change. Change fewer record sets at a time."
+            return ConditionStatus.FALSE, message
+        result = composition.record_results.get(claim.key, ACCEPTED)
+        if not result.accepted and result is not AWAITING_DISPLACED:
+            return result.status, f"{claim.spec.name} {claim.spec.type}: {result.message}"
+    return None

@@ -44,27 +44,17 @@ from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone import BlockCause, BlockedChange, Zone, ZoneStatus
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
-from controllers.core.declaration.authority import consent_inputs, overlap_keys
 from controllers.core.declaration.owner import find_hidden
+from controllers.core.declaration.takeover import evaluate_takeover
 from controllers.core.declaration.zone_rule import deletion_blocked_reason, validate_references
 from controllers.core.delegation.controller import DelegationReconciler
-from controllers.core.delegation.family import Lookups, find_lasting_delegation
-from controllers.core.delegation.takeover import evaluate_takeover
-from controllers.core.move.controller import MoveReconciler
 from controllers.core.move.progress import combine_results
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.providercontract.conversion import ConversionClient
 from controllers.core.providercontract.conversion_queue import ConversionQueue, Converter
-from controllers.core.withdrawal.informer import claim_key_of, withdrawal_zone_key
-from controllers.core.withdrawal.inventory import limit_warning
-from controllers.core.withdrawal.projection import changed_withdrawals
-from controllers.core.zoneunit.cache import CompositionCache
-from controllers.core.zoneunit.cascade import read_cascades
-from controllers.core.zoneunit.compose import Composition, can_undelete, compose, with_pending_claims
-from controllers.core.zoneunit.conversion import conversion_requests
-from controllers.core.zoneunit.dry_run import first_rejection
-from controllers.core.zoneunit.guard import BatchWindow
-from controllers.core.zoneunit.inputs import (
+from controllers.core.state.authority import consent_inputs, overlap_keys
+from controllers.core.state.family import Lookups, find_lasting_delegation
+from controllers.core.state.inputs import (
     CLASS_INDEX,
     DOMAIN_INDEX,
     PROVIDER_INDEX,
@@ -75,9 +65,18 @@ from controllers.core.zoneunit.inputs import (
     gather,
     zone_key_of,
 )
+from controllers.core.state.projected_status import ProjectedStatus
+from controllers.core.state.withdrawal_informers import claim_key_of, withdrawal_zone_key
+from controllers.core.withdrawal.inventory import limit_warning
+from controllers.core.withdrawal.projection import changed_withdrawals
+from controllers.core.zoneunit.cache import CompositionCache
+from controllers.core.zoneunit.cascade import read_cascades
+from controllers.core.zoneunit.compose import Composition, can_undelete, compose, first_rejection, with_pending_claims
+from controllers.core.zoneunit.conversion import conversion_requests
+from controllers.core.zoneunit.guard import BatchWindow
+from controllers.core.zoneunit.move import MoveReconciler
 from controllers.core.zoneunit.pacing import SHARE_OBJECTS, StatusShares, postpone_excess
 from controllers.core.zoneunit.projection import (
-    ProjectedStatus,
     project_record_set,
     project_zone,
     strip_provider_status,

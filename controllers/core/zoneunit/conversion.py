@@ -12,9 +12,9 @@ from controllers.core.declaration.zone_rule import validate_references
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract
 from controllers.core.providercontract.conversion import ConversionRequest
+from controllers.core.state.inputs import Resolution, ZoneInputs, contracts_of
+from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.cache import CompositionCache
-from controllers.core.zoneunit.inputs import Resolution, ZoneInputs, contracts_of
-from controllers.core.zoneunit.parts import MergedZoneUnit
 from kube.objects import ObjectKey
 
 

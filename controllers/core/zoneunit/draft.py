@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from controllers.api.condition import ConditionResult
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import UnitRecordSet, with_deletion_request
-from controllers.core.zoneunit.inputs import ZoneInputs
-from controllers.core.zoneunit.parts import MergedZoneUnit
+from controllers.core.state.inputs import ZoneInputs
+from controllers.core.state.parts import MergedZoneUnit
 from kube.objects import ObjectKey
 from zonemodel.overlay import OverlayDict
 

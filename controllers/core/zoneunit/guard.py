@@ -31,8 +31,8 @@ from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
 from controllers.api.zone import BlockCause, BlockedChange
 from controllers.api.zone_class import ChangeGuard
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
-from controllers.core.zoneunit.inputs import ZoneInputs
-from controllers.core.zoneunit.parts import MergedZoneUnit
+from controllers.core.state.inputs import ZoneInputs
+from controllers.core.state.parts import MergedZoneUnit
 from kube import system
 from kube.objects import ObjectKey
 from kube.text import format_list

@@ -11,7 +11,7 @@ from controllers.api.condition import ConditionStatus, ConditionType, find_condi
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
-from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.core.state.inputs import CoreInformers
 from controllers.runtime.unprogrammed import UnprogrammedGauges
 from kube import system
 from kube.informer import Change

@@ -30,7 +30,8 @@ from controllers.api.record_withdrawal import RecordWithdrawalStatus
 from controllers.api.ttl import read_ttl_adjustment
 from controllers.api.zone import BlockedChange, ProviderData, Zone, ZoneStatus
 from controllers.api.zone_unit import PrivateProviderData, UnitRecordSet, UnitRecordSetStatus, ZoneUnit
-from controllers.core.zoneunit.parts import item_matches_claim
+from controllers.core.state.parts import item_matches_claim
+from controllers.core.state.projected_status import ProjectedStatus
 from kube.objects import ObjectKey
 from kube.text import format_list
 
@@ -41,14 +42,6 @@ DISABLED: Final = ConditionResult(
 )
 """The provider has the requested state, so tools that wait for Programmed see a disabled RecordSet as healthy."""
 MAX_LISTED_CLAIMS: Final = 5
-
-
-@dataclass(frozen=True, slots=True)
-class ProjectedStatus:
-    """A desired status. It is `provisional` if it is usually short-lived, such as one with an Unknown condition."""
-
-    status: ZoneStatus | RecordSetStatus | RecordWithdrawalStatus
-    provisional: bool
 
 
 def project_record_set(

@@ -16,10 +16,9 @@ from controllers.api.replacement import can_replace
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
-from controllers.core.declaration.authority import is_moving_to
 from controllers.core.providercontract.contract import Contract
-from controllers.core.zoneunit.draft import Draft
-from controllers.core.zoneunit.inputs import (
+from controllers.core.state.authority import is_moving_to
+from controllers.core.state.inputs import (
     DOMAIN_INDEX,
     ZONE_INDEX,
     CoreInformers,
@@ -27,6 +26,7 @@ from controllers.core.zoneunit.inputs import (
     ZoneInputs,
     class_key_of,
 )
+from controllers.core.zoneunit.draft import Draft
 from kube.objects import ObjectKey
 from zonemodel.records import RecordType
 

@@ -19,8 +19,7 @@ from controllers.api.condition import (
     condition_unknown,
     find_condition,
 )
-from controllers.api.derived import INCLUDED, derivation_of, gives_way, included_from, possible_tenants
-from controllers.api.endpoint_group import OWNER_NAME_LABEL
+from controllers.api.derived import INCLUDED, derivation_of, gives_way, included_from, is_generated, possible_tenants
 from controllers.api.include import overrides
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.replacement import can_replace, find_replacements, replacement_blocked
@@ -167,11 +166,6 @@ def may_be_replaced(draft: Draft, item: UnitRecordSet) -> bool:
 def awaiting_replacement(replacement: ObjectKey) -> ConditionResult:
     """Return the Accepted result of a RecordSet whose records stay until `replacement` can be written."""
     return condition_unknown(Reason.RECONCILING, replacement_blocked(replacement).message)
-
-
-def is_generated(claim: RecordSet) -> bool:
-    """Return whether the endpoint controller manages a RecordSet."""
-    return OWNER_NAME_LABEL in claim.meta.labels
 
 
 def _may_be_admitted_later(draft: Draft, claim: RecordSet) -> bool:

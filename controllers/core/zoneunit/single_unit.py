@@ -11,8 +11,8 @@ from typing import Final
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
-from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
-from controllers.core.zoneunit.parts import MAX_UNIT_BYTES, WITHDRAWAL_BYTES, MergedZoneUnit
+from controllers.core.state.inputs import ZoneInputs, contracts_of
+from controllers.core.state.parts import MAX_UNIT_BYTES, WITHDRAWAL_BYTES, MergedZoneUnit
 
 MAX_GROWN_UNIT_BYTES: Final = 1280 * 1024
 """New items stop at MAX_UNIT_BYTES. Edits may go on to this size, so that the records of a full zone stay editable."""

@@ -34,9 +34,9 @@ from controllers.api.replacement import Replacement
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone import ZoneStatus
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, parse_zone_unit, part_name
+from controllers.core.state.inputs import ZoneInputs
+from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.compose import Composition
-from controllers.core.zoneunit.inputs import ZoneInputs
-from controllers.core.zoneunit.parts import MergedZoneUnit
 from controllers.core.zoneunit.write_failure import WriteFailure, blocked_members, errors_by_claim, fallback_specs
 from controllers.runtime.writes import delete_unchanged, run_concurrently
 from kube import system

@@ -12,8 +12,8 @@ from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
 from controllers.audit.findings import AuditedRecord, AuditedZone, audit_change
 from controllers.audit.records import describe_failure, is_audited, read_record_set, read_zone
-from controllers.core.zoneunit.dry_run import ClusterState, DryRunPlan
-from controllers.core.zoneunit.inputs import class_key_of, zone_key_of
+from controllers.core.preview.dry_run import ClusterState, DryRunPlan
+from controllers.core.state.inputs import class_key_of, zone_key_of
 from kube.objects import ObjectKey
 from operations.diagnose.hidden import HIDDEN, find_barriers
 from operations.output.notices import warn

@@ -12,10 +12,10 @@ from controllers.api.meta import ApiObject
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitZoneStatus, ZoneUnit, ZoneUnitStatus, part_name, select_active
-from controllers.core.delegation.family import Lookups, read_family
 from controllers.core.delegation.plan import plan_delegations
-from controllers.core.zoneunit.dry_run import ClusterState, DryRunPlan
-from controllers.core.zoneunit.inputs import child_keys_of, class_key_of, zone_key_of
+from controllers.core.preview.dry_run import ClusterState, DryRunPlan
+from controllers.core.state.family import Lookups, read_family
+from controllers.core.state.inputs import child_keys_of, class_key_of, zone_key_of
 from kube.objects import ObjectKey
 from operations.read.glue import header_of
 from zonemodel.name import Fqdn, ancestors

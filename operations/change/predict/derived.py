@@ -16,8 +16,8 @@ from controllers.api.zone_unit import ZoneUnit, ZoneUnitStatus, part_name, selec
 from controllers.apps.include.plan import Tenancy, ZoneState, find_include_problem, plan_include
 from controllers.apps.include.wildcard import with_stand_ins
 from controllers.apps.reverse.plan import Lookups, ReversePlanner
-from controllers.core.zoneunit.dry_run import ClusterState, DryRunPlan
-from controllers.core.zoneunit.inputs import zone_key_of
+from controllers.core.preview.dry_run import ClusterState, DryRunPlan
+from controllers.core.state.inputs import zone_key_of
 from controllers.generated.derived import DerivedPlan, plan_removal
 from kube.objects import ObjectKey
 from operations.change.predict.delegation import UNKNOWN_SERVER, find_delegated, predict_delegations

@@ -27,8 +27,8 @@ from controllers.api.record_withdrawal import (
 from controllers.api.zone import Zone, parse_zone
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import parse_zone_unit
+from controllers.core.preview.dry_run import ClusterState, FieldChange, diff_fields
 from controllers.core.webhook.handler import API_VERSION, KIND, AdmissionHandlers, AdmissionHook, Operation
-from controllers.core.zoneunit.dry_run import ClusterState, FieldChange, diff_fields
 from kube import system
 from kube.documents import Document, DocumentError
 from kube.errors import Conflict, StatusCause

@@ -9,7 +9,7 @@ from typing import Any
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_set import parse_record_set
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
-from controllers.core.zoneunit.dry_run import ClusterState, DryRunPlan, PlanAction, make_plan
+from controllers.core.preview.dry_run import ClusterState, DryRunPlan, PlanAction, make_plan
 from kube.client import Client
 from kube.discovery import Discovery
 from kube.documents import Document, DocumentError

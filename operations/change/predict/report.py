@@ -13,7 +13,7 @@ from typing import Any, Final
 from controllers.api.condition import ConditionResult, ConditionStatus
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
-from controllers.core.zoneunit.dry_run import (
+from controllers.core.preview.dry_run import (
     DryRunPlan,
     FieldChange,
     PlanAction,

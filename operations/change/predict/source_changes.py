@@ -14,7 +14,7 @@ from controllers.apps.endpoint.selection import domain_suffixes
 from controllers.apps.registry import SOURCES, AppsConfig
 from controllers.apps.shared.filters import SourceFilter, parse_selector
 from controllers.apps.shared.hostnames import read_skipped_hostnames, split_list
-from controllers.core.zoneunit.dry_run import ClusterState
+from controllers.core.preview.dry_run import ClusterState
 from kube.client import Client
 from kube.documents import Document
 from kube.errors import NotFound, ResourceNotServed

@@ -23,9 +23,9 @@ from controllers.apps.registry import AppsConfig, attach_enabled_sources
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.shared.hostnames import read_skipped_hostnames
-from controllers.core.withdrawal.informer import WithdrawalInformers
-from controllers.core.zoneunit.dry_run import ClusterState
-from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.core.preview.dry_run import ClusterState
+from controllers.core.state.inputs import CoreInformers
+from controllers.core.state.withdrawal_informers import WithdrawalInformers
 from controllers.manager import build_app_context
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.recorder import EventRecorder

@@ -18,7 +18,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.apps.endpoint.selection import domain_suffixes
 from controllers.apps.source.traefik import INGRESS_ROUTES, TRAEFIK_SOURCE
-from controllers.core.zoneunit.dry_run import ClusterState, ZoneDiff, make_plan
+from controllers.core.preview.dry_run import ClusterState, ZoneDiff, make_plan
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, ListedZone, SettingError
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
 from controllers.providers.shared.lifecycle.ownership import OwnershipTracker

@@ -24,10 +24,10 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.apps.endpoint.inputs import EndpointInformers, EndpointInputs, gather
 from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest, build_requests, plan_hostname
 from controllers.apps.shared.context import AppContext
-from controllers.core.declaration.grant import evaluate_grants
-from controllers.core.withdrawal.informer import WithdrawalInformers
-from controllers.core.zoneunit.inputs import ZONE_INDEX, CoreInformers, zone_key_of
-from controllers.core.zoneunit.parts import build_item
+from controllers.core.state.grant import evaluate_grants
+from controllers.core.state.inputs import ZONE_INDEX, CoreInformers, zone_key_of
+from controllers.core.state.parts import build_item
+from controllers.core.state.withdrawal_informers import WithdrawalInformers
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from kube.client import WatchEvent, WatchEventType
 from kube.informer import Informer, ObjectCache

@@ -14,8 +14,8 @@ from controllers.api.record_set import RecordSet
 from controllers.apps.include.controller import INCLUDED_INDEX, IncludeReconciler, attach
 from controllers.apps.include.plan import plan_include, translate
 from controllers.apps.include.wildcard import with_stand_ins
+from controllers.core.state.parts import build_item
 from controllers.core.webhook.zone_sources import validate_include
-from controllers.core.zoneunit.parts import build_item
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from kube.informer import Change

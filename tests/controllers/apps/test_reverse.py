@@ -13,8 +13,8 @@ from controllers.api.reverse import PTR_ANNOTATION
 from controllers.apps.reverse import index
 from controllers.apps.reverse.controller import ReverseReconciler, _ZoneState, attach
 from controllers.apps.reverse.plan import ReversePlanner
+from controllers.core.state.parts import build_item
 from controllers.core.webhook.zone_sources import validate_reverse
-from controllers.core.zoneunit.parts import build_item
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from controllers.runtime.controller import Watches
 from kube.errors import Forbidden

@@ -14,8 +14,8 @@ from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, parse_zone_unit, part_name
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.providercontract.conversion import ConversionKey, ConversionOutcome
+from controllers.core.state.inputs import ZoneInputs, resolve_versions
 from controllers.core.zoneunit.compose import Composition
-from controllers.core.zoneunit.inputs import ZoneInputs, resolve_versions
 from kube.objects import ObjectKey
 
 WEBHOOK = {

@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from controllers.api.zone import MAX_DELEGATION_TTL_S
-from controllers.core.delegation.hold import Evidence, Hold, next_hold
+from controllers.core.declaration.delegation_hold import Evidence, Hold, next_hold
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 HELD = Hold(60)

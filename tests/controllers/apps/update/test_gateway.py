@@ -32,7 +32,7 @@ from controllers.apps.update.publication import Progress, find_progress
 from controllers.apps.update.replay import Signature
 from controllers.apps.update.view import Scope, UpdateContext, ZoneView, dynamic_scopes, object_name
 from controllers.apps.update.writer import PendingError, Transaction
-from controllers.core.declaration.grant import evaluate_grants, has_grant
+from controllers.core.state.grant import evaluate_grants, has_grant
 from controllers.core.zoneunit.compose import compose
 from kube.informer import Change, Indexer, ObjectVersion
 from kube.objects import ObjectMeta

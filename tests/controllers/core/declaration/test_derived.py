@@ -10,7 +10,7 @@ from controllers.api.derived import INCLUDED, TENANT_LABEL
 from controllers.api.include import INCLUDED_FROM_ANNOTATION
 from tests.controllers.core import build
 from tests.controllers.core.declaration.tenants import SharedZone, grant
-from tests.controllers.core.declaration.test_authority import CHILD, DENIED, PARENT, Cluster
+from tests.controllers.core.state.test_authority import CHILD, DENIED, PARENT, Cluster
 
 OK, CONFLICT, NOT_ALLOWED = "Accepted", "RecordSetConflict", "NotAllowedByZone"
 

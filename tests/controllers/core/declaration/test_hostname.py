@@ -11,7 +11,7 @@ from controllers.api.condition import ACCEPTED
 from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.zone import ZoneStatus
 from controllers.core.declaration.hostname import HostnameIndex, guess_endpoint_namespaces
-from controllers.core.declaration.name_servers import name_server_names
+from controllers.core.state.name_servers import name_server_names
 from tests.controllers.core import build
 from tests.controllers.core.declaration.tenants import SharedZone, grant
 

@@ -9,7 +9,7 @@ import pytest
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.declaration.owner import OcclusionIndex, find_hidden, find_related
-from controllers.core.zoneunit.parts import build_item
+from controllers.core.state.parts import build_item
 from tests.controllers.core.build import inputs, record_set, zone
 
 BODIES: dict[str, dict[str, Any]] = {

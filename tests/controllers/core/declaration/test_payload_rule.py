@@ -20,11 +20,11 @@ from controllers.core.providercontract.conversion import (
     ConversionUnavailable,
     Converted,
 )
+from controllers.core.state.inputs import ZoneInputs
 from controllers.core.webhook.zone_unit import validate_zone_unit
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.conversion import conversion_requests
-from controllers.core.zoneunit.inputs import ZoneInputs
 from kube.objects import ObjectKey
 from tests.controllers.core.build import (
     TYPES,

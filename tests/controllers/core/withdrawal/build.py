@@ -18,8 +18,8 @@ from controllers.api.record_withdrawal import (
     parse_record_withdrawal_waiver,
 )
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, parse_zone_unit
+from controllers.core.state.inputs import ZoneInputs
 from controllers.core.withdrawal.waiver import spec_digest
-from controllers.core.zoneunit.inputs import ZoneInputs
 from tests.controllers.core import build
 
 ADDRESS = "192.0.2.1"

@@ -10,10 +10,10 @@ import pytest
 
 from controllers.api.record_withdrawal import ADDRESS_LABEL, RecordWithdrawal, WithdrawalReason, address_label
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
+from controllers.core.state.inputs import ZoneInputs
 from controllers.core.withdrawal.inventory import WithdrawalAcceptance, compose_withdrawals, limit_warning
 from controllers.core.withdrawal.waiver import spec_digest
 from controllers.core.zoneunit.compose import Composition, compose
-from controllers.core.zoneunit.inputs import ZoneInputs
 from tests.controllers.core import build
 from tests.controllers.core.withdrawal.build import ADDRESS, inputs, provider, waiver, withdrawal
 

@@ -18,8 +18,8 @@ from controllers.api.record_withdrawal import (
     address_label,
     parse_record_withdrawal,
 )
+from controllers.core.state.withdrawal_informers import WithdrawalInformers
 from controllers.core.waiver.controller import WaiverReconciler, build_status
-from controllers.core.withdrawal.informer import WithdrawalInformers
 from controllers.core.withdrawal.waiver import spec_digest, waiver_mismatch
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client

@@ -18,10 +18,10 @@ from controllers.core.providercontract.conversion import (
     ConversionUnavailable,
     Converted,
 )
+from controllers.core.state.inputs import ZoneInputs
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.conversion import conversion_requests
-from controllers.core.zoneunit.inputs import ZoneInputs
 from tests.controllers.core.build import TYPES, WEBHOOK, deleting, inputs, meta, record_set, schema, two_versions, zone
 from tests.controllers.core.declaration.test_pair_rule import BODIES, FLATTENING
 from tests.controllers.core.declaration.test_payload_rule import RAW

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from controllers.core.state.inputs import ZoneInputs
 from controllers.core.zoneunit.cascade import RECORD_SET_CRD, read_cascades
 from controllers.core.zoneunit.compose import compose
-from controllers.core.zoneunit.inputs import ZoneInputs
 from kube.client import Client
 from kube.objects import ResourceRef
 from kube.transport import ClientConfig

@@ -32,13 +32,13 @@ from controllers.api.record_set import parse_record_set
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import parse_zone_unit
+from controllers.core.state.inputs import CoreInformers
 from controllers.core.zoneunit.controller import (
     POLL_S,
     PROVISIONAL_STATUS_DELAY_S,
     CoreReconciler,
     provisional_delay_s,
 )
-from controllers.core.zoneunit.inputs import CoreInformers
 from controllers.core.zoneunit.pacing import StatusShares
 from controllers.core.zoneunit.writer import ZoneUnitWriter
 from controllers.providers.hosted.contract import provider_manifest
@@ -271,7 +271,7 @@ async def test_records_that_outgrow_a_part_do_not_block_other_changes(harness: H
 async def test_failed_move_loses_no_item(harness: Harness, monkeypatch: pytest.MonkeyPatch, error: Exception) -> None:
     """Either the write to the old part is interrupted, or the new part is rejected."""
     await create_text_zone(harness, 1)
-    monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_UNIT_BYTES", 20_000)
+    monkeypatch.setattr("controllers.core.state.parts.MAX_UNIT_BYTES", 20_000)
     await edit(harness, CLAIM.name, ttl=77)
     await edit(harness, "t0", txt=LARGE_TEXT)
     await wait_until(lambda: all(claim.meta.generation == 2 for _, claim in harness.core.record_sets.items()))

@@ -10,11 +10,11 @@ import pytest
 from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import ZoneUnit
+from controllers.core.state.inputs import ZoneInputs
+from controllers.core.state.parts import build_item
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose, with_pending_claims
 from controllers.core.zoneunit.conversion import conversion_requests
-from controllers.core.zoneunit.inputs import ZoneInputs
-from controllers.core.zoneunit.parts import build_item
 from tests.controllers.core.build import deleting, inputs, provider, record_set, two_versions, units, zone, zone_class
 
 FINALIZED = {"finalizers": [CORE_FINALIZER]}

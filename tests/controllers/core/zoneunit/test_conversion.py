@@ -19,8 +19,8 @@ from controllers.api.zone import parse_zone
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import ZoneUnitParser
 from controllers.core.providercontract.conversion import ConversionClient
+from controllers.core.state.inputs import CoreInformers
 from controllers.core.zoneunit.controller import CoreReconciler
-from controllers.core.zoneunit.inputs import CoreInformers
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
 from kube.errors import NotFound, ResourceNotServed
@@ -297,7 +297,7 @@ async def test_conversion_is_retried_at_once_when_the_ca_bundle_is_fixed(world: 
 def no_moves(monkeypatch: pytest.MonkeyPatch) -> None:
     """Leave it to the API server to reject a part, as one with a lower size limit would."""
     for limit in ("MAX_PART_BYTES", "MAX_UNIT_BYTES"):
-        monkeypatch.setattr(f"controllers.core.zoneunit.parts.{limit}", 10**9)
+        monkeypatch.setattr(f"controllers.core.state.parts.{limit}", 10**9)
 
 
 @pytest.mark.usefixtures("no_moves")

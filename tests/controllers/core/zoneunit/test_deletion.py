@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from controllers.core.state.inputs import ReplacementZone, ZoneInputs
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.controller import _deletion_advice
-from controllers.core.zoneunit.inputs import ReplacementZone, ZoneInputs
 from kube.objects import ObjectKey
 from tests.controllers.core.build import deleting, inputs, record_set, units, zone, zone_class
 from zonemodel.records import RecordType

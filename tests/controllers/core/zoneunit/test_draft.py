@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.draft import Draft
-from controllers.core.zoneunit.parts import MergedZoneUnit
 from tests.controllers.core.build import deleting, inputs, record_set, units
 
 

@@ -15,6 +15,7 @@ from controllers.api.condition import ConditionResult, ConditionStatus, Conditio
 from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, UNDELETE
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.core.state.inputs import ZoneInputs
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.guard import (
@@ -32,7 +33,6 @@ from controllers.core.zoneunit.guard import (
     evaluate_changes,
     find_changes,
 )
-from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.core.zoneunit.projection import project_record_set, project_zone
 from kube.objects import ObjectKey
 from tests.controllers.core.build import (

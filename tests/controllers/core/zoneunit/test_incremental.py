@@ -48,7 +48,7 @@ def programmed(parser: ZoneUnitParser, spec: ZoneUnitSpec, step: int) -> ZoneUni
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(effort(4, full=30)))
 def test_incremental_composition_equals_full_composition(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_PART_ITEMS", 3)
+    monkeypatch.setattr("controllers.core.state.parts.MAX_PART_ITEMS", 3)
     rng, cache, parser = random.Random(seed), CompositionCache(), ZoneUnitParser()
     claims: dict[ObjectKey, RecordSet | None] = {}
     units: dict[int, ZoneUnit] = {}

@@ -13,8 +13,8 @@ from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_unit import ZoneUnit
+from controllers.core.state.inputs import ZoneInputs
 from controllers.core.zoneunit.compose import Composition, compose
-from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.core.zoneunit.pacing import MAX_DYNAMIC_CHANGES, SHARE_OBJECTS, StatusShares, postpone_excess
 from kube.objects import ObjectKey
 from tests.controllers.core.build import TYPES, condition, deleting, inputs, provider, record_set, unit, units, zone

@@ -21,9 +21,9 @@ from controllers.api.condition import (
 from controllers.api.record_set import RecordSetStatus
 from controllers.api.zone import ZoneStatus
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
+from controllers.core.state.parts import build_item
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
-from controllers.core.zoneunit.parts import build_item
 from controllers.core.zoneunit.projection import (
     project_record_set,
     project_zone,

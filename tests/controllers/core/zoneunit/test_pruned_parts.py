@@ -26,7 +26,7 @@ def main_and_pruned() -> list[ZoneUnit]:
 
 
 def test_edits_proceed_in_other_parts(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_PART_ITEMS", 1)
+    monkeypatch.setattr("controllers.core.state.parts.MAX_PART_ITEMS", 1)
     added = record_set("new", "new")
     composition = compose(inputs(WWW, added, units=main_and_pruned()))
     assert composition.record_results == {WWW.key: ACCEPTED, added.key: ACCEPTED}
@@ -44,7 +44,7 @@ def test_converged_record_sets_are_not_visited() -> None:
 
 
 def test_released_zone_is_marked_before_it_is_deleted(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("controllers.core.zoneunit.inputs.ZoneInputs.can_keep_records", True)
+    monkeypatch.setattr("controllers.core.state.inputs.ZoneInputs.can_keep_records", True)
     released = zone(TERMINATING | {"annotations": {KEEP_RECORDS: zone().meta.uid}})
     composition = compose(inputs(WWW, zone=released, units=main_and_pruned()))
     assert not composition.delete_units

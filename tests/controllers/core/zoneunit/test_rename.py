@@ -10,9 +10,9 @@ import pytest
 
 from controllers.api.group import MOVE_TO
 from controllers.api.zone import Zone
-from controllers.core.declaration.authority import ZoneDirectory
+from controllers.core.state.authority import ZoneDirectory
+from controllers.core.state.inputs import ReplacementZone
 from controllers.core.zoneunit.compose import compose
-from controllers.core.zoneunit.inputs import ReplacementZone
 from controllers.core.zoneunit.rename import find_replacement_zone
 from kube.objects import ObjectKey
 from tests.controllers.core.build import ZONE, deleting, inputs, provider, record_set, units, zone, zone_class

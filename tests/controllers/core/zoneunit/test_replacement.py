@@ -10,11 +10,11 @@ import pytest
 from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.api.replacement import find_replacements
+from controllers.core.state.parts import assign_parts, build_item
 from controllers.core.zoneunit.compose import Composition, compose
-from controllers.core.zoneunit.parts import assign_parts, build_item
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures
 from tests.controllers.core.build import NOW, deleting, inputs, provider, record_set, units
-from tests.controllers.core.zoneunit.test_parts import stored_in
+from tests.controllers.core.state.test_parts import stored_in
 
 ATOMIC = provider(zoneUnit={"atomicReplacement": True})
 CNAME: dict[str, Any] = {"type": "CNAME", "cname": {"target": "example.net"}}

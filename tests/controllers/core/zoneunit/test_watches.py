@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from controllers.api.zone import Zone
-from controllers.core.declaration.authority import domain_keys
+from controllers.core.state.authority import domain_keys
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.controller import OverlapTracker
 from controllers.core.zoneunit.writer import Expectations

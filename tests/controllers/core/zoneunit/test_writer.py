@@ -14,8 +14,8 @@ from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER, RECONCILE_
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
+from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.compose import Composition, compose
-from controllers.core.zoneunit.parts import MergedZoneUnit
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
 from controllers.core.zoneunit.writer import (
     EXPECTATION_TIMEOUT_S,
@@ -352,7 +352,7 @@ async def test_unsupported_part_is_discarded_only_after_part_0_has_its_items(
     problem: str | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The part is never emptied, and loses its finalizers first, because either would look like a deletion."""
-    monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_PART_ITEMS", 1)
+    monkeypatch.setattr("controllers.core.state.parts.MAX_PART_ITEMS", 1)
     claims = record_set("a", "a"), record_set("b", "b")
     stored = units(compose(inputs(*claims)), metadata={"finalizers": [CORE_FINALIZER, "example.com/provider"]})
     zone_inputs = inputs(*claims, provider=provider(zoneUnit={"parts": None}), units=stored)

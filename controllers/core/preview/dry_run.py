@@ -35,18 +35,14 @@ from controllers.api.record_withdrawal import (
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass, ZoneClassStatus
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus, select_active
-from controllers.core.declaration.authority import ZoneDirectory, admission_order, domain_keys, overlap_keys
 from controllers.core.declaration.hostname import guess_endpoint_namespaces
-from controllers.core.delegation.family import Lookups
 from controllers.core.move.preview import preview_move
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.providercontract.conversion import describe_conversion, plan_conversion
-from controllers.core.withdrawal.informer import withdrawal_zone_key
-from controllers.core.withdrawal.inventory import WithdrawalAcceptance, WithdrawalInventory
-from controllers.core.zoneunit.compose import Composition, compose
-from controllers.core.zoneunit.guard import confirmation_hash
-from controllers.core.zoneunit.inputs import (
+from controllers.core.state.authority import ZoneDirectory, admission_order, domain_keys, overlap_keys
+from controllers.core.state.family import Lookups
+from controllers.core.state.inputs import (
     ZONE_INDEX,
     CoreInformers,
     PlaceReader,
@@ -57,7 +53,10 @@ from controllers.core.zoneunit.inputs import (
     resolve_withdrawal_versions,
     zone_key_of,
 )
-from controllers.core.zoneunit.replacement import AWAITING_DISPLACED
+from controllers.core.state.withdrawal_informers import withdrawal_zone_key
+from controllers.core.withdrawal.inventory import WithdrawalAcceptance, WithdrawalInventory
+from controllers.core.zoneunit.compose import Composition, compose, first_rejection
+from controllers.core.zoneunit.guard import confirmation_hash
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hostname import hostnames_of
 from zonemodel.name import Fqdn, NameTree, relative_to
@@ -348,18 +347,6 @@ def find_rejection(
     endpoint_namespaces = guess_endpoint_namespaces(claims.values())
     composition = compose(replace(inputs, record_sets=tuple(claims.values()), endpoint_namespaces=endpoint_namespaces))
     return first_rejection(composition, changed)
-
-
-def first_rejection(composition: Composition, changed: Sequence[RecordSet]) -> tuple[ConditionStatus, str] | None:
-    """Return the Accepted status and message of the first `changed` RecordSet that a composition blocks or rejects."""
-    for claim in changed:
-        if claim.key in composition.blocked:
-            message = "The change guard of the ZoneClass would block this change. Change fewer record sets at a time."
-            return ConditionStatus.FALSE, message
-        result = composition.record_results.get(claim.key, ACCEPTED)
-        if not result.accepted and result is not AWAITING_DISPLACED:
-            return result.status, f"{claim.spec.name} {claim.spec.type}: {result.message}"
-    return None
 
 
 def _names_of(claim: RecordSet) -> set[str]:

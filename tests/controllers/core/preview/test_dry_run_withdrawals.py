@@ -10,8 +10,7 @@ import pytest
 
 from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalWaiver
-from controllers.core.zoneunit.compose import compose
-from controllers.core.zoneunit.dry_run import (
+from controllers.core.preview.dry_run import (
     AddressIndex,
     ClusterState,
     PlanAction,
@@ -20,7 +19,8 @@ from controllers.core.zoneunit.dry_run import (
     ZoneDiff,
     make_plan,
 )
-from controllers.core.zoneunit.parts import build_item
+from controllers.core.state.parts import build_item
+from controllers.core.zoneunit.compose import compose
 from kube.objects import ObjectKey, ObjectMeta
 from tests.controllers.core import build
 from tests.controllers.core.build import record_set

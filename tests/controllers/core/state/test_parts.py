@@ -10,8 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from controllers.api.zone_unit import PrivateProviderData, UnitRecordSet, ZoneUnit
-from controllers.core.zoneunit.compose import _build_part, compose
-from controllers.core.zoneunit.parts import (
+from controllers.core.state.parts import (
     MAX_PART_BYTES,
     MAX_PART_ITEMS,
     MAX_UNIT_BYTES,
@@ -20,6 +19,7 @@ from controllers.core.zoneunit.parts import (
     build_item,
     estimate_size_bytes,
 )
+from controllers.core.zoneunit.compose import _build_part, compose
 from kube.objects import ObjectKey
 from tests.controllers.core.build import inputs, record_set, unit
 from tests.controllers.core.withdrawal.build import inputs as with_withdrawal

@@ -16,7 +16,7 @@ from controllers.api.group import ZONE_UNITS
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.zone import DEFAULT_DELEGATION_TTL_S
 from controllers.api.zone_unit import items_of
-from controllers.core.delegation.family import Child, Parent, current_data
+from controllers.core.state.family import Child, Parent, current_data
 from controllers.generated.derived import DerivedRecord
 from kube.objects import ObjectKey
 from zonemodel import rdtype

@@ -29,8 +29,8 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
-from controllers.core.declaration.grant import evaluate_grants, evaluate_zone_grant, is_granted_to_anyone
-from controllers.core.declaration.name_servers import name_server_names
+from controllers.core.state.grant import evaluate_grants, evaluate_zone_grant, is_granted_to_anyone
+from controllers.core.state.name_servers import name_server_names
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.hostname import hostnames_of

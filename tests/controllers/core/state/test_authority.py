@@ -11,10 +11,10 @@ from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone, ZoneStatus
 from controllers.api.zone_unit import ZoneUnit
-from controllers.core.declaration.authority import ZoneDirectory, domain_keys
+from controllers.core.preview.dry_run import ClusterState, make_plan
+from controllers.core.state.authority import ZoneDirectory, domain_keys
+from controllers.core.state.inputs import class_key_of, zone_key_of
 from controllers.core.zoneunit.compose import Composition, compose
-from controllers.core.zoneunit.dry_run import ClusterState, make_plan
-from controllers.core.zoneunit.inputs import class_key_of, zone_key_of
 from kube.objects import ObjectKey, ObjectMeta
 from tests.controllers.core import build
 

@@ -16,7 +16,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, items_of
-from controllers.core.zoneunit.inputs import DOMAIN_INDEX, ZONE_INDEX, CoreInformers
+from controllers.core.state.inputs import DOMAIN_INDEX, ZONE_INDEX, CoreInformers
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.hosted_zone import GROUP as HOSTED

@@ -13,8 +13,7 @@ from controllers.api.meta import FullRef
 from controllers.api.move import Move, MovePhase, MoveStatus, MoveStep, StandbyStatus
 from controllers.api.zone import ProviderData, Zone, count_switched, pending_move
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, find_missing_part, is_pruned
-from controllers.core.delegation.family import Child, Family, Lookups, current_data, read_family
-from controllers.core.delegation.hold import Hold
+from controllers.core.declaration.delegation_hold import Hold
 from controllers.core.move import obstacles
 from controllers.core.move.copies import (
     Copies,
@@ -43,9 +42,8 @@ from controllers.core.move.progress import (
 )
 from controllers.core.move.signing import SIGNING_UNKNOWN, find_key_mismatch
 from controllers.core.providercontract.contract import ContractCache
-from controllers.core.zoneunit.cache import ClaimResult
-from controllers.core.zoneunit.compose import Composition
-from controllers.core.zoneunit.inputs import (
+from controllers.core.state.family import Child, Family, Lookups, current_data, read_family
+from controllers.core.state.inputs import (
     CHILD_INDEX,
     ZONE_INDEX,
     CoreInformers,
@@ -55,7 +53,8 @@ from controllers.core.zoneunit.inputs import (
     gather,
     is_at,
 )
-from controllers.core.zoneunit.parts import MergedZoneUnit
+from controllers.core.state.parts import ClaimResult, MergedZoneUnit
+from controllers.core.zoneunit.compose import Composition
 from controllers.core.zoneunit.writer import ZoneUnitWriter
 from controllers.runtime.recorder import EventRecorder, EventType
 from kube.errors import Forbidden

@@ -14,8 +14,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
-from controllers.core.zoneunit.compose import compose
-from controllers.core.zoneunit.dry_run import (
+from controllers.core.preview.dry_run import (
     Assumption,
     ClusterState,
     DryRunPlan,
@@ -26,6 +25,7 @@ from controllers.core.zoneunit.dry_run import (
     diff_fields,
     make_plan,
 )
+from controllers.core.zoneunit.compose import compose
 from kube.objects import ObjectKey, ObjectMeta
 from tests.controllers.core.build import (
     WEBHOOK,

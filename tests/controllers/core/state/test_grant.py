@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from controllers.api.condition import ConditionResult, ConditionStatus, Reason
-from controllers.core.declaration.grant import (
+from controllers.core.state.grant import (
     CLASS_DENIED,
     NAME_DENIED,
     NAMESPACE_DENIED,

@@ -19,11 +19,11 @@ from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawal
 from controllers.api.zone import BlockedChange, Zone, parse_zone
 from controllers.api.zone_class import ChangeGuard, ZoneClass, parse_zone_class
 from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, ZoneUnitParser, items_of
-from controllers.core.declaration.authority import AuthorityResult, ZoneDirectory, domain_keys
 from controllers.core.providercontract.contract import Contract, ContractCache, UnresolvedVersion, provider_not_found
 from controllers.core.providercontract.conversion import ConversionKey, ConversionOutcome
-from controllers.core.withdrawal.informer import WithdrawalInformers
-from controllers.core.zoneunit import active_units
+from controllers.core.state import active_units
+from controllers.core.state.authority import AuthorityResult, ZoneDirectory, domain_keys
+from controllers.core.state.withdrawal_informers import WithdrawalInformers
 from kube.client import Client
 from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta
@@ -405,3 +405,12 @@ def resolve_withdrawal_versions(
 def _get_namespaces(informers: CoreInformers, names: Iterable[str]) -> dict[str, ObjectMeta]:
     result = {name: informers.namespaces.get(ObjectKey("", name)) for name in names}
     return {name: meta for name, meta in result.items() if meta is not None}
+
+
+def place_revision(place: ZoneInputs | None) -> tuple[object, ...]:
+    """Return what decides whether the other place of a moving zone can publish a record."""
+    if place is None:
+        return ()
+    zone_class = place.zone_class.spec if place.zone_class is not None else None
+    is_retired = bool(place.units) and place.units[0].deleting
+    return place.place, zone_class, place.versions.served, place.versions.storage, is_retired

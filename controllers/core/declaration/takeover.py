@@ -19,9 +19,9 @@ from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import BlockCause, BlockedChange, Zone
 from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, items_of, results_of
-from controllers.core.declaration.name_servers import name_server_names
 from controllers.core.declaration.owner import find_hidden
-from controllers.core.delegation.family import Child, Family, Lookups, Parent, read_family
+from controllers.core.state.family import Child, Family, Lookups, Parent, read_family
+from controllers.core.state.name_servers import name_server_names
 from kube.text import format_list
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn
