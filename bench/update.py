@@ -130,7 +130,7 @@ class _HostedZoneEditor:
         self._sets = [_record_set(number, address(number)) for number in range(HOSTED)]
         self._pages = [self._page(start) for start in range(0, HOSTED, PAGE)]
         self._loop = asyncio.new_event_loop()
-        self._store = SnapshotStore(harness.catalog, lambda _apex: None)
+        self._store = SnapshotStore(harness.catalog, lambda _apex: False)
         self._serve()
 
     def __call__(self, host_index: int, host: str) -> None:

@@ -50,7 +50,6 @@ EVERYDAY_TASKS: Final = {
         "doctor": ("cli.doctor.command", "Diagnose an installation and suggest fixes."),
         "trace": ("cli.trace", "Find out whether a name works and, if not, why."),
         "verify": ("cli.verify", "Compare live DNS answers with a Zone's RecordSets."),
-        "query": ("cli.query", "Query a name server, or compare two servers."),
     },
     "Give access": {
         "token": ("cli.token_command", "Give people and scripts access to `dns-api up`."),
@@ -59,10 +58,6 @@ EVERYDAY_TASKS: Final = {
 }
 """The module and the summary of each command, under the headings of the help."""
 RARE_TASKS: Final = {
-    "Inspect": {
-        "check-zone": ("cli.check_zone", "Check a zone file for errors."),
-        "events": ("cli.objects.events", "List events."),
-    },
     "Back up and repair": {
         "backup": ("cli.backup", "Save all DNS objects and their ownership to a file."),
         "restore": ("cli.restore", "Restore a backup."),

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from typing import Final
 
 _COMMANDS_WITH_MODELS: Final = frozenset({"key", "plan", "record", "trace", "zone"})
-QUICK_COMMANDS: Final = _COMMANDS_WITH_MODELS | {"apply", "delete", "describe", "events", "get", "wait"}
+QUICK_COMMANDS: Final = _COMMANDS_WITH_MODELS | {"apply", "delete", "describe", "get", "wait"}
 
 
 def prepare_quick_command(name: str) -> None:

@@ -6,9 +6,9 @@ import ssl
 from pathlib import Path
 
 
-def client_context(*, cafile: Path | None = None, cadata: str | None = None) -> ssl.SSLContext:
+def client_context(*, cadata: str | None = None) -> ssl.SSLContext:
     """Return a context that trusts the given PEM certificates, or the system trust store if there are none."""
-    return set_verify_flags(ssl.create_default_context(cafile=cafile, cadata=cadata))
+    return set_verify_flags(ssl.create_default_context(cadata=cadata))
 
 
 def set_verify_flags(context: ssl.SSLContext) -> ssl.SSLContext:

@@ -62,9 +62,7 @@ class NameServer:
         self._started = False
         self._registration = AsyncExitStack()
         self._http: HealthServer | None = None
-        self.zone_files = ZoneFileSource(
-            config.zone_files, config.zone_dirs, self.catalog, self.transfers.secondary_apexes
-        )
+        self.zone_files = ZoneFileSource(config.zone_files, config.zone_dirs, self.catalog)
         self._watcher = self._make_watcher()
         if self._watcher is not None:
             self.transfers.delegate.relay_notify = self._watcher.relay_notify
@@ -216,7 +214,7 @@ class NameServer:
     async def reload(self) -> None:
         """Reload master files, TSIG keys, the certificate and cookie secrets. Invalid files are logged and skipped."""
         self.listeners.reload()
-        self.transfers.reload()
+        self.transfers.keys.reload()
         changed = await self.zone_files.reload()
         if self._watcher is not None:
             self._watcher.recheck_precedence(changed)
@@ -248,7 +246,7 @@ class NameServer:
             config.namespace,
             config.name,
             self.catalog,
-            self.zone_files.describe_source,
+            self.zone_files.serves,
             cache,
             config.limits.withheld_wait_s,
             config.group,

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import math
 import socket
-from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Sequence, Set
 from typing import Final, Protocol
 
@@ -63,23 +62,18 @@ class ServerState(Protocol):
 
 def collect_transfer_metrics(transfers: TransferService) -> Iterator[Metric]:
     counters = transfers.counters
-    yield _transfer_counter("sent", "Completed zone transfers to secondaries.", counters.sent)
-    yield _transfer_counter("received", "Completed zone transfers from primaries.", counters.received)
+    sent = CounterMetricFamily(
+        "dns_api_server_transfers_sent", "Completed zone transfers to secondaries.", labels=("kind",)
+    )
+    for kind in ("AXFR", "IXFR"):
+        sent.add_metric((kind,), counters.sent[kind])
+    yield sent
     for name, text, value in (
         ("transfers_refused", "Refused zone transfer requests.", counters.refused),
-        ("refresh_failures", "Secondary zone refreshes that failed on every primary.", counters.refresh_failures),
         ("notices_sent", "NOTIFY messages sent and acknowledged.", counters.notifies_sent),
         ("notices_failed", "NOTIFY messages that were not acknowledged after all retries.", counters.notifies_failed),
-        ("notices_received", "NOTIFY messages received from primaries.", counters.notifies_received),
     ):
         yield CounterMetricFamily(f"dns_api_server_{name}", text, value=value)
-
-
-def _transfer_counter(direction: str, text: str, counter: Counter[str]) -> Metric:
-    family = CounterMetricFamily(f"dns_api_server_transfers_{direction}", text, labels=("kind",))
-    for kind in ("AXFR", "IXFR"):
-        family.add_metric((kind,), counter[kind])
-    return family
 
 
 MAX_ZONE_SERIES: Final = 100
@@ -110,8 +104,8 @@ class ServerCollector(Collector):
         yield GaugeMetricFamily("dns_api_server_zones", "Number of zones served.", value=len(server.catalog.apexes))
         yield GaugeMetricFamily(
             "dns_api_server_zones_withheld",
-            "Hosted zones that cannot be loaded, and secondary zones that have expired or have not been transferred yet.",
-            value=len(server.withheld_hosted_zones) + server.transfers.unavailable_count,
+            "Hosted zones that cannot be loaded.",
+            value=len(server.withheld_hosted_zones),
         )
         if (age_s := server.snapshot_age_s()) is not None:
             yield GaugeMetricFamily(

@@ -1,6 +1,6 @@
 """The check for a record set that is valid but does not work.
 
-Admission, `check-zone` and the audit of all zones call `check_record`. They differ only in the `Scope`, which says
+Admission and the audit of all zones call `check_record`. They differ only in the `Scope`, which says
 what they know about other names. What cannot be known is never reported.
 """
 

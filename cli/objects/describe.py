@@ -37,7 +37,6 @@ MAX_ROWS: Final = 60
 MAX_EVENTS: Final = 20
 MAX_VALUE_CHARS: Final = 300
 _CONDITION_HEADERS: Final = ("TYPE", "STATUS", "REASON", "SINCE", "GENERATION", "MESSAGE")
-_EVENT_HEADERS: Final = ("LAST SEEN", "TYPE", "REASON", "FROM", "MESSAGE")
 _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"  # Hidden because it duplicates the spec.
 _NON_SPEC_FIELDS: Final = frozenset({"apiVersion", "kind", "metadata", "status"})
 
@@ -172,11 +171,8 @@ def _format_generation(obj: Manifest, condition: Manifest) -> str:
 
 
 def _event_rows(events: Sequence[Event], now: datetime) -> Rows:
-    rows: Rows = []
-    for each in event.sort_events(events)[-MAX_EVENTS:]:
-        seen, kind, reason, _, message = event.event_row(each, now)
-        rows.append((seen, kind, reason, event.event_source(each), message))
-    return [_EVENT_HEADERS, *rows] if rows else []
+    rows = [event.event_row(each, now) for each in event.sort_events(events)[-MAX_EVENTS:]]
+    return [event.HEADERS, *rows] if rows else []
 
 
 def _format_pairs(values: Mapping[str, str] | None) -> str:

@@ -30,7 +30,7 @@ from cli.progress import show_progress
 from cli.remote import RemoteFlags
 from kube import system
 from operations.imports.zone_access import REMOTE_FLAGS
-from operations.read.dns_client import QueryError, Transport, read_tsig_key, resolve_server
+from operations.read.zone_transfer import TransferError, read_tsig_key, resolve_server
 from ownership.backends.protocol import Backend
 from ownership.backends.rfc2136 import Rfc2136Backend
 from ownership.backends.zone_file import open_zone_file
@@ -129,12 +129,12 @@ def _build_backend(options: BackendOptions) -> Backend:
     if options.server is None or options.zone is None:
         raise typer.BadParameter("required with --server", param_hint="--zone")
     try:
-        server = resolve_server(options.server, Transport.TCP)
-    except QueryError as error:
+        server = resolve_server(options.server)
+    except TransferError as error:
         raise typer.BadParameter(str(error), param_hint="--server") from error
     try:
         key = read_tsig_key(options.tsig_keys, options.tsig_key)
-    except QueryError as error:
+    except TransferError as error:
         raise typer.BadParameter(str(error), param_hint="--tsig-keys, --tsig-key") from error
     signer = dns.tsig.Key(format_name(key.name), key.secret, f"hmac-{key.algorithm.hash_name}") if key else None
     return Rfc2136Backend(Fqdn(options.zone), server.host, server.port, signer, options.timeout)

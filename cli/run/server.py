@@ -27,7 +27,7 @@ from server.credential import JOIN_VARIABLE, JoinCode
 from server.listening.sockets import wildcard_addresses
 from server.process import run
 from server.protocol.address import LOOPBACK, NetworkSet
-from server.transfer.config import Peer, SecondaryConfig, TransferAcl, TransferConfig, parse_peer
+from server.transfer.config import TransferAcl, TransferConfig, parse_peer
 from zonemodel.hosted_zone import Transfer, validate_server_group
 from zonemodel.name import WireName, to_wire
 
@@ -270,14 +270,14 @@ class TransferOptions:
     allow_transfer: Annotated[
         list[str] | None,
         typer.Option(
-            help="Network or TSIG key allowed to transfer file-based and secondary zones, or only ORIGIN. Repeatable.",
+            help="Network or TSIG key allowed to transfer file-based zones, or only ORIGIN. Repeatable.",
             metavar="[ORIGIN=]NETWORK|key:NAME",
         ),
     ] = None
     notify: Annotated[
         list[str] | None,
         typer.Option(
-            help="Server to NOTIFY of changes to file-based and secondary zones, or only ORIGIN. Repeatable.",
+            help="Server to NOTIFY of changes to file-based zones, or only ORIGIN. Repeatable.",
             metavar="[ORIGIN=]ADDRESS[:PORT][#KEY]",
         ),
     ] = None
@@ -304,19 +304,6 @@ class TransferOptions:
         )
 
 
-def parse_secondaries(texts: list[str]) -> tuple[SecondaryConfig, ...]:
-    primaries: dict[WireName, list[Peer]] = {}
-    for text in texts:
-        origin, _, address = text.partition("=")
-        if not origin or not address:
-            raise typer.BadParameter(f"must be ORIGIN=ADDRESS[:PORT][#KEY], got {text!r}", param_hint="--secondary")
-        try:
-            primaries.setdefault(_parse_origin(origin), []).append(parse_peer(address))
-        except ValueError as error:
-            raise typer.BadParameter(str(error), param_hint="--secondary") from error
-    return tuple(SecondaryConfig(origin, tuple(targets)) for origin, targets in primaries.items())
-
-
 def _group_by_origin(
     texts: list[str] | None, option: str, check: Callable[[str], object]
 ) -> dict[WireName | None, list[str]]:
@@ -326,14 +313,10 @@ def _group_by_origin(
         origin, equals, entry = text.rpartition("=")
         try:
             check(entry)
-            found.setdefault(_parse_origin(origin) if equals else None, []).append(entry)
+            found.setdefault(to_wire(origin.lower()) if equals else None, []).append(entry)
         except ValueError as error:
             raise typer.BadParameter(str(error), param_hint=option) from error
     return found
-
-
-def _parse_origin(text: str) -> WireName:
-    return to_wire(text.lower())
 
 
 @dataclass(frozen=True, slots=True)
@@ -379,13 +362,6 @@ def register(app: typer.Typer) -> None:
 
 def server_command(
     options: ServerOptions,
-    secondary: Annotated[
-        list[str] | None,
-        typer.Option(
-            help="Serve a zone as a secondary of this primary. Repeat for more zones or primaries.",
-            metavar="ORIGIN=ADDRESS[:PORT][#KEY]",
-        ),
-    ] = None,
     kubeconfig: Annotated[
         Path | None, typer.Option(help="Kubeconfig of the cluster whose HostedZones to serve.")
     ] = None,
@@ -434,24 +410,21 @@ def server_command(
 ) -> None:
     """Run the authoritative name server.
 
-    Serves the zones from --zonefile, --zone-dir and --secondary. Serves HostedZone objects if none is set, or if
+    Serves the zones from --zonefile and --zone-dir. Serves HostedZone objects if neither is set, or if
     --kubeconfig or --join is set. SIGHUP reloads zone files, TSIG keys, the TLS certificate and cookie secrets.
     """
     configure_logging(log_format=log_format, level=log_level)
     if no_cache and cache_dir is not None:
         raise typer.BadParameter("cannot be combined with --cache-dir", param_hint="--no-cache")
 
-    def build_config(server_name: str) -> ServerConfig:
-        shared = options.build_config(server_name)
-        return replace(shared, transfer=replace(shared.transfer, secondaries=parse_secondaries(secondary or [])))
-
     api_url: str | None
     if join is not None:
         code = _parse_join_code(join, {"--kubeconfig": kubeconfig, "--name": name, "--server-group": server_group})
-        config, api_url = _join(build_config(code.name), code, register=registration), code.url
+        config, api_url = _join(options.build_config(code.name), code, register=registration), code.url
         server_group = code.group or None
     else:
-        config, api_url = _connect(build_config(name or socket.gethostname()), kubeconfig, register=registration)
+        config = options.build_config(name or socket.gethostname())
+        config, api_url = _connect(config, kubeconfig, register=registration)
     if not no_cache:
         config = replace(config, cache_dir=cache_dir or _default_cache(config, api_url))
     if server_group is not None:
@@ -516,16 +489,14 @@ def _join(config: ServerConfig, code: JoinCode, *, register: bool) -> ServerConf
 
 
 def _default_cache(config: ServerConfig, api_url: str | None) -> Path | None:
-    if api_url is not None:
-        return prepare_default_cache(f"{api_url} {config.namespace or ''} {config.name}")
-    if config.transfer.secondaries:
-        return prepare_default_cache(" ".join(map(str, config.listen)))
-    return None  # Zone files are on disk already.
+    if api_url is None:
+        return None  # Zone files are on disk already.
+    return prepare_default_cache(f"{api_url} {config.namespace or ''} {config.name}")
 
 
 def _connect(config: ServerConfig, kubeconfig: Path | None, *, register: bool) -> tuple[ServerConfig, str | None]:
     """Add an API client, unless the server has only local zones. Also return the API server's URL."""
-    has_local_zones = config.zone_files or config.zone_dirs or config.transfer.secondaries
+    has_local_zones = config.zone_files or config.zone_dirs
     if kubeconfig is None and has_local_zones:
         return config, None
     try:

@@ -42,10 +42,10 @@ from operations.imports.sources import FoundZones, read_zones
 from operations.imports.zone_access import REMOTE_FLAGS
 from operations.output.errors import CommandError, format_api_error
 from operations.read.connection import RFC2136
-from operations.read.dns_client import QueryError, Transport, read_tsig_key, resolve_server, transfer_zone
 from operations.read.manifests import ManifestFormat, dump_manifests
 from operations.read.providers import find_registration
 from operations.read.reader import Reader
+from operations.read.zone_transfer import TransferError, read_tsig_key, resolve_server, transfer_zone
 from operations.zones.connection import ServerConnection, parse_connection
 from operations.zones.lifecycle import ZoneRequest, parse_name_server, parse_provider
 from operations.zones.tsig import parse_primary_key
@@ -113,7 +113,7 @@ class SourceFlags:
             if self.file:
                 return FoundZones([read_pasted_text(sys.stdin.read(), self.origin, "standard input", self.default_ttl)])
             return FoundZones([self._transfer(self.axfr) if self.axfr else self._read_remote()])
-        except (ZoneFileError, QueryError, BackendError, UnicodeDecodeError) as error:
+        except (ZoneFileError, TransferError, BackendError, UnicodeDecodeError) as error:
             return FoundZones(errors=[str(error)])
 
     def read_server(self) -> ServerConnection | None:
@@ -127,7 +127,7 @@ class SourceFlags:
         domain = (self.origin or "").lower().removesuffix(".")
         if validate_domain_name(domain):
             raise typer.BadParameter("--axfr requires the zone's domain name", param_hint="--origin")
-        server, key = resolve_server(address, Transport.TCP), read_tsig_key(self.tsig_keys, self.tsig_key)
+        server, key = resolve_server(address), read_tsig_key(self.tsig_keys, self.tsig_key)
         return read_master_text(transfer_zone(domain, server, key, TRANSFER_TIMEOUT_S), domain, address)
 
     def _read_remote(self) -> SourceZone:

@@ -163,7 +163,7 @@ async def _get_zone(client: Client, request: VerifyRequest) -> StoredZone:
         raise CommandError(f"Zone {key} does not exist") from error
     if zone.spec.read_only_reason:
         problem = f"{zone.domain} is a secondary or catalog zone, so it has no RecordSets to verify"
-        raise CommandError(f"{problem}; to compare two servers, use `dns-api query --compare`")
+        raise CommandError(f"{problem}; `dns-api record list {zone.domain}` shows its records")
     return zone
 
 

@@ -2,21 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
-import os
 import ssl
 from contextlib import suppress
 from ipaddress import ip_address
 from typing import Final
 
 from controllers.api.group import ENDPOINT_SLICES, GROUP, PROVIDERS
-from kube import config, system
 from kube.client import Client
 from kube.errors import Forbidden, KubeError
-from standalone.up.instances import UP_CONTEXT, select_files
 
 NAME_PREFIX_LABEL: Final = f"{GROUP}/name-prefix"
-LOOKUP_TIMEOUT_S: Final = 5
 NAME_SERVER_LABEL: Final = f"{GROUP}/name-server"
 """The label of the Secret that stands for a name server's credential."""
 NAME_SERVER_ADDRESS: Final = f"{GROUP}/name-server-address"
@@ -52,18 +47,4 @@ async def find_up_address(client: Client, group: str = "") -> tuple[str, int] | 
                 if endpoint.get("targetRef", {}).get("name") == server:
                     host = endpoint["addresses"][0]
                     return "127.0.0.1" if ip_address(host).is_unspecified else host, found["ports"][0]["port"]
-    return None
-
-
-def find_local_address() -> tuple[str, int] | None:
-    """Return the DNS address of the `dns-api up` that KUBECONFIG selects or, without that, of the running one."""
-
-    async def read() -> tuple[str, int] | None:
-        context = None if os.environ.get("KUBECONFIG") else UP_CONTEXT
-        files = select_files(None, context, lambda _: None)
-        async with asyncio.timeout(LOOKUP_TIMEOUT_S), config.connect(files) as client:
-            return await find_up_address(client)
-
-    with suppress(KubeError, TimeoutError):
-        return system.run(read())
     return None

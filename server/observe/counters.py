@@ -62,12 +62,9 @@ class Counters:
 
 @dataclass(slots=True)
 class TransferCounters:
-    """Counts of zone transfers and NOTIFY messages. `sent` and `received` are keyed by "AXFR" or "IXFR"."""
+    """Counts of zone transfers and NOTIFY messages. `sent` is keyed by "AXFR" or "IXFR"."""
 
     sent: Counter[str] = field(default_factory=Counter)
-    received: Counter[str] = field(default_factory=Counter)
     refused: int = 0
-    refresh_failures: int = 0
     notifies_sent: int = 0
     notifies_failed: int = 0
-    notifies_received: int = 0

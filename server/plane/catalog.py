@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from operator import add
 from pathlib import Path
 from typing import Final
 
 import structlog
 
-from server._native import BulkZone, BulkZoneBuilder, Tables, ZoneWeights, read_records
+from server._native import BulkZone, BulkZoneBuilder, Tables, ZoneWeights
 from server.answer.responder import META_TYPES
 from server.answer.response import NOT_AUTHORITATIVE, NOT_READY, NOTIMP, ErrorResponse
 from server.plane.index import NativeIndex
@@ -28,9 +28,6 @@ log = structlog.get_logger(__name__)
 _SMALL_ZONE_NAMES: Final = 100
 """If a zone of up to this size needs corrections, Python loads it, because its warnings have line numbers."""
 
-_BATCH_SIZE: Final = 10_000
-"""Records per native call, which bounds how long the GIL is held."""
-
 
 def bulk_load_file(path: Path, origin: str | None) -> Zone | None:
     """Load a zone file natively, or return None if the Python parser is needed."""
@@ -46,18 +43,10 @@ def bulk_load_snapshot(
     """
     builder = BulkZoneBuilder(origin)
     records = [(rrset.owner, rrset.rdtype, rrset.ttl_s, rdata) for rrset in synthesized for rdata in rrset.rdatas]
-    builder.add_records(records, synthesized=True)
+    builder.add_synthesized(records)
     for page in pages:
         for rrset in map(read, builder.add_lines(page)):
             builder.add_rrset(rrset.owner, rrset.rdtype, rrset.ttl_s, rrset.rdatas)
-    return _to_zone(builder.finish())
-
-
-def bulk_load_records(origin: WireName, records: Sequence[tuple[WireName, int, int, bytes]]) -> Zone | None:
-    """Load unordered records natively, or return None if the Python loader is needed."""
-    builder = BulkZoneBuilder(origin)
-    for start in range(0, len(records), _BATCH_SIZE):
-        builder.add_records(records[start : start + _BATCH_SIZE], synthesized=False)
     return _to_zone(builder.finish())
 
 
@@ -85,8 +74,6 @@ class NativeCatalog(Catalog):
 
     load_file = staticmethod(bulk_load_file)
     load_snapshot = staticmethod(bulk_load_snapshot)
-    load_records = staticmethod(bulk_load_records)
-    read_records = staticmethod(read_records)
 
     def __init__(
         self,

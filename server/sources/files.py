@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -28,29 +28,20 @@ log = structlog.get_logger(__name__)
 
 
 class ZoneFileSource:
-    """The zones served from master files. A file may not define a zone in `secondary_apexes`."""
+    """The zones served from master files."""
 
-    def __init__(
-        self,
-        files: Sequence[ZoneFile],
-        directories: Sequence[Path],
-        catalog: Catalog,
-        secondary_apexes: Collection[WireName],
-    ) -> None:
+    def __init__(self, files: Sequence[ZoneFile], directories: Sequence[Path], catalog: Catalog) -> None:
         self._files = files
         self._listings: dict[Path, list[ZoneFile]] = {directory: [] for directory in directories}
         self._catalog = catalog
-        self._secondary_apexes = secondary_apexes
         self._sources: dict[WireName, ZoneFile] = {}
         self._reload_lock = asyncio.Lock()
         self.broken: Mapping[ZoneFile, str] = {}
         """The files and directories whose last reload failed, with their error messages."""
 
-    def describe_source(self, apex: WireName) -> str | None:
-        """Describe the source of a master file zone or secondary zone. Return None for any other zone."""
-        if apex in self._sources:
-            return "served from a master file"
-        return "served as a secondary zone" if apex in self._secondary_apexes else None
+    def serves(self, apex: WireName) -> bool:
+        """Return whether a zone is served from a master file."""
+        return apex in self._sources
 
     async def load(self) -> None:
         """Load every file. Raises ZoneFileError or InvalidZoneError for the first invalid one."""
@@ -120,8 +111,6 @@ class ZoneFileSource:
         apex = zone.index.origin
         other = self._sources.get(apex, file)
         try:
-            if apex in self._secondary_apexes:
-                raise InvalidZoneError(f"{file.path}: zone {format_name(apex)} is already served as a secondary zone")
             if other != file and (apex in loaded or other in errors):
                 raise InvalidZoneError(f"{file.path}: zone {format_name(apex)} is already served from {other.path}")
             self._catalog.replace(zone)

@@ -1,4 +1,4 @@
-"""Zone transfer configuration: peers, ACLs, secondary zones and concurrency limits."""
+"""Zone transfer configuration: peers, ACLs and concurrency limits."""
 
 from __future__ import annotations
 
@@ -94,27 +94,15 @@ def _parse_key_entry(text: str) -> WireName:
 
 
 @dataclass(frozen=True, slots=True)
-class SecondaryConfig:
-    """A secondary zone. Its primaries are tried in order until one succeeds."""
-
-    origin: WireName
-    primaries: tuple[Peer, ...]
-
-
-@dataclass(frozen=True, slots=True)
 class TransferConfig:
     """A server's zone transfer settings.
 
     `key_files` are files or directories of TSIG keys. `all_zones` and `zones` are combined into the ACL and
-    NOTIFY targets of master file zones and secondary zones. The `outgoing` and `incoming` fields limit concurrent
-    transfers.
+    NOTIFY targets of master file zones. The `outgoing` fields limit concurrent transfers.
     """
 
     key_files: tuple[Path, ...] = ()
     all_zones: Transfer = field(default_factory=Transfer)
     zones: Mapping[WireName, Transfer] = field(default_factory=dict)
-    secondaries: tuple[SecondaryConfig, ...] = ()
     outgoing: int = 16
     outgoing_per_client: int = 4
-    incoming: int = 16
-    incoming_per_primary: int = 4

@@ -370,9 +370,6 @@ _TRANSFER_TYPES: Final = frozenset({rdtype.AXFR, rdtype.IXFR})
 QueryHandler = Callable[[bytes, str, Transport], Reply]
 """A function that answers an ordinary, unsigned query."""
 
-NotifyHandler = Callable[[WireName, str, WireName | None], Rcode]
-"""A function that takes a NOTIFY's apex, source address and TSIG key name, and returns the RCODE."""
-
 
 class TransferDelegate:
     """The `QueryDelegate` that verifies TSIG, dispatches the request and signs the response.
@@ -383,15 +380,15 @@ class TransferDelegate:
 
     def __init__(
         self,
+        catalog: Catalog,
         keys: KeyStore,
         outgoing: TransferSender,
-        on_notify: NotifyHandler,
         answer_unsigned: QueryHandler,
         payload_bytes: int,
     ) -> None:
+        self._catalog = catalog
         self._keys = keys
         self._outgoing = outgoing
-        self._on_notify = on_notify
         self.relay_notify: Callable[[WireName, str], bool] = lambda _apex, _client: False
         self._answer_unsigned = answer_unsigned
         self._payload_bytes = payload_bytes
@@ -428,22 +425,19 @@ class TransferDelegate:
         if question.qclass != _CLASS_IN or (query.edns is not None and query.edns.version):
             return DECLINED
         if opcode(packet) == NOTIFY:
-            return self._handle_notify(query, question, packet, signed)
+            return self._handle_notify(query, question, packet)
         if opcode(packet) != QUERY or question.qtype not in _TRANSFER_TYPES:
             return DECLINED
         request = TransferRequest(query, question, packet, self._build_opt(query), signed)
         remaining_bytes = self._limit_bytes(query) - (0 if signed is None else tsig_bytes(signed.key))
         return self._outgoing.answer(request, remaining_bytes)
 
-    def _handle_notify(self, query: Query, question: Question, packet: bytes, signed: VerifiedRequest | None) -> bytes:
+    def _handle_notify(self, query: Query, question: Question, packet: bytes) -> bytes:
         """Answer a NOTIFY. Only QTYPE SOA is supported (RFC 1996 section 3)."""
         if question.qtype != rdtype.SOA:
             return build_error_reply(packet, question.end, self._build_opt(query), Rcode.NOTIMP)
-        if self.relay_notify(question.name, query.client):
-            rcode = Rcode.NOERROR
-        else:
-            rcode = self._on_notify(question.name, query.client, None if signed is None else signed.key.name)
-        if rcode:
+        if not self.relay_notify(question.name, query.client):
+            rcode = Rcode.REFUSED if question.name in self._catalog.apexes else Rcode.NOTAUTH
             return build_error_reply(packet, question.end, self._build_opt(query), rcode)
         reply = build_empty_reply(packet, question.end, self._build_opt(query), Rcode.NOERROR)
         return reply[:2] + bytes((reply[2] | _AA_FLAG,)) + reply[3:]

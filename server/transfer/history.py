@@ -6,7 +6,7 @@ Each change is first added to the in-memory journal, then announced with NOTIFY,
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from dataclasses import dataclass
 from threading import Lock
 from typing import Final
@@ -40,23 +40,21 @@ class HistoryUpdate:
 
 
 class ZoneHistory:
-    """A zone's journal, which ends at version `index`. With `keeps_copy`, the full zone is persisted too."""
+    """A zone's journal, which ends at version `index`."""
 
-    def __init__(self, index: ZoneIndex, storage: TransferStorage | None = None, *, keeps_copy: bool = False) -> None:
+    def __init__(self, index: ZoneIndex, storage: TransferStorage | None = None) -> None:
         self.index = index
         self.journal = Journal()
         self._storage = storage
-        self._keeps_copy = keeps_copy
         self._fingerprint = 0
-        self._entries_since_copy: int | None = None
         self._unsaved: list[JournalEntry] = []
         self._must_rewrite = False
         self._save_lock = Lock()
 
     @classmethod
-    def load(cls, index: ZoneIndex, storage: TransferStorage | None, *, keeps_copy: bool) -> ZoneHistory:
+    def load(cls, index: ZoneIndex, storage: TransferStorage | None) -> ZoneHistory:
         """Load the stored journal, keeping only the entries that lead up to `index`."""
-        history = cls(index, storage, keeps_copy=keeps_copy)
+        history = cls(index, storage)
         if storage is None:
             return history
         fingerprint = history._fingerprint = zone_fingerprint(index)
@@ -64,15 +62,11 @@ class ZoneHistory:
         retained = entries_up_to(stored, zone_serial(index), fingerprint)
         history.journal = Journal(retained)
         history._must_rewrite = len(retained) != len(stored)
-        if keeps_copy:
-            history._entries_since_copy = count_entries_after(
-                retained, storage.copy_fingerprint(index.origin), fingerprint
-            )
         return history
 
     @property
     def is_saved(self) -> bool:
-        return self._storage is None or not (self._unsaved or self._must_rewrite or self._needs_copy)
+        return self._storage is None or not (self._unsaved or self._must_rewrite)
 
     def prepare_update(self, index: ZoneIndex, owners: frozenset[WireName] | None) -> HistoryUpdate:
         """Compute the update to version `index`, comparing only `owners` if given.
@@ -99,8 +93,6 @@ class ZoneHistory:
                 self._must_rewrite = True
             else:
                 self._unsaved.append(update.entry)
-            if self._entries_since_copy is not None:
-                self._entries_since_copy += 1
         elif not diff.is_empty:
             self._reset_journal(diff)
         return diff.to_serial != diff.from_serial
@@ -114,20 +106,12 @@ class ZoneHistory:
     def _save(self, storage: TransferStorage) -> None:
         unsaved, self._unsaved = self._unsaved, []
         must_rewrite, self._must_rewrite = self._must_rewrite, True  # Stays set if a write fails.
-        if self._needs_copy:
-            storage.store_copy(self.index, self._fingerprint)
-            self._entries_since_copy = 0
         if not must_rewrite:
             sizes = [storage.append(self.index.origin, entry) for entry in unsaved]
             must_rewrite = max(sizes, default=0) > _MAX_FILE_BYTES
         if must_rewrite:
             storage.rewrite(self.index.origin, self.journal)
         self._must_rewrite = False
-
-    @property
-    def _needs_copy(self) -> bool:
-        """Whether the stored copy and the journal are insufficient to rebuild the current version."""
-        return self._keeps_copy and (self._entries_since_copy is None or self._entries_since_copy > len(self.journal))
 
     def _reset_journal(self, diff: ZoneDiff) -> None:
         """Clear the journal, because IXFR cannot express a change that does not increase the serial."""
@@ -140,7 +124,6 @@ class ZoneHistory:
         self.journal.clear()
         self._unsaved.clear()
         self._must_rewrite = True
-        self._entries_since_copy = None
 
 
 def entries_up_to(entries: list[JournalEntry], serial: int, fingerprint: int) -> list[JournalEntry]:
@@ -152,16 +135,6 @@ def entries_up_to(entries: list[JournalEntry], serial: int, fingerprint: int) ->
     return []
 
 
-def count_entries_after(entries: list[JournalEntry], start: int | None, current: int) -> int | None:
-    """Count the entries after the version with fingerprint `start`, or return None if it is not found."""
-    if start == current:
-        return 0
-    for number, entry in enumerate(reversed(entries)):
-        if entry.fingerprint == start:
-            return number
-    return None
-
-
 _MAX_INLINE_OWNERS: Final = 300
 """Changes to more owner names are diffed in a thread so that they do not block queries."""
 
@@ -171,21 +144,18 @@ _WORKERS: Final = 2
 class HistoryManager:
     """The histories of all zones selected by `should_track`.
 
-    Zones in `secondary_apexes` are also stored in full. `notify` is called when a new serial is ready for
-    transfer.
+    `notify` is called when a new serial is ready for transfer.
     """
 
     def __init__(
         self,
         catalog: Catalog,
         storage: TransferStorage | None,
-        secondary_apexes: Collection[WireName],
         should_track: Callable[[WireName], bool],
         notify: Callable[[WireName], None],
     ) -> None:
         self._catalog = catalog
         self._storage = storage
-        self._secondary_apexes = secondary_apexes
         self._should_track = should_track
         self._notify = notify
         self._by_apex: dict[WireName, ZoneHistory] = {}
@@ -202,7 +172,7 @@ class HistoryManager:
         """Write all pending changes at shutdown, after `run` has stopped. Errors are logged."""
         if self._storage is None:
             return
-        pending = {apex for apex in self._pending if apex in self._by_apex or apex in self._secondary_apexes}
+        pending = {apex for apex in self._pending if apex in self._by_apex}
         unsaved = {apex for apex, history in self._by_apex.items() if not history.is_saved}
         for apex in pending | unsaved:
             try:
@@ -255,8 +225,7 @@ class HistoryManager:
     async def _advance_to(self, index: ZoneIndex, owners: frozenset[WireName] | None) -> None:
         history = self._by_apex.get(index.origin)
         if history is None:
-            keeps_copy = index.origin in self._secondary_apexes
-            history = await asyncio.to_thread(ZoneHistory.load, index, self._storage, keeps_copy=keeps_copy)
+            history = await asyncio.to_thread(ZoneHistory.load, index, self._storage)
             self._by_apex[index.origin] = history
             self._notify(index.origin)
         elif history.index is not index:

@@ -1,4 +1,4 @@
-"""The bounded IXFR journal, and on-disk storage of journals and secondary zones."""
+"""The bounded IXFR journal, and its storage on disk."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import hashlib
 import os
 from collections import deque
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from struct import Struct
@@ -16,10 +15,8 @@ import structlog
 
 from server.storage import CacheDirectory, fsync_directory, write_atomic
 from server.transfer.diff import FINGERPRINT_BYTES, decode_diff, encode_diff
-from server.transfer.record import decode_records, encode_record, encode_records, soa_record, zone_records
-from server.zone.index import ZoneIndex
 from zonemodel.name import WireName
-from zonemodel.protocol.record import Record, ZoneDiff
+from zonemodel.protocol.record import ZoneDiff
 
 MAX_JOURNAL_BYTES: Final = 1024 * 1024
 MAX_JOURNAL_ENTRIES: Final = 2000
@@ -87,7 +84,6 @@ class Journal:
 
 
 _JOURNAL_MAGIC: Final = b"dns-api journal 1\n"
-_COPY_MAGIC: Final = b"dns-api zone copy 1\n"
 _CHECKSUM_BYTES: Final = 16
 _ENTRY_HEADER: Final = Struct(f"!III{FINGERPRINT_BYTES}s{_CHECKSUM_BYTES}s")
 """Diff length, old serial, new serial, fingerprint and checksum."""
@@ -95,17 +91,8 @@ _ENTRY_HEADER: Final = Struct(f"!III{FINGERPRINT_BYTES}s{_CHECKSUM_BYTES}s")
 log = structlog.get_logger(__name__)
 
 
-@dataclass(frozen=True, slots=True)
-class ZoneCopy:
-    """A stored secondary zone, SOA first. `refreshed_s` is the Unix time of its last successful refresh."""
-
-    records: list[Record]
-    fingerprint: int
-    refreshed_s: float
-
-
 class TransferStorage:
-    """A locked directory of journals and zone copies. Methods block, so call them from a thread."""
+    """A locked directory of journals. Methods block, so call them from a thread."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = CacheDirectory(directory)
@@ -119,7 +106,7 @@ class TransferStorage:
 
     def read_journal(self, apex: WireName) -> list[JournalEntry]:
         """Read a zone's journal, oldest entry first, and truncate the file at the first corrupt entry."""
-        path = self._path(apex, "journal")
+        path = self._path(apex)
         try:
             octets = path.read_bytes()
         except FileNotFoundError:
@@ -138,7 +125,7 @@ class TransferStorage:
 
     def append(self, apex: WireName, entry: JournalEntry) -> int:
         """Durably append an entry and return the new file size."""
-        path = self._path(apex, "journal")
+        path = self._path(apex)
         is_new = not path.exists()
         with path.open("ab") as file:
             if is_new:
@@ -153,57 +140,15 @@ class TransferStorage:
 
     def rewrite(self, apex: WireName, entries: Iterable[JournalEntry]) -> None:
         """Atomically replace a zone's journal."""
-        write_atomic(
-            self._path(apex, "journal"), b"".join((_JOURNAL_MAGIC + apex, *(_encode_entry(entry) for entry in entries)))
-        )
+        write_atomic(self._path(apex), b"".join((_JOURNAL_MAGIC + apex, *(_encode_entry(entry) for entry in entries))))
         fsync_directory(self._directory.path)
-
-    def read_copy(self, apex: WireName) -> ZoneCopy | None:
-        """Read a stored zone, or return None if it is missing or corrupt."""
-        path = self._path(apex, "copy")
-        try:
-            octets = path.read_bytes()
-            refreshed_s = path.stat().st_mtime
-        except FileNotFoundError:
-            return None
-        header, checksum = _COPY_MAGIC + apex, octets[-_CHECKSUM_BYTES:]
-        if not octets.startswith(header) or _checksum(octets[:-_CHECKSUM_BYTES]) != checksum:
-            log.warning("Ignoring invalid stored zone.", file=str(path), reason="invalid file header or checksum")
-            return None
-        records_offset = len(header) + FINGERPRINT_BYTES
-        records = list(decode_records(octets[records_offset:-_CHECKSUM_BYTES]))
-        return ZoneCopy(records, int.from_bytes(octets[len(header) : records_offset], "big"), refreshed_s)
-
-    def copy_fingerprint(self, apex: WireName) -> int | None:
-        """Return the fingerprint of a stored zone, or None if there is none."""
-        header = _COPY_MAGIC + apex
-        try:
-            with self._path(apex, "copy").open("rb") as file:
-                octets = file.read(len(header) + FINGERPRINT_BYTES)
-        except FileNotFoundError:
-            return None
-        return int.from_bytes(octets[len(header) :], "big") if octets.startswith(header) else None
-
-    def store_copy(self, index: ZoneIndex, fingerprint: int) -> None:
-        """Atomically replace the stored copy of a zone."""
-        apex = index.origin
-        header = _COPY_MAGIC + apex + fingerprint.to_bytes(FINGERPRINT_BYTES, "big")
-        payload = b"".join((header, encode_record(soa_record(index)), encode_records(zone_records(index))))
-        write_atomic(self._path(apex, "copy"), payload + _checksum(payload))
-        fsync_directory(self._directory.path)
-
-    def record_refresh(self, apex: WireName, refreshed_s: float) -> None:
-        """Record the last successful refresh as the stored zone's modification time."""
-        with suppress(FileNotFoundError):  # Storing the zone later sets the time.
-            os.utime(self._path(apex, "copy"), (refreshed_s, refreshed_s))
 
     def delete(self, apex: WireName) -> None:
-        """Delete a zone's journal and stored copy."""
-        for kind in ("journal", "copy"):
-            self._path(apex, kind).unlink(missing_ok=True)
+        """Delete a zone's journal."""
+        self._path(apex).unlink(missing_ok=True)
 
-    def _path(self, apex: WireName, kind: str) -> Path:
-        return self._directory.path / f"{hashlib.sha256(apex).hexdigest()[:32]}.{kind}"
+    def _path(self, apex: WireName) -> Path:
+        return self._directory.path / f"{hashlib.sha256(apex).hexdigest()[:32]}.journal"
 
 
 def _decode_entries(octets: bytes, position: int) -> Iterator[JournalEntry]:

@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
 from dataclasses import dataclass, field
+from ipaddress import ip_address
 from typing import Final
 
 import structlog
 
 from kube import system
 from kube.ratelimit import Backoff
+from kube.udp import open_udp_socket
 from server.observe.counters import TransferCounters
+from server.protocol.address import Address
 from server.protocol.keyring import KeyStore
 from server.protocol.presentation import format_name
 from server.protocol.wire import HEADER_BYTES, NOTIFY
-from server.transfer.client import SourceAddresses, build_request, exchange_datagram
 from server.transfer.config import Peer
 from server.transfer.message_writer import MessageBuilder
 from server.transfer.policy import TransferPolicies
@@ -32,6 +35,8 @@ _BACKOFF: Final = Backoff(first_s=1.0, base_s=2.0, cap_s=60.0)
 _MAX_IN_FLIGHT: Final = 512
 _MAX_IN_FLIGHT_PER_TARGET: Final = 32
 """Each NOTIFY in flight uses a socket. The per-target limit stops an unreachable peer from blocking others."""
+_AA_FLAG: Final = 0x04
+_CLASS_IN: Final = b"\x00\x01"
 
 log = structlog.get_logger(__name__)
 
@@ -42,6 +47,48 @@ class _PendingNotify:
 
     changed: asyncio.Event = field(default_factory=asyncio.Event)
     task: asyncio.Task[None] | None = None
+
+
+class SourceAddresses:
+    """Source addresses for outgoing requests. Peers' ACLs expect the server's non-wildcard listen addresses."""
+
+    def __init__(self, listen: Iterable[Address]) -> None:
+        self._hosts = [address.host for address in listen if _is_specific_address(address.host)]
+
+    def for_peer(self, host: str) -> tuple[str, int] | None:
+        """Return the local address to bind for a peer, or None to let the kernel choose."""
+        peer = ip_address(host.partition("%")[0])
+        for text in self._hosts:
+            local = ip_address(text.partition("%")[0])
+            if (local.version, local.is_loopback) == (peer.version, peer.is_loopback):
+                return text, 0
+        return None
+
+
+def _is_specific_address(host: str) -> bool:
+    try:
+        return not ip_address(host.partition("%")[0]).is_unspecified
+    except ValueError:
+        return False  # Binding the listener reports the invalid address.
+
+
+def _build_notify(apex: WireName) -> bytes:
+    """Build a NOTIFY for a zone with a random message ID."""
+    header = system.token_bytes(2) + bytes((NOTIFY << 3 | _AA_FLAG, 0, 0, 1, 0, 0, 0, 0, 0, 0))
+    return header + apex + rdtype.SOA.to_bytes(2, "big") + _CLASS_IN
+
+
+async def exchange_datagram(message: bytes, peer: Address, source: tuple[str, int] | None, timeout_s: float) -> bytes:
+    """Send a message over UDP and return the first response with its ID. Raises OSError or TimeoutError."""
+    async with (
+        open_udp_socket(local_addr=source, remote_addr=(peer.host, peer.port)) as udp,
+        asyncio.timeout(timeout_s),
+    ):
+        udp.send(message)
+        while True:
+            received, _ = await udp.receive()
+            if received[:2] == message[:2] and len(received) >= 12 and received[2] & 0x80:
+                return received
 
 
 class Notifier:
@@ -112,7 +159,7 @@ class Notifier:
     async def _send(self, apex: WireName, target: Peer) -> None:
         """Send one NOTIFY and verify the response. Raises OSError, TimeoutError, SignatureError or ValueError."""
         index = self._catalog.zones[apex].index
-        message = build_request(NOTIFY, apex, rdtype.SOA)
+        message = _build_notify(apex)
         builder = MessageBuilder(message[HEADER_BYTES:])
         builder.add(soa_record(index))
         message = builder.build(message[:4])

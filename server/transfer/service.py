@@ -12,22 +12,17 @@ import structlog
 from server.observe.counters import TransferCounters
 from server.protocol.address import Address
 from server.protocol.keyring import KeyStore
-from server.transfer.client import SourceAddresses
 from server.transfer.config import TransferConfig
 from server.transfer.handler import QueryHandler, TransferDelegate, TransferSender
 from server.transfer.history import HistoryManager
 from server.transfer.journal import TransferStorage
 from server.transfer.message_writer import TransferEncoder
-from server.transfer.notifier import Notifier
+from server.transfer.notifier import Notifier, SourceAddresses
 from server.transfer.policy import TransferPolicies
 from server.transfer.quota import TransferQuota
-from server.transfer.secondary import SecondaryContext, SecondaryManager
 from server.zone.catalog import Catalog
-from zonemodel.name import WireName
 
 _SUBDIRECTORY: Final = "transfer"
-_MAX_SOA_QUERIES: Final = 512
-"""Maximum number of concurrent SOA queries. Each uses a socket, for ten seconds if the primary is unreachable."""
 
 log = structlog.get_logger(__name__)
 
@@ -54,55 +49,26 @@ class TransferService:
         self.keys = KeyStore(config.key_files)
         self._tasks: list[asyncio.Task[None]] = []
         policies = TransferPolicies(catalog, config)
-        sources = SourceAddresses(listen)
-        soa_quota = TransferQuota(_MAX_SOA_QUERIES, config.incoming_per_primary, None)
-        incoming = TransferQuota(config.incoming, config.incoming_per_primary, None)
-        context = SecondaryContext(catalog, self._storage, soa_quota, incoming, self.keys, sources, self.counters)
-        self._secondaries = SecondaryManager(config.secondaries, context)
-        self._notifier = Notifier(catalog, policies, self.keys, sources, self.counters)
-        secondary_apexes = self._secondaries.apexes
+        self._notifier = Notifier(catalog, policies, self.keys, SourceAddresses(listen), self.counters)
         self._histories = HistoryManager(
-            catalog,
-            self._storage,
-            secondary_apexes,
-            lambda apex: apex in secondary_apexes or bool(policies.for_zone(apex).acl),
-            self._notifier.notify,
+            catalog, self._storage, lambda apex: bool(policies.for_zone(apex).acl), self._notifier.notify
         )
         quota = TransferQuota(config.outgoing, config.outgoing_per_client)
         outgoing = TransferSender(catalog, self._histories, policies, quota, self.counters, encoder)
-        self.delegate = TransferDelegate(
-            self.keys, outgoing, self._secondaries.handle_notify, answer_unsigned, payload_bytes
-        )
-        if config.secondaries and self._storage is None:
-            log.warning("No cache directory is set; secondary zones must be transferred again after every restart.")
-
-    @property
-    def unavailable_count(self) -> int:
-        """The number of secondary zones that have expired or have not been transferred yet."""
-        return self._secondaries.unavailable_count
-
-    @property
-    def secondary_apexes(self) -> Collection[WireName]:
-        return self._secondaries.apexes
+        self.delegate = TransferDelegate(catalog, self.keys, outgoing, answer_unsigned, payload_bytes)
 
     async def load(self) -> None:
-        """Load the TSIG keys and stored zones. Raises KeyFileError or CacheError."""
+        """Load the TSIG keys and open the journal directory. Raises KeyFileError or CacheError."""
         self.keys.load()
         if self._storage is not None:
             await asyncio.to_thread(self._storage.open)
-        await self._secondaries.load()
 
     def start(self) -> None:
         """Start the background tasks. The listeners must already be answering."""
-        runs = (self.keys.run(), self._histories.run(), self._secondaries.run())
+        runs = (self.keys.run(), self._histories.run())
         self._tasks = [asyncio.create_task(run) for run in runs]
         for task in self._tasks:
             task.add_done_callback(_on_task_done)
-
-    def reload(self) -> None:
-        """Reload the TSIG keys and refresh all secondary zones."""
-        self.keys.reload()
-        self._secondaries.refresh()
 
     async def stop(self) -> None:
         """Stop the background tasks and flush the journals."""

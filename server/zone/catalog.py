@@ -5,7 +5,7 @@ Zones are replaced atomically, so a query sees exactly one version.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from operator import add
 from pathlib import Path
@@ -112,16 +112,6 @@ class Catalog:
         The zone consists of `synthesized` and the lines of `pages`. `read` parses a line and may raise
         ValueError.
         """
-
-    def load_records(self, origin: WireName, records: Sequence[tuple[WireName, int, int, bytes]]) -> Zone | None:
-        """Load (owner, type, TTL, RDATA) records with native code, or return None to use the Python loader."""
-
-    @staticmethod
-    def read_records(
-        _packet: bytes, position: int, _count: int, /
-    ) -> tuple[list[tuple[WireName, int, int, bytes]], int]:
-        """Return the leading records of a message section that native code can parse, and the position after them."""
-        return [], position
 
     def prepare(self, zone: Zone) -> None:
         """Do the expensive part of `replace` in advance. Thread-safe."""

@@ -13,9 +13,9 @@ from zonemodel.rrset import MAX_ANSWER_OCTETS, ZoneData, answer_octets
 
 Rule = Callable[[ZoneIndex, WireName, RRsetsByType], str | None]
 
-ALLOWED_WITH_CNAME: Final = frozenset({rdtype.CNAME, rdtype.RRSIG, rdtype.NSEC})
+_ALLOWED_WITH_CNAME: Final = frozenset({rdtype.CNAME, rdtype.RRSIG, rdtype.NSEC})
 
-SINGLETON_TYPES: Final = (rdtype.SOA, rdtype.CNAME, rdtype.DNAME)
+_SINGLETON_TYPES: Final = (rdtype.SOA, rdtype.CNAME, rdtype.DNAME)
 
 
 class InvalidZoneError(ValueError):
@@ -59,14 +59,14 @@ def _find_errors(index: ZoneIndex, sets: Mapping[WireName, RRsetsByType]) -> Ite
 def _check_cname_exclusive(_index: ZoneIndex, owner: WireName, rrsets: RRsetsByType) -> str | None:
     if rdtype.CNAME not in rrsets:
         return None
-    others = sorted(rrsets.keys() - ALLOWED_WITH_CNAME - {rdtype.NSEC3})  # A name can equal the hash of another.
+    others = sorted(rrsets.keys() - _ALLOWED_WITH_CNAME - {rdtype.NSEC3})  # A name can equal the hash of another.
     if not others:
         return None
     return f"{format_name(owner)} cannot have both CNAME and {format_type(others[0])} records (RFC 2181 section 10.1)"
 
 
 def _check_singleton_types(_index: ZoneIndex, owner: WireName, rrsets: RRsetsByType) -> str | None:
-    for type_ in SINGLETON_TYPES:
+    for type_ in _SINGLETON_TYPES:
         if type_ in rrsets and len(rrsets[type_].rdatas) > 1:
             return f"{format_name(owner)} has {len(rrsets[type_].rdatas)} {format_type(type_)} records, but only one is allowed"
     return None

@@ -89,8 +89,8 @@ def test_shell_completion_offers_commands_flags_and_types(
     ("args", "error"),
     [
         (["get", "zones", "-o", "xml"], "'xml' is not one of 'table', 'wide', 'yaml', 'json', 'name'."),
-        (["query", "--timeout", "soon"], "must be a number, got 'soon'"),
-        (["query", "--tries", "0"], "must be at least 1, got '0'"),
+        (["server", "--tcp-idle", "soon"], "must be a number, got 'soon'"),
+        (["server", "--tcp-connections", "0"], "must be at least 1, got '0'"),
         (["server", "--udp-sockets", "many"], "must be an integer, got 'many'"),
         (
             ["wait", "zones", "--timeout", "-1s"],

@@ -141,7 +141,6 @@ def test_invalid_ca_data_is_reported(tmp_path: Path, cli: Cli) -> None:
         ["describe", "zone/x"],
         ["delete", "zone/x"],
         ["wait", "zone/x"],
-        ["events"],
         ["apply", "-f", str(ROOT / "examples" / "hosted")],
     ],
 )
@@ -190,7 +189,7 @@ def test_kubeconfig_with_token_file_is_supported(up: Up, tmp_path: Path) -> None
     assert "default" in Cli({}).ok("get", "ns", "--kubeconfig", str(path))
 
 
-@pytest.mark.parametrize("command", ["get", "apply", "describe", "delete", "wait", "events"])
+@pytest.mark.parametrize("command", ["get", "apply", "describe", "delete", "wait"])
 @pytest.mark.slow
 def test_client_commands_do_not_import_heavy_modules(command: str, tmp_path: Path) -> None:
     script = (

@@ -1,14 +1,13 @@
-"""Tests for `dns-api describe` and `dns-api events`."""
+"""Tests for `dns-api describe`."""
 
 from __future__ import annotations
 
 import re
 
-import pytest
-
 from tests.cli.api import EVENTS, ApiClient
 from tests.cli.command import Cli
 from tests.support.objects import config_map, record_set, to_yaml, zone
+from tools.polling import poll_until
 
 
 def section(description: str, title: str) -> list[str]:
@@ -16,10 +15,8 @@ def section(description: str, title: str) -> list[str]:
     return [line.strip() for line in below.split("\n\n", 1)[0].splitlines()]
 
 
-@pytest.mark.real_process
 def test_describe_zone_prints_all_sections(cli: Cli, namespace: str, served_zone: str) -> None:
-    with cli.spawn("events", "-w", "--for", "zone/zone") as process:
-        process.stdout.read_until("Programmed")
+    poll_until(lambda: "Programmed" in str(section(cli.ok("describe", "zone", "zone"), "Events")), "the Event")
     described = cli.ok("describe", "zone", "zone")
     assert described.startswith("zone.dns.appthrust.io/zone\n")
     identity = described.split("\n\n", 1)[0]
@@ -98,47 +95,15 @@ def test_describe_redacts_secret_values(cli: Cli) -> None:
 def test_events_are_listed_oldest_first(cli: Cli, api: ApiClient, namespace: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(config_map("one"), config_map("two")))
     for name, object_name, last in (("b", "two", "02"), ("a", "one", "03"), ("c", "one", "01")):
-        api.create(EVENTS, event(namespace, name, object_name, f"2026-01-01T00:00:{last}Z"))
-    head, *rows = cli.ok("events").splitlines()
+        involved = cli.object(f"cm/{object_name}")["metadata"]
+        api.create(EVENTS, event(namespace, name, involved, f"2026-01-01T00:00:{last}Z"))
+    head, *rows = section(cli.ok("describe", "cm/one"), "Events")
     assert head.split("   ")[0] == "LAST SEEN"
-    assert [row.split("   ")[-1].strip() for row in rows] == ["message c", "message b", "message a"]
-    assert "Warning" in rows[0]
-    assert "configmap/one" in rows[0]
+    assert [row.split()[-5:] for row in rows] == [["Warning", "Example", "test", "message", name] for name in "ca"]
     assert "(x3 over " in rows[0]
-    about_one = cli.ok("events", "--for", "cm/one").splitlines()[1:]
-    assert [row.split()[-1] for row in about_one] == ["c", "a"]
 
 
-def test_events_in_all_namespaces_include_a_namespace_column(cluster_cli: Cli, api: ApiClient, namespace: str) -> None:
-    api.create(EVENTS, event(namespace, "a", "one", "2026-01-01T00:00:00Z"))
-    head, *rows = cluster_cli.ok("events", "-A").splitlines()
-    assert head.startswith("NAMESPACE ")
-    assert any(row.startswith(f"{namespace} ") for row in rows)
-
-
-@pytest.mark.real_process
-def test_events_watch_prints_new_events(cli: Cli, served_zone: str) -> None:
-    with cli.spawn("events", "-w") as process:
-        process.stdout.read_until("zone/zone")
-        cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
-        assert "Normal" in process.stdout.read_until("recordset/www")
-
-
-@pytest.mark.parametrize(
-    ("args", "message"),
-    [([], "no events found in namespace "), (["--for", "cm/one"], "no events found for cm/one in namespace ")],
-)
-def test_events_succeeds_when_there_are_none(cli: Cli, args: list[str], message: str) -> None:
-    result = cli.run("events", *args)
-    assert (result.code, result.stdout) == (0, "")
-    assert result.stderr.startswith(message)
-
-
-def test_events_for_flag_requires_type_and_name(cli: Cli) -> None:
-    assert "--for: must be TYPE/NAME, such as zone/example, got 'zones'" in cli.fails("events", "--for", "zones")
-
-
-def event(namespace: str, name: str, object_name: str, last: str) -> dict[str, object]:
+def event(namespace: str, name: str, involved: dict[str, str], last: str) -> dict[str, object]:
     return {
         "apiVersion": "v1",
         "kind": "Event",
@@ -150,5 +115,11 @@ def event(namespace: str, name: str, object_name: str, last: str) -> dict[str, o
         "firstTimestamp": "2025-12-31T00:00:00Z",
         "lastTimestamp": last,
         "source": {"component": "test"},
-        "involvedObject": {"apiVersion": "v1", "kind": "ConfigMap", "namespace": namespace, "name": object_name},
+        "involvedObject": {
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "namespace": namespace,
+            "name": involved["name"],
+            "uid": involved["uid"],
+        },
     }

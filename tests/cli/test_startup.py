@@ -88,4 +88,4 @@ def test_api_client_still_sees_the_users_trust_store() -> None:
 
 
 def test_other_commands_build_their_models_at_import() -> None:
-    assert start("check-zone")["is_built"]
+    assert start("backup")["is_built"]

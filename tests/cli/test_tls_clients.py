@@ -60,10 +60,6 @@ async def system_trust(address: str, ca: Path) -> None:
         await client.list(ZONES)
 
 
-async def dns_over_tls(address: str, ca: Path) -> None:
-    await asyncio.to_thread(Cli({}).run, "query", "example.test", f"@{address}", "--tls", "--tls-ca", str(ca))
-
-
 async def cloudflare(address: str, ca: Path) -> None:
     _tls_context.cache_clear()
     client = CloudflareClient("token", ApiEndpoint(f"https://{address}"), RateLimiter(DEFAULT_RATE_LIMIT))
@@ -75,7 +71,7 @@ async def cloudflare(address: str, ca: Path) -> None:
 
 
 @pytest.mark.parametrize("trusted", [True, False])
-@pytest.mark.parametrize("client", [manager, cli, system_trust, dns_over_tls, cloudflare])
+@pytest.mark.parametrize("client", [manager, cli, system_trust, cloudflare])
 async def test_client_sends_a_request_only_to_a_trusted_server(
     client: Callable[[str, Path], Awaitable[None]], trusted: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

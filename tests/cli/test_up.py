@@ -26,6 +26,7 @@ from server.config import Address
 from standalone.up.install import query_address
 from tests.cli.command import ROOT, TIMEOUT_S, Cli, Process, run_process, spawn, with_defaults
 from tests.product.product import Product
+from tests.server.client import DnsClient
 from tests.support.objects import config_map, to_yaml
 from tools.polling import poll_until
 from tools.ports import free_port
@@ -226,11 +227,16 @@ def test_invalid_flags_are_usage_errors(home: Path, args: list[str], error: str)
     assert error in Cli({"HOME": str(home)}).fails("up", *args, code=2)
 
 
+def first_answer(address: str, name: str, kind: str, rdclass: str = "IN") -> str:
+    host, _, port = address.rpartition(":")
+    return str(DnsClient(host, int(port)).query(name, kind, rdclass=rdclass).answer[0][0])
+
+
 @pytest.mark.slow
 def test_up_applies_server_options(tmp_path: Path, environment: dict[str, str]) -> None:
     with running("--data-dir", str(tmp_path / "d"), "--chaos-version", "custom", environment=environment) as process:
         address = process.stdout.read_until("(UDP and TCP)").split()[1]
-        assert '"custom"' in Cli({}).ok("query", "version.bind", "CH", "TXT", f"@{address}")
+        assert first_answer(address, "version.bind", "TXT", rdclass="CH") == '"custom"'
 
 
 def test_sighup_reloads_zone_files(tmp_path: Path, environment: dict[str, str]) -> None:
@@ -239,11 +245,10 @@ def test_sighup_reloads_zone_files(tmp_path: Path, environment: dict[str, str]) 
     path.write_text(template.format(1))
     with running("--data-dir", str(tmp_path / "d"), "--zonefile", str(path), environment=environment) as process:
         address = process.stdout.read_until("(UDP and TCP)").split()[1]
-        query = ("query", "ns.file.test", f"@{address}", "--short")
-        assert Cli({}).ok(*query) == "192.0.2.1\n"
+        assert first_answer(address, "ns.file.test", "A") == "192.0.2.1"
         path.write_text(template.format(2))
         process.send_signal(signal.SIGHUP)
-        poll_until(lambda: Cli({}).ok(*query) == "192.0.2.2\n", "the reloaded record")
+        poll_until(lambda: first_answer(address, "ns.file.test", "A") == "192.0.2.2", "the reloaded record")
         process.send_signal(signal.SIGTERM)
         assert process.wait() == 0
 

@@ -50,7 +50,6 @@ def test_settings_are_shown_planned_and_served(cli: Cli, cluster_cli: Cli, up: U
     assert "192.0.2.55" in cluster_cli.ok("zone", "export", domain)
     assert "192.0.2.55" in cluster_cli.ok("verify", domain)
     assert "is not signed" in cluster_cli.fails("dnssec", "status", domain)
-    assert cluster_cli.ok("query", f"ns1.{domain}", "--short") == "192.0.2.55\n"
 
     assert "1 record set" in cli.fails("zone", "delete", domain, stdin="n\n")
     assert resolve(up, domain, "SOA")

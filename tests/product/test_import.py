@@ -13,7 +13,7 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from operations.read.dns_client import QueryError, Transport, resolve_server, transfer_zone
+from operations.read.zone_transfer import TransferError, resolve_server, transfer_zone
 from tests.cli.test_zone_import import documents, run
 from tests.effort import effort
 from tests.product.product import Up
@@ -55,8 +55,8 @@ def assert_survives(product: Up, kubectl: Command, path: Path) -> None:
     kubectl.ok("patch", "zoneclass", domain, "--type=merge", "-p", json.dumps(patch))
 
     def transfer() -> str:
-        with suppress(QueryError):
-            return transfer_zone(domain, resolve_server(address, Transport.TCP), None, 5)
+        with suppress(TransferError):
+            return transfer_zone(domain, resolve_server(address), None, 5)
         return ""
 
     poll_until(lambda: bool(transfer()), "a zone transfer", 20)

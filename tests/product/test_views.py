@@ -99,7 +99,7 @@ def transfer(server: DnsClient) -> str:
 def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views) -> None:
     views.ingress("inner", "internal", "10.0.0.7")
     views.ingress("outer", "public", "203.0.113.7")
-    poll_until(lambda: "(AmbiguousZone)" in views.cli.ok("events"), "a warning on the sources")
+    poll_until(lambda: "(AmbiguousZone)" in views.cli.ok("get", "events", "-o", "json"), "a warning on the sources")
     assert answer(views.outside, "app") == answer(views.inside, "app") == []
 
     form = {"select": "ingress-class=internal", "fallback": "", "excludeNetworks": "", "include": ""}

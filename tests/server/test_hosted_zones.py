@@ -11,19 +11,17 @@ import pytest
 
 from kube.objects import ObjectKey
 from server.app import NameServer as Server
-from server.config import Address, Limits, ZoneFile
+from server.config import Limits, ZoneFile
 from server.monitoring import ServerCollector, readiness_message
 from server.sources.hosted.manifest import HOSTED_ZONES
 from server.sources.hosted.store import SnapshotStore
 from server.sources.hosted.watcher import HostedZoneWatcher
-from server.transfer.config import Peer, SecondaryConfig, TransferConfig
 from server.zone.validation import InvalidZoneError
 from tests.kube.fake_api import Json, error_response
 from tests.server.async_server import query_rdata, query_server, run_hosted_server, wait_for_answer
 from tests.server.hosted_api import COLLECTION, NAMESPACE, FakeHostedApi, a, cname, manifest, paged_manifest, txt
 from tools.polling import wait_until
 from zonemodel.hosted_zone import NameServer
-from zonemodel.name import to_wire
 
 pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
 
@@ -378,15 +376,6 @@ async def test_added_master_file_replaces_hosted_zone_until_it_is_removed(api: F
         file.unlink()
         await server.reload()
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
-
-
-async def test_secondary_zone_takes_precedence_over_hosted_zone(api: FakeHostedApi) -> None:
-    unreachable = Peer(Address("127.0.0.1", 9))
-    secondary = SecondaryConfig(to_wire("shop.example"), (unreachable,))
-    api.write(manifest("shop", a("www", "192.0.2.1")))
-    async with run_hosted_server(api, transfer=TransferConfig(secondaries=(secondary,))):
-        await wait_until(lambda: api.servers("shop"), "the rejection reported")
-        assert "shop.example is served as a secondary zone" in api.servers("shop")["pod-a"]["message"]
 
 
 async def test_unknown_zone_returns_servfail_before_initial_sync(api: FakeHostedApi) -> None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
-from random import Random
 from typing import TypeVar
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -14,8 +14,6 @@ from hypothesis import strategies as st
 from server.plane.factory import has_native
 from server.sources.files import read_zone
 from server.sources.hosted.content import PageLines, SnapshotContent, SnapshotHeader, parse_line
-from server.transfer.record import soa_record, zone_records
-from server.transfer.secondary import load_axfr
 from server.zone.index import ZoneIndex
 from server.zone.validation import InvalidZoneError, validate_zone
 from server.zone.version import Zone
@@ -32,7 +30,7 @@ if not has_native():
     pytest.skip("the native data plane is not built", allow_module_level=True)
 
 from server.config import ZoneFile
-from server.plane.catalog import NativeCatalog, bulk_load_file, bulk_load_records, bulk_load_snapshot
+from server.plane.catalog import NativeCatalog, bulk_load_file, bulk_load_snapshot
 
 Key = TypeVar("Key")
 
@@ -361,28 +359,6 @@ def test_typical_zone_loads_natively(tmp_path: Path) -> None:
     assert check_bulk_load(path)
 
 
-@settings(deadline=None, max_examples=effort(50, full=200))
-@given(zone_strategy.zones, st.randoms(use_true_random=False))
-@pytest.mark.slow
-def test_bulk_load_matches_python_for_shuffled_axfr_records(zone: ZoneData, order: Random) -> None:
-    index = ZoneIndex.from_zone(zone)
-    records = [soa_record(index), *zone_records(index)]
-    order.shuffle(records)
-    actual = bulk_load_records(zone.origin, records)
-    assert actual is not None
-    assert_same_zone(actual, load_axfr(zone.origin, records))
-
-
-def test_bulk_load_falls_back_on_invalid_records() -> None:
-    apex = to_wire("z.test")
-    soa = zone_strategy.soa(1).rdatas[0]
-    for record in (
-        (to_wire("elsewhere.test"), 1, 300, bytes(4)),
-        (apex, 6, 300, soa + b"x"),
-    ):
-        assert bulk_load_records(apex, [(apex, 6, 300, soa), record]) is None
-
-
 @settings(
     deadline=None,
     max_examples=effort(15, full=60),
@@ -415,7 +391,8 @@ def test_bulk_loaded_and_python_compiled_zones_give_same_responses(
 
 
 def test_bulk_load_falls_back_on_truncated_rdata() -> None:
-    index = ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns())))
+    valid = (zone_strategy.soa(1), zone_strategy.apex_ns())
     owner = from_labels([b"mail", *zone_strategy.APEX_LABELS])
-    broken = (owner, zone_strategy.MX, 60, b"\0")  # Truncated RDATA, which validation normally rejects.
-    assert bulk_load_records(zone_strategy.APEX, [soa_record(index), *zone_records(index), broken]) is None
+    broken = RRset(owner, zone_strategy.MX, 60, (b"\0",))  # Truncated RDATA, which validation normally rejects.
+    assert bulk_load_snapshot(zone_strategy.APEX, valid, (), Mock()) is not None
+    assert bulk_load_snapshot(zone_strategy.APEX, (*valid, broken), (), Mock()) is None

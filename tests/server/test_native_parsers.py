@@ -1,8 +1,7 @@
-"""Differential tests: the native parsers for files, transfers and snapshots agree with dnspython."""
+"""Differential tests: the native parsers for files and snapshots agree with dnspython."""
 
 from __future__ import annotations
 
-import struct
 from pathlib import Path
 from random import Random
 
@@ -16,7 +15,6 @@ from tests.server.conftest import ZONES
 from tests.server.test_zone_file_robustness import TOKENS
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, to_wire
-from zonemodel.protocol.message_reader import read_message
 from zonemodel.records import RecordType, decode_rrset
 from zonemodel.rrset import RRset
 from zonemodel.zonefile.codec import read_zone_file
@@ -25,7 +23,7 @@ from zonemodel.zonefile.reader import parse_entry
 if not has_native():
     pytest.skip("the native data plane is not built", allow_module_level=True)
 
-from server._native import BulkZone, BulkZoneBuilder, read_records
+from server._native import BulkZone, BulkZoneBuilder
 from server.plane.catalog import bulk_load_file, bulk_load_snapshot
 
 APEX = to_wire("z.test")
@@ -113,22 +111,6 @@ def test_mutated_zone_files_match_python(tmp_path: Path) -> None:
         path.write_text(f"{text}\ny TXT after", encoding="utf-8", errors="surrogateescape")
         if bulk_load_file(path, None) is not None:
             assert_loads_like_python(path)
-
-
-@pytest.mark.parametrize("text", COMMON)
-def test_mutated_transfer_records_match_python(text: str) -> None:
-    random, (code, rdata) = Random(vary_seed(0)), to_rdata(text)
-    head = struct.pack("!6H", 0, 0, 1, 1, 0, 0) + APEX + bytes(4)
-    for number in range(effort(100, full=3000)):
-        data = bytearray(rdata)
-        if number:
-            position = random.randrange(len(data) + 1)
-            insertion = random.choice((b"", b"\0", b"\1", b"\xc0\x0c", random.randbytes(1)))
-            data[position : position + random.choice((0, 1, 1, 999))] = insertion
-        packet = head + b"\1X\xc0\x0c" + struct.pack("!HHIH", code, 1, 60, len(data)) + data
-        records, end = read_records(packet, len(head), 1)
-        if records or not number:
-            assert (tuple(records), end) == (read_message(packet).answer, len(packet))
 
 
 @pytest.mark.parametrize("text", [each for each in COMMON if RecordType.parse(each.split()[0])])

@@ -15,7 +15,7 @@ from controllers.probe.address import Address as ProbeAddress
 from controllers.probe.answer import Question
 from controllers.probe.client import NetworkDnsClient
 from server.protocol.address import Address
-from server.transfer.client import exchange_datagram
+from server.transfer.notifier import exchange_datagram
 
 pytestmark = pytest.mark.real_process  # Tests the behavior of real sockets.
 

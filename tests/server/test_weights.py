@@ -49,7 +49,7 @@ def to_entries(*items: dict[str, Any]) -> SnapshotEntries:
 
 class Server:
     def __init__(self, catalog: Catalog, answer: Callable[[bytes], object]) -> None:
-        self.store = SnapshotStore(catalog, lambda _: None)
+        self.store = SnapshotStore(catalog, lambda _: False)
         self._answer = answer
         self._serial = 0
 

@@ -13,7 +13,6 @@ import pytest
 
 from server.config import ZoneFile
 from server.sources.files import read_zone
-from server.zone.lint import check_zone_file
 from server.zone.validation import InvalidZoneError
 from tests.effort import effort, vary_seed
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
@@ -44,7 +43,6 @@ def test_mutated_records_raise_only_zone_errors(tmp_path: Path) -> None:
         tokens = random.choice(LINES).split()
         tokens[random.randrange(len(tokens))] = random.choice(TOKENS)
         path.write_text(HEAD + " ".join(tokens), encoding="utf-8", errors="surrogateescape")
-        check_zone_file(path, "z.test")
         with suppress(ZoneFileError, InvalidZoneError):
             read_zone(ZoneFile(path, "z.test"))
 
@@ -60,6 +58,27 @@ def test_invalid_record_does_not_stop_other_zones_from_reloading(tmp_path: Path,
         server.reload()
         assert server.server.zone_files.broken[bad].startswith(f"{bad.path}:4: ")
         assert ask(server, "new.good.test", "A").answer
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        (HEAD + "www A 192.0.2.300", "zone:4: .*one IPv4 address"),
+        (HEAD + "www NONSENSE x", "zone:4: .*record type 'NONSENSE'"),
+        (HEAD + "www CNAME a\nwww CNAME b", "zone:5: .*second CNAME"),
+        (HEAD + "old DNAME a\nold DNAME b", "zone:5: .*second DNAME"),
+        (HEAD + "www A 192.0.2.1\nwww CNAME ns", "cannot have both CNAME and A"),
+        (HEAD + "@ CNAME elsewhere.example.", "cannot have both CNAME and NS"),
+        (HEAD + "old DNAME ns\nx.old A 192.0.2.1", "below the DNAME record of old.z.test"),
+        ("www 60 A 192.0.2.1", "no SOA record"),
+        ("; nothing", "no SOA record"),
+    ],
+)
+def test_invalid_file_is_rejected_with_the_reason(tmp_path: Path, text: str, error: str) -> None:
+    path = tmp_path / "zone"
+    path.write_text(text + "\n")
+    with pytest.raises((ZoneFileError, InvalidZoneError), match=error):
+        read_zone(ZoneFile(path, "z.test"))
 
 
 def test_oversized_rrset_fails_only_its_own_queries(tmp_path: Path) -> None:

@@ -68,5 +68,5 @@ def test_wheel_has_the_current_sources_under_one_name(checkout: Path, installed:
     assert files_in(installed / "dns_api") == expected | files_in(checkout / "dns_api")
 
     hostile = write_hostile_modules(tmp_path / "hostile")
-    command = [sys.executable, "-m", "dns_api", "check-zone", str(ROOT / "examples/zonefile/example.org.zone")]
+    command = [sys.executable, "-m", "dns_api", "server", "--help"]
     subprocess.run(command, cwd=hostile, env=os.environ | {"PYTHONPATH": f"{hostile}:{installed}"}, check=True)

@@ -1,6 +1,6 @@
 """The client for requests to a primary over TCP: SOA queries, AXFR, IXFR and updates.
 
-See RFC 1034 section 4.3.5, RFC 1995, RFC 5936 and RFC 8945. Secondary zones, the RFC 2136 provider and the name server
+See RFC 1034 section 4.3.5, RFC 1995, RFC 5936 and RFC 8945. Secondary zones, the RFC 2136 provider and `zone import`
 all use it. A primary is not trusted: everything that it sends is counted against a `Budget` before more is read.
 """
 
@@ -19,7 +19,7 @@ import dns.rcode
 
 from zonemodel import rdtype
 from zonemodel.name import WireName
-from zonemodel.protocol.message_reader import Message, RecordReader, read_message
+from zonemodel.protocol.message_reader import Message, read_message
 from zonemodel.protocol.record import Record, read_soa
 from zonemodel.protocol.sequence import Axfr, SequenceError, TransferParser, TransferResult
 from zonemodel.protocol.tsig import ClockSkewError, SignatureError, TsigKey, TsigVerifier, sign_request
@@ -106,18 +106,14 @@ class Client:
     """A client for one address of a primary. Methods raise PrimaryError.
 
     Attributes:
-        source: The local address to bind, if any.
         idle_timeout_s: How long to wait for each message.
-        read_common: A faster parser for the common record types.
     """
 
     host: str
     port: int
     key: TsigKey | None
     system: System
-    source: tuple[str, int] | None = None
     idle_timeout_s: float = 10.0
-    read_common: RecordReader | None = None
 
     async def exchange(self, request: bytes) -> Message:
         """Send a request and return its only response, with any RCODE. An error response may be unsigned."""
@@ -173,7 +169,7 @@ class Client:
     async def _send(self, request: bytes) -> AsyncIterator[_Response]:
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT_S):
-                reader, writer = await asyncio.open_connection(self.host, self.port, local_addr=self.source)
+                reader, writer = await asyncio.open_connection(self.host, self.port)
         except OSError as error:
             raise PrimaryError(_describe(error), Failure.UNREACHABLE) from error
         try:
@@ -212,7 +208,7 @@ class _Response:
             self.latest_bytes = int.from_bytes(await self._reader.readexactly(2))
             wire = await self._reader.readexactly(self.latest_bytes)
         self.count += 1
-        message = await asyncio.to_thread(read_message, wire, self._client.read_common)
+        message = await asyncio.to_thread(read_message, wire)
         if (message.id_octets, message.opcode) != self._id_and_opcode or not message.is_reply:
             raise PrimaryError("its response does not match the request", Failure.NO_RESPONSE)
         # A server that does not accept the key cannot sign its refusal.

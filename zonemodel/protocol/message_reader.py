@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass
-from itertools import repeat
 from struct import Struct, error
 from typing import Final
 
@@ -13,8 +11,6 @@ from zonemodel.name import WireName
 from zonemodel.protocol.rdata import read_name, read_rdata
 from zonemodel.protocol.record import Record
 from zonemodel.records import MAX_TTL_S
-
-RecordReader = Callable[[bytes, int, int], tuple[list[tuple[WireName, int, int, bytes]], int]]
 
 _HEADER: Final = Struct("!2s2B4H")
 _FIXED: Final = Struct("!HHIH")
@@ -41,11 +37,11 @@ class Message:
     packet: bytes
 
 
-def read_message(packet: bytes, read_common: RecordReader | None = None) -> Message:
+def read_message(packet: bytes) -> Message:
     """Parse a complete message. Raises ValueError if it is malformed.
 
-    `read_common` parses the leading records of a section in native code. The sections of an UPDATE are skipped,
-    because a response can echo prerequisites and deletions, which are not zone data (RFC 2136 section 3.8).
+    The sections of an UPDATE are skipped, because a response can echo prerequisites and deletions, which are not
+    zone data (RFC 2136 section 3.8).
     """
     try:
         id_octets, high, low, questions, answers, authorities, additionals = _HEADER.unpack_from(packet)
@@ -60,8 +56,8 @@ def read_message(packet: bytes, read_common: RecordReader | None = None) -> Mess
         opcode = high >> 3 & 0xF
         if opcode == _UPDATE:
             answers, authorities, additionals = 0, 0, answers + authorities + additionals
-        answer, position = _read_records(packet, position, answers, name_cache, read_common)
-        authority, position = _read_records(packet, position, authorities, name_cache, read_common)
+        answer, position = _read_records(packet, position, answers, name_cache)
+        authority, position = _read_records(packet, position, authorities, name_cache)
         tsig_offset, position = _skip_additional(packet, position, additionals)
     except error as exc:
         raise ValueError("truncated message") from exc
@@ -82,16 +78,11 @@ def _read_type_and_class(packet: bytes, position: int) -> tuple[int, int]:
 
 
 def _read_records(
-    packet: bytes, position: int, count: int, name_cache: dict[int, bytes], read_common: RecordReader | None
+    packet: bytes, position: int, count: int, name_cache: dict[int, bytes]
 ) -> tuple[tuple[Record, ...], int]:
     records: list[Record] = []
     end = len(packet)
-    while True:
-        if read_common is not None:
-            common, position = read_common(packet, position, count - len(records))
-            records += map(tuple.__new__, repeat(Record), common)  # Several times faster than the constructor.
-        if len(records) == count:
-            return tuple(records), position
+    for _ in range(count):
         owner, position = read_name(packet, position, name_cache)
         rrtype, class_, ttl_s, size = _FIXED.unpack_from(packet, position)
         position += _FIXED.size
@@ -103,6 +94,7 @@ def _read_records(
         position += size
         ttl = ttl_s if ttl_s <= MAX_TTL_S else 0  # RFC 2181 section 8
         records.append(Record(WireName(owner.lower()), rrtype, ttl, rdata))
+    return tuple(records), position
 
 
 def _skip_additional(packet: bytes, position: int, count: int) -> tuple[int | None, int]:

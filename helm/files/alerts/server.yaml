@@ -79,4 +79,4 @@
       severity: critical
     annotations:
       summary: "{{ $labels.pod }} answers SERVFAIL for zones that it cannot load."
-      description: For a hosted zone, which /readyz names, check that a manager is running to repair its snapshot. For a secondary zone, check that the primaries are reachable and allow zone transfers.
+      description: The body of /readyz names the zones. Check that a manager is running to repair their snapshots.

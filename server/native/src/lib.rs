@@ -14,7 +14,7 @@ mod zonefile;
 #[pyo3::pymodule]
 mod _native {
     #[pymodule_export]
-    use crate::ffi::bulk::{read_records, BulkZone, BulkZoneBuilder, ZoneWeights};
+    use crate::ffi::bulk::{BulkZone, BulkZoneBuilder, ZoneWeights};
     #[pymodule_export]
     use crate::ffi::serve::{Limiter, Tables, UdpEvent, Worker, WorkerCounts};
     #[pymodule_export]

@@ -54,9 +54,9 @@ class SnapshotStore:
         withheld: The domains that are answered with SERVFAIL because their snapshot cannot be loaded.
     """
 
-    def __init__(self, catalog: Catalog, other_source: Callable[[WireName], str | None]) -> None:
+    def __init__(self, catalog: Catalog, has_master_file: Callable[[WireName], bool]) -> None:
         self._catalog = catalog
-        self._other_source = other_source
+        self._has_master_file = has_master_file
         self._by_domain: dict[Fqdn, ServedSnapshot] = {}
         self._domains: dict[ObjectKey, Fqdn] = {}
         self.withheld: set[Fqdn] = set()
@@ -72,9 +72,9 @@ class SnapshotStore:
         snapshots = sorted(f"{each.key} {each.content.digest} {each.content.header!r}" for each in self)
         return hashlib.sha256("\n".join(snapshots).encode()).hexdigest()
 
-    def other_source(self, domain: Fqdn) -> str | None:
-        """Describe the non-HostedZone source that serves a domain, or return None."""
-        return self._other_source(to_wire(domain))
+    def has_master_file(self, domain: Fqdn) -> bool:
+        """Return whether a domain is served from a master file, which takes precedence."""
+        return self._has_master_file(to_wire(domain))
 
     def at(self, domain: Fqdn) -> ServedSnapshot | None:
         return self._by_domain.get(domain)
@@ -114,7 +114,7 @@ class SnapshotStore:
         key, content, zone = snapshot.key, snapshot.content, snapshot.zone
         domain = content.header.domain
         previous = self._by_domain.get(domain)
-        if self.other_source(domain) is not None:
+        if self.has_master_file(domain):
             return  # A master file was added in the meantime.
         secondary = content.header.secondary
         if secondary is not None and secondary.expired:
@@ -133,20 +133,20 @@ class SnapshotStore:
         """Stop serving the snapshot of a HostedZone."""
         domain = self._domains.get(key)
         if domain is not None:
-            if self.other_source(domain) is None:
+            if not self.has_master_file(domain):
                 self._catalog.remove(self._by_domain[domain].zone.index.origin)
             del self._by_domain[domain], self._domains[key]
 
     def withhold(self, domain: Fqdn) -> None:
         """Answer SERVFAIL for a domain, unless it is served. Otherwise a parent zone would deny that its names exist."""
         is_known = domain in self._by_domain or domain in self.withheld
-        if not is_known and self.other_source(domain) is None:
+        if not is_known and not self.has_master_file(domain):
             self._catalog.mark_unavailable(to_wire(domain))
             self.withheld.add(domain)
 
     def release(self, domain: Fqdn) -> None:
         """Stop withholding a domain."""
-        if domain in self.withheld and self.other_source(domain) is None:
+        if domain in self.withheld and not self.has_master_file(domain):
             self._catalog.remove(to_wire(domain))
         self.withheld.discard(domain)
 

@@ -52,7 +52,7 @@ log = structlog.get_logger(__name__)
 
 
 class HostedZoneWatcher:
-    """A watcher that keeps the catalog in sync with HostedZones. Zones known to `other_source` take precedence."""
+    """A watcher that keeps the catalog in sync with HostedZones. Zones from master files take precedence."""
 
     def __init__(
         self,
@@ -60,13 +60,13 @@ class HostedZoneWatcher:
         namespace: str | None,
         name: str,
         catalog: Catalog,
-        other_source: Callable[[WireName], str | None],
+        has_master_file: Callable[[WireName], bool],
         cache: SnapshotCache | None,
         withheld_wait_s: float,
         group: str = DEFAULT_SERVER_GROUP,
         peers: Sequence[Address] = (),
     ) -> None:
-        self.store = SnapshotStore(catalog, other_source)
+        self.store = SnapshotStore(catalog, has_master_file)
         self.peers = PeerMonitor(peers, self.is_in_contact)
         self._has_peers = bool(peers)
         self._catalog = catalog
@@ -129,7 +129,7 @@ class HostedZoneWatcher:
         await asyncio.to_thread(self._cache.open)
         self._cached_contact_s = await asyncio.to_thread(self._cache.last_contact)
         for cached in await asyncio.to_thread(self._cache.load):
-            if self.store.other_source(cached.content.header.domain) is not None:
+            if self.store.has_master_file(cached.content.header.domain):
                 continue
             try:
                 await self.store.replace(cached.key, cached.content)
@@ -181,9 +181,9 @@ class HostedZoneWatcher:
             log.warning("Timed out waiting for the API server; starting with cached snapshots.", waited_s=timeout_s)
 
     def recheck_precedence(self, apexes: Iterable[WireName]) -> None:
-        """Reconcile the HostedZones of domains that another source has started or stopped serving."""
+        """Reconcile the HostedZones of domains that a master file has started or stopped serving."""
         for domain in (Fqdn(format_name(apex).removesuffix(".")) for apex in apexes):
-            if (served := self.store.at(domain)) is not None and self.store.other_source(domain):
+            if (served := self.store.at(domain)) is not None and self.store.has_master_file(domain):
                 self.store.remove(served.key)
             for manifest in self._manifests_for_domain(domain):
                 self._queue.add(manifest.key)
@@ -246,9 +246,9 @@ class HostedZoneWatcher:
         self._release_withheld()
 
     def _release_withheld(self) -> None:
-        """Stop withholding the domains that no longer have a HostedZone, or that another source now serves."""
+        """Stop withholding the domains that no longer have a HostedZone, or that a master file now serves."""
         for domain in list(self.store.withheld):
-            if self.store.other_source(domain) is not None or not self._manifests_for_domain(domain):
+            if self.store.has_master_file(domain) or not self._manifests_for_domain(domain):
                 self.store.release(domain)
         self._withheld_at_start &= self.store.withheld
 
@@ -299,8 +299,10 @@ class HostedZoneWatcher:
     def _evaluate(self, manifest: Manifest) -> SnapshotContent | IncompleteSnapshot | RejectedSnapshot:
         domain = manifest.domain
         if domain is not None and manifest.header is not None:
-            if (source := self.store.other_source(domain)) is not None:
-                return RejectedSnapshot(f"{domain} is {source}, which takes precedence over HostedZone objects")
+            if self.store.has_master_file(domain):
+                return RejectedSnapshot(
+                    f"{domain} is served from a master file, which takes precedence over HostedZone objects"
+                )
             served = self.store.at(domain)
             owner = None if served is None else self._get_manifest(served.key)
             if owner is not None and owner.domain == domain and owner.creation_key < manifest.creation_key:

@@ -15,7 +15,7 @@ import pytest
 
 from tests.server.process import ROOT, STOP_TIMEOUT_S
 from tests.server.transfer.daemon import KEY_LINE, KEY_NAME, Role, run_daemon
-from tests.server.transfer.zone import MutableZone, RecordTuple, fetch, serial, wait_for_serial
+from tests.server.transfer.zone import MutableZone, fetch, wait_for_serial
 from tests.support.name_servers import HOST
 from tools.fork import ForkedCommand
 from tools.polling import wait_until
@@ -129,40 +129,3 @@ async def test_bind_secondary_converges_after_primary_crashes(tmp_path: Path) ->
             ours = await fetch(server.port, ZONE)
             assert len(ours) > 100
             assert ours == await fetch(daemon.port, ZONE, signed=False)
-
-
-@pytest.mark.slow
-@pytest.mark.pure_python
-async def test_secondary_serves_consistent_version_after_crash(tmp_path: Path) -> None:
-    zone = MutableZone().fill(300)
-    primary = primary_of(zone, tmp_path)
-    secondary_option = f"{ZONE}={HOST}:{primary.port}#{KEY_NAME}"
-    options = ("--secondary", secondary_option, "--tsig-keys", str(tmp_path / "keys"), "--allow-transfer", HOST)
-    server = DnsApiServer(tmp_path / "secondary", *options)
-    versions: dict[int, list[RecordTuple]] = {}
-    async with started(primary):
-        await wait_for_serial(primary.port, ZONE, 1)
-        async with started(server):
-            await wait_for_serial(server.port, ZONE, zone.serial)
-            for _ in range(5):
-                versions[zone.serial] = await fetch(primary.port, ZONE)
-                await edit(primary, zone, tmp_path)
-                server.reload()  # Triggers a refresh.
-                await wait_for_serial(server.port, ZONE, zone.serial)
-            versions[zone.serial] = await fetch(primary.port, ZONE)
-    async with started(server):
-        served = await any_serial(server.port)
-        assert await fetch(server.port, ZONE) == versions[served]
-
-
-async def any_serial(port: int) -> int:
-    """Wait for an answer and return its serial."""
-    found: list[int | None] = []
-
-    async def is_answered() -> bool:
-        found.append(await serial(port, ZONE))
-        return found[-1] is not None
-
-    await wait_until(is_answered, "an answer")
-    assert found[-1] is not None
-    return found[-1]

@@ -12,13 +12,12 @@ from server.transfer.diff import (
     condense,
     decode_diff,
     diff_zones,
-    diffs_to_changes,
     encode_diff,
     update_fingerprint,
     zone_fingerprint,
 )
 from server.transfer.journal import Journal, JournalEntry
-from server.transfer.record import zone_records
+from server.transfer.record import soa_record, zone_records
 from server.zone.index import ZoneIndex
 from tests.server.zone_strategy import APEX, apply_edit, rrsets, soa, zones
 from zonemodel import rdtype
@@ -45,12 +44,18 @@ def diffs_between(versions: list[ZoneIndex]) -> list[ZoneDiff]:
     return [diff_zones(old, new) for old, new in itertools.pairwise(versions)]
 
 
-def content(index: ZoneIndex) -> dict[tuple[bytes, int], tuple[int, tuple[bytes, ...]]]:
-    return {
-        (owner, kind): (rrset.ttl_s, tuple(sorted(rrset.rdatas)))
-        for owner, sets in index.sets.items()
-        for kind, rrset in sets.items()
-    }
+def content(index: ZoneIndex) -> set[Record]:
+    return {soa_record(index), *zone_records(index)}
+
+
+def apply_diffs(index: ZoneIndex, diffs: list[ZoneDiff]) -> set[Record]:
+    """Return the records that a secondary has after applying the diffs."""
+    records = content(index)
+    for diff in diffs:
+        removed = {diff.old_soa, *diff.removed}
+        assert removed <= records
+        records = (records - removed) | {diff.new_soa, *diff.added}
+    return records
 
 
 @given(zones, edits)
@@ -58,11 +63,9 @@ def test_applying_diffs_yields_latest_version(zone: ZoneData, found: list[RRset]
     versions = versions_of(zone, found)
     diffs = diffs_between(versions)
     for start in range(len(diffs)):
-        after = versions[start].with_changes(diffs_to_changes(versions[start], diffs[start:]))
-        assert content(after) == content(versions[-1])
+        assert apply_diffs(versions[start], diffs[start:]) == content(versions[-1])
         joined = condense(diffs[start:])
-        after = versions[start].with_changes(diffs_to_changes(versions[start], [joined]))
-        assert content(after) == content(versions[-1])
+        assert apply_diffs(versions[start], [joined]) == content(versions[-1])
         assert update_fingerprint(zone_fingerprint(versions[start]), joined) == zone_fingerprint(versions[-1])
         assert not set(joined.removed) & set(joined.added)
 

@@ -17,7 +17,7 @@ from server.app import NameServer
 from server.config import Address, ServerConfig, ZoneFile
 from server.protocol.keyring import parse_key_name
 from server.protocol.wire import DeferredReply, StreamedReply, Transport
-from server.transfer.config import Peer, SecondaryConfig, TransferConfig
+from server.transfer.config import TransferConfig
 from tests.server.transfer.harness import ZONE, query
 from tests.server.transfer.zone import MutableZone
 from tests.support.name_servers import HOST
@@ -30,14 +30,13 @@ KEY = TsigKey(parse_key_name("k"), TsigAlgorithm.HMAC_SHA256, b"secret of this t
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NameServer]:
-    """Yield a server with one primary zone and one unloaded secondary zone. Its event loop is paused."""
+    """Yield a server with one primary zone and one unavailable zone. Its event loop is paused."""
     folder: Path = tmp_path_factory.mktemp("fuzz")
     (folder / "keys").write_text("hmac-sha256:k:c2VjcmV0IG9mIHRoaXMgdGVzdA==\n")
     MutableZone().fill(30).write(folder / "zone")
     transfer = TransferConfig(
         key_files=(folder / "keys",),
         all_zones=Transfer(allow=(HOST,)),
-        secondaries=(SecondaryConfig(to_wire("pulled.test"), (Peer(Address(HOST, 9)),)),),
     )
     loop = asyncio.new_event_loop()
     config = ServerConfig((Address(HOST, 0),), zone_files=(ZoneFile(folder / "zone"),), transfer=transfer)
@@ -45,6 +44,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NameServer]:
     async def make() -> NameServer:
         instance = NameServer(config)
         await instance.start()
+        instance.catalog.mark_unavailable(to_wire("pulled.test"))
         return instance
 
     instance = loop.run_until_complete(make())

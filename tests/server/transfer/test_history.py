@@ -1,4 +1,4 @@
-"""The journal is used only for the version that it ends at, and a stored zone only with its own journal."""
+"""The journal is used only for the version that it ends at."""
 
 from __future__ import annotations
 
@@ -9,17 +9,15 @@ from pathlib import Path
 
 import pytest
 
-from server.transfer.diff import DiffMismatchError, diff_zones, diffs_to_changes, zone_fingerprint
-from server.transfer.history import HistoryManager, ZoneHistory, count_entries_after
+from server.transfer.history import HistoryManager, ZoneHistory
 from server.transfer.journal import JournalEntry, TransferStorage
-from server.transfer.record import decode_records, encode_record, soa_record, zone_serial
-from server.transfer.secondary import load_stored_zone
+from server.transfer.record import decode_records, encode_record, soa_record
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
-from tests.server.transfer.test_journal import apply_versions, open_storage, serials, version
+from tests.server.transfer.test_journal import apply_versions, derive, open_storage, serials, version
 from tests.server.zone_strategy import APEX
-from zonemodel.name import WireName, to_wire
-from zonemodel.protocol.record import ZoneDiff, read_soa
+from zonemodel.name import WireName
+from zonemodel.protocol.record import read_soa
 
 
 @asynccontextmanager
@@ -29,7 +27,7 @@ async def track(
     notify: Callable[[WireName], None] = lambda _: None,
     storage: TransferStorage | None = None,
 ) -> AsyncIterator[HistoryManager]:
-    manager = HistoryManager(catalog, storage, (), tracked.__contains__, notify)
+    manager = HistoryManager(catalog, storage, tracked.__contains__, notify)
     task = asyncio.create_task(manager.run())
     try:
         yield manager
@@ -57,7 +55,7 @@ async def test_journal_is_not_used_for_a_version_that_it_has_not_reached() -> No
 
 async def test_delta_is_trusted_only_if_it_starts_at_the_served_version() -> None:
     catalog, served, skipped = Catalog(), Zone(version(1, 1)), Zone(version(2, 1, 2))
-    derived = skipped.with_changes(diffs_to_changes(skipped.index, [diff_zones(skipped.index, version(3, 1, 2, 3))]))
+    derived = derive(skipped, 3, 1, 2, 3)
     async with track(catalog, {APEX}) as manager:
         await serve(catalog, manager, served, derived)
         (entry,) = manager.entries_since(derived.index, 1) or []
@@ -96,7 +94,7 @@ async def test_journal_is_deleted_with_the_permission_to_transfer(tmp_path: Path
 
 async def test_files_of_a_zone_that_was_never_loaded_are_kept(tmp_path: Path) -> None:
     catalog, storage = Catalog(), open_storage(tmp_path)
-    apply_versions(ZoneHistory.load(version(1, 1), storage, keeps_copy=False), version(2, 2))
+    apply_versions(ZoneHistory.load(version(1, 1), storage), version(2, 2))
     async with track(catalog, {APEX}, storage=storage) as manager:
         catalog.replace(Zone(version(2, 2)))
         catalog.remove(APEX)
@@ -104,55 +102,31 @@ async def test_files_of_a_zone_that_was_never_loaded_are_kept(tmp_path: Path) ->
     assert len(storage.read_journal(APEX)) == 1
 
 
-@pytest.mark.parametrize(("start", "count"), [(30, 0), (20, 1), (10, 2), (5, None), (None, None)])
-def test_entries_after_the_stored_copy_are_counted(start: int | None, count: int | None) -> None:
-    entries = [JournalEntry(each, each + 1, b"", 10 * each) for each in (1, 2, 3)]
-    assert count_entries_after(entries, start, 30) == count
+async def test_flush_journals_a_version_that_arrived_during_shutdown(tmp_path: Path) -> None:
+    catalog, storage = Catalog(), open_storage(tmp_path)
+    async with track(catalog, {APEX}, storage=storage) as manager:
+        await serve(catalog, manager, Zone(version(1, 1)))
+    catalog.replace(Zone(version(2, 2)))
+    await manager.flush()
+    assert [each.to_serial for each in storage.read_journal(APEX)] == [2]
 
 
 def test_history_is_saved_only_when_the_disk_has_it(tmp_path: Path) -> None:
     storage = open_storage(tmp_path)
-    history = ZoneHistory.load(version(1, 1), storage, keeps_copy=True)
+    history = ZoneHistory.load(version(1, 1), storage)
     history.save()
-    assert ZoneHistory.load(version(1, 1), storage, keeps_copy=True).is_saved
+    assert ZoneHistory.load(version(1, 1), storage).is_saved
     apply_versions(history, version(2, 2))
     history.advance(history.prepare_update(version(2, 2), None))
     assert (history.is_saved, serials(history)) == (True, [1])
 
 
-def test_journal_of_other_content_is_not_replayed_on_a_stored_zone(tmp_path: Path) -> None:
-    storage = open_storage(tmp_path)
-    apply_versions(ZoneHistory.load(version(1, 1), storage, keeps_copy=False), version(2, 1, 2))
-    other = version(1, 1, 9)
-    storage.store_copy(other, zone_fingerprint(other))
-    found = load_stored_zone(APEX, storage, Catalog())
-    assert found is not None
-    assert zone_serial(found.zone.index) == 1
-
-
-def test_stored_zone_must_have_its_own_name_and_fingerprint(tmp_path: Path) -> None:
-    storage, other = open_storage(tmp_path), to_wire("other.test")
-    storage.store_copy(version(1, 1), zone_fingerprint(version(1, 2)))
-    with pytest.raises(ValueError, match="fingerprint"):
-        load_stored_zone(APEX, storage, Catalog())
-    storage._path(APEX, "copy").rename(storage._path(other, "copy"))
-    assert (storage.read_copy(other), storage.copy_fingerprint(other)) == (None, None)
-
-
 def test_last_entry_with_a_corrupt_length_is_dropped(tmp_path: Path) -> None:
     storage, payload = open_storage(tmp_path), b"x" * 0x77
     storage.append(APEX, JournalEntry(1, 2, payload))
-    path = storage._path(APEX, "journal")
+    path = storage._path(APEX)
     path.write_bytes(path.read_bytes().replace(b"\0\0\0\x77", b"\0\0\0\x78", 1))
     assert storage.read_journal(APEX) == []
-
-
-def test_diff_must_start_at_the_zones_serial_and_leave_its_soa_alone() -> None:
-    first, second = version(1, 1), version(2, 1)
-    with pytest.raises(DiffMismatchError, match="starts from serial 2"):
-        diffs_to_changes(first, [diff_zones(second, version(3, 1))])
-    with pytest.raises(DiffMismatchError, match="an SOA record"):
-        diffs_to_changes(first, [ZoneDiff(soa_record(first), soa_record(second), (), (soa_record(second),))])
 
 
 def test_truncated_records_are_rejected() -> None:

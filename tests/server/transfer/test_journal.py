@@ -1,4 +1,4 @@
-"""Tests for on-disk journals and stored zones, including recovery from corruption."""
+"""Tests for on-disk journals, including recovery from corruption."""
 
 from __future__ import annotations
 
@@ -18,10 +18,8 @@ from server.storage import CacheError
 from server.transfer.config import TransferConfig
 from server.transfer.history import ZoneHistory
 from server.transfer.journal import MAX_JOURNAL_BYTES, TransferStorage
-from server.transfer.record import zone_serial
-from server.transfer.secondary import load_stored_zone
-from server.zone.catalog import Catalog
-from server.zone.index import ZoneIndex
+from server.zone.index import ZoneChanges, ZoneIndex
+from server.zone.version import Zone
 from tests.effort import effort
 from tests.server.async_server import ANY_PORT, run_server
 from tests.server.transfer.harness import query, stream
@@ -37,6 +35,13 @@ def version(serial: int, *hosts: int, size: int = 4) -> ZoneIndex:
     owners = (WireName(b"\x04" + f"{host:04}".encode() + APEX) for host in hosts)
     sets = tuple(RRset(owner, 65280, 60, (bytes(size),)) for owner in owners)
     return ZoneIndex.from_zone(ZoneData(APEX, (soa(serial), apex_ns(), *sets)))
+
+
+def derive(zone: Zone, serial: int, *hosts: int) -> Zone:
+    """Return a version with more hosts that knows its changes since `zone`."""
+    sets = (rrset for at_name in version(serial, *hosts).sets.values() for rrset in at_name.values())
+    changed = tuple(each for each in sets if zone.index.rrsets_at(each.owner).get(each.rdtype) != each)
+    return zone.with_changes(ZoneChanges(changed))
 
 
 def open_storage(folder: Path) -> TransferStorage:
@@ -58,29 +63,29 @@ def serials(history: ZoneHistory) -> list[int]:
 def test_journal_is_restored_after_restart(tmp_path: Path) -> None:
     storage = open_storage(tmp_path)
     versions = [version(serial, *range(serial)) for serial in range(1, 6)]
-    apply_versions(ZoneHistory.load(versions[0], storage, keeps_copy=False), *versions[1:])
-    reloaded = ZoneHistory.load(version(5, *range(5)), storage, keeps_copy=False)
+    apply_versions(ZoneHistory.load(versions[0], storage), *versions[1:])
+    reloaded = ZoneHistory.load(version(5, *range(5)), storage)
     assert serials(reloaded) == [1, 2, 3, 4]
     apply_versions(reloaded, version(6, 1))
-    assert serials(ZoneHistory.load(version(6, 1), storage, keeps_copy=False)) == [1, 2, 3, 4, 5]
+    assert serials(ZoneHistory.load(version(6, 1), storage)) == [1, 2, 3, 4, 5]
 
 
 def test_journal_is_trimmed_when_zone_is_older(tmp_path: Path) -> None:
     storage = open_storage(tmp_path)
     versions = [version(serial, *range(serial)) for serial in range(1, 6)]
-    apply_versions(ZoneHistory.load(versions[0], storage, keeps_copy=False), *versions[1:])
-    reloaded = ZoneHistory.load(versions[2], storage, keeps_copy=False)
+    apply_versions(ZoneHistory.load(versions[0], storage), *versions[1:])
+    reloaded = ZoneHistory.load(versions[2], storage)
     assert serials(reloaded) == [1, 2]
     apply_versions(reloaded, version(4, 9))
-    assert serials(ZoneHistory.load(version(4, 9), storage, keeps_copy=False)) == [1, 2, 3]
+    assert serials(ZoneHistory.load(version(4, 9), storage)) == [1, 2, 3]
 
 
 @pytest.mark.parametrize("index", [version(5, 1), version(7, *range(5)), version(4, *range(5))])
 def test_journal_is_discarded_when_zone_does_not_match(index: ZoneIndex, tmp_path: Path) -> None:
     storage = open_storage(tmp_path)
     versions = [version(serial, *range(serial)) for serial in range(1, 6)]
-    apply_versions(ZoneHistory.load(versions[0], storage, keeps_copy=False), *versions[1:])
-    reloaded = ZoneHistory.load(index, storage, keeps_copy=False)
+    apply_versions(ZoneHistory.load(versions[0], storage), *versions[1:])
+    reloaded = ZoneHistory.load(index, storage)
     assert serials(reloaded) == []
     reloaded.save()
     assert storage.read_journal(APEX) == []
@@ -88,18 +93,18 @@ def test_journal_is_discarded_when_zone_does_not_match(index: ZoneIndex, tmp_pat
 
 def test_change_without_serial_increase_clears_journal(tmp_path: Path) -> None:
     storage = open_storage(tmp_path)
-    history = ZoneHistory.load(version(1), storage, keeps_copy=False)
+    history = ZoneHistory.load(version(1), storage)
     apply_versions(history, version(2, 1), version(2, 1, 2))
     assert serials(history) == []
     assert storage.read_journal(APEX) == []
     apply_versions(history, version(3, 1))
-    assert serials(ZoneHistory.load(version(3, 1), storage, keeps_copy=False)) == [2]
+    assert serials(ZoneHistory.load(version(3, 1), storage)) == [2]
     apply_versions(history, version(1, 1))
     assert serials(history) == []
 
 
 def test_journal_handles_serial_wraparound(tmp_path: Path) -> None:
-    history = ZoneHistory.load(version(2**32 - 1), open_storage(tmp_path), keeps_copy=False)
+    history = ZoneHistory.load(version(2**32 - 1), open_storage(tmp_path))
     apply_versions(history, version(5, 1))
     assert serials(history) == [2**32 - 1]
 
@@ -112,7 +117,7 @@ def test_corrupt_journal_yields_only_valid_prefix(
     folder = tmp_path_factory.mktemp("archive")
     storage = open_storage(folder)
     versions = [version(serial, *range(serial)) for serial in range(1, 6)]
-    apply_versions(ZoneHistory.load(versions[0], storage, keeps_copy=False), *versions[1:])
+    apply_versions(ZoneHistory.load(versions[0], storage), *versions[1:])
     (file,) = folder.glob("*.journal")
     octets = bytearray(file.read_bytes())
     offset = data.draw(st.integers(0, len(octets) - 1))
@@ -124,85 +129,32 @@ def test_corrupt_journal_yields_only_valid_prefix(
     entries = storage.read_journal(APEX)
     assert [entry.from_serial for entry in entries] == list(range(1, len(entries) + 1))
     assert len(entries) < 4
-    reloaded = ZoneHistory.load(versions[len(entries)], storage, keeps_copy=False)
+    reloaded = ZoneHistory.load(versions[len(entries)], storage)
     apply_versions(reloaded, version(77, 7))
-    assert serials(ZoneHistory.load(version(77, 7), storage, keeps_copy=False)) == [*range(1, len(entries) + 2)]
+    assert serials(ZoneHistory.load(version(77, 7), storage)) == [*range(1, len(entries) + 2)]
     storage.close()
 
 
 def test_journal_file_size_is_bounded(tmp_path: Path) -> None:
     storage = open_storage(tmp_path)
-    history = ZoneHistory.load(version(1), storage, keeps_copy=False)
+    history = ZoneHistory.load(version(1), storage)
     for serial in range(2, 400):
         apply_versions(history, version(serial, serial % 7, size=20_000))
     (file,) = tmp_path.glob("*.journal")
     assert file.stat().st_size < 2.2 * MAX_JOURNAL_BYTES
     assert sum(len(entry.octets) for entry in history.journal) <= MAX_JOURNAL_BYTES
-    reloaded = ZoneHistory.load(history.index, storage, keeps_copy=False)
+    reloaded = ZoneHistory.load(history.index, storage)
     assert serials(reloaded) == serials(history)
 
 
 def test_oversized_diff_clears_journal(tmp_path: Path) -> None:
     storage = open_storage(tmp_path)
-    history = ZoneHistory.load(version(1), storage, keeps_copy=False)
+    history = ZoneHistory.load(version(1), storage)
     apply_versions(history, version(2, 1), version(3, *range(200), size=10_000))
     assert serials(history) == []
     assert storage.read_journal(APEX) == []
     apply_versions(history, version(4, *range(199), size=10_000))
     assert serials(history) == [3]
-
-
-def test_stored_zone_and_journal_restore_latest_version(tmp_path: Path) -> None:
-    storage = open_storage(tmp_path)
-    history = ZoneHistory.load(version(1, 1, 2), storage, keeps_copy=True)
-    history.save()
-    apply_versions(history, version(2, 1), version(3, 1, 5))
-    stored = load_stored_zone(APEX, storage, Catalog())
-    assert stored is not None
-    assert zone_serial(stored.zone.index) == 3
-    assert stored.zone.index.sets == version(3, 1, 5).sets
-    reloaded = ZoneHistory.load(stored.zone.index, storage, keeps_copy=True)
-    assert serials(reloaded) == [1, 2]
-    reloaded.save()
-    apply_versions(reloaded, version(4))
-    last = load_stored_zone(APEX, storage, Catalog())
-    assert last is not None
-    assert last.zone.index.sets == version(4).sets
-
-
-def test_stored_zone_is_rewritten_when_journal_drops_needed_entries(tmp_path: Path) -> None:
-    storage = open_storage(tmp_path)
-    history = ZoneHistory.load(version(1), storage, keeps_copy=True)
-    history.save()
-    for serial in range(2, 200):
-        apply_versions(history, version(serial, serial % 7, size=20_000))
-        if serial % 20 == 0:
-            stored = load_stored_zone(APEX, storage, Catalog())
-            assert stored is not None
-            assert zone_serial(stored.zone.index) == serial
-
-
-def test_corrupt_stored_zone_is_ignored(tmp_path: Path) -> None:
-    storage = open_storage(tmp_path)
-    history = ZoneHistory.load(version(1, 1), storage, keeps_copy=True)
-    history.save()
-    (file,) = tmp_path.glob("*.copy")
-    octets = file.read_bytes()
-    for broken in (octets[:-1], octets[:40], b"", octets[:-30] + b"x" + octets[-29:]):
-        file.write_bytes(broken)
-        assert load_stored_zone(APEX, storage, Catalog()) is None
-
-
-def test_refresh_time_is_persisted(tmp_path: Path) -> None:
-    storage = open_storage(tmp_path)
-    storage.record_refresh(APEX, 5.0)  # No-op, because the zone is not stored yet.
-    ZoneHistory.load(version(1, 1), storage, keeps_copy=True).save()
-    storage.record_refresh(APEX, 1_700_000_000.0)
-    stored = load_stored_zone(APEX, storage, Catalog())
-    assert stored is not None
-    assert stored.refreshed_s == 1_700_000_000.0
-    storage.delete(APEX)
-    assert load_stored_zone(APEX, storage, Catalog()) is None
 
 
 def test_storage_directory_is_locked_by_one_server(tmp_path: Path) -> None:
@@ -215,7 +167,7 @@ def test_storage_directory_is_locked_by_one_server(tmp_path: Path) -> None:
 
 def test_failed_save_can_be_retried(tmp_path: Path) -> None:
     storage = open_storage(tmp_path)
-    history = ZoneHistory.load(version(1), storage, keeps_copy=False)
+    history = ZoneHistory.load(version(1), storage)
     apply_versions(history, version(2, 1))
     (file,) = tmp_path.glob("*.journal")
     os.rename(file, tmp_path / "away")

@@ -17,7 +17,7 @@ import pytest
 
 from server.app import NameServer
 from server.config import ServerConfig
-from server.transfer.config import Peer, SecondaryConfig, TransferConfig
+from server.transfer.config import TransferConfig
 from server.zone.validation import validate_zone
 from server.zone.version import Zone
 from tests.server.async_server import ANY_PORT, run_server
@@ -121,24 +121,6 @@ async def test_outgoing_axfr_is_unaffected_by_concurrent_update(versions: tuple[
         assert await address_of(server) == "0.32.0.77"
         assert len(durations_s) > 50
         assert max(durations_s) < max(MAX_WAIT_S, MAX_WAIT_SHARE * sum(durations_s))
-
-
-@pytest.mark.slow
-async def test_incoming_zone_is_not_served_until_complete(versions: tuple[Zone, Zone], tmp_path: Path) -> None:
-    async with serving(versions[0], tmp_path) as first:
-        secondary = SecondaryConfig(to_wire(ZONE), (Peer(first.addresses[0]),))
-        config = ServerConfig((ANY_PORT,), transfer=TransferConfig(secondaries=(secondary,)))
-        async with run_server(config) as server:
-            seen: set[str] = set()
-
-            async def wait_until_served() -> None:
-                while (found := await address_of(server)) != "0.16.0.77":
-                    seen.add(found)
-
-            durations_s = await query_until_done(server, asyncio.create_task(wait_until_served()))
-            assert seen == {"SERVFAIL"}
-            assert max(durations_s) < max(MAX_WAIT_S, MAX_WAIT_SHARE * sum(durations_s))
-            assert server.catalog.zones[to_wire(ZONE)].index.sets == versions[0].index.sets
 
 
 @pytest.mark.slow

@@ -23,8 +23,8 @@ from server.observe.counters import TransferCounters
 from server.protocol.keyring import KeyStore
 from server.sources.files import read_zone
 from server.transfer import notifier
-from server.transfer.client import SourceAddresses
 from server.transfer.config import TransferConfig
+from server.transfer.notifier import SourceAddresses
 from server.transfer.policy import TransferPolicies
 from server.zone.catalog import Catalog
 from tests.server.transfer.daemon import KEY_NAME

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 import typer
 
-from cli.run.server import TransferOptions, parse_secondaries
+from cli.run.server import TransferOptions
 from server.protocol.address import Address
 from server.protocol.keyring import parse_key_name
-from server.transfer.config import Peer, SecondaryConfig, TransferAcl, parse_peer
+from server.transfer.config import Peer, TransferAcl, parse_peer
 from server.transfer.policy import TransferPolicies
 from server.zone.catalog import Catalog
 from zonemodel.hosted_zone import Transfer
@@ -71,13 +71,10 @@ def test_invalid_acl_entry_is_rejected(entry: str) -> None:
 
 def test_global_and_per_zone_options_are_combined() -> None:
     options = TransferOptions(
-        allow_transfer=["192.0.2.0/24", "shop.example=key:k"],
+        allow_transfer=["192.0.2.0/24", "Shop.Example=key:k"],
         notify=["shop.example=192.0.2.9", "[2001:db8::9]:53"],
     )
     config = options.transfer
-    assert parse_secondaries(["Pulled.Example=192.0.2.1#k", "pulled.example=192.0.2.2:5300"]) == (
-        SecondaryConfig(to_wire("pulled.example"), (parse_peer("192.0.2.1#k"), parse_peer("192.0.2.2:5300"))),
-    )
     shop = TransferPolicies(Catalog(), config).for_zone(to_wire("shop.example"))
     other = TransferPolicies(Catalog(), config).for_zone(to_wire("other.example"))
     assert shop.acl.allows("198.51.100.1", parse_key_name("k"))
@@ -104,22 +101,9 @@ def test_zone_source_settings_override_server_options() -> None:
     [
         (TransferOptions(allow_transfer=["shop.example=anybody"]), "got 'anybody'"),
         (TransferOptions(notify=["invalid"]), "got 'invalid'"),
+        (TransferOptions(notify=["a..b=192.0.2.1"]), "label of 0 octets"),
     ],
 )
 def test_invalid_transfer_options_are_rejected(options: TransferOptions, expected_error: str) -> None:
     with pytest.raises(typer.BadParameter, match=expected_error):
         _ = options.transfer
-
-
-@pytest.mark.parametrize(
-    ("text", "expected_error"),
-    [
-        ("shop.example", "must be ORIGIN=ADDRESS"),
-        ("=192.0.2.1", "must be ORIGIN=ADDRESS"),
-        ("shop.example=ns1", "got 'ns1'"),
-        ("a..b=192.0.2.1", "label of 0 octets"),
-    ],
-)
-def test_invalid_secondary_is_rejected(text: str, expected_error: str) -> None:
-    with pytest.raises(typer.BadParameter, match=expected_error):
-        parse_secondaries([text])

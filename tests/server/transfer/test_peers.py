@@ -18,18 +18,16 @@ from server.answer.query import Query
 from server.answer.responder import DECLINED
 from server.answer.response import Rcode
 from server.config import Address
-from server.protocol.keyring import KeyStore
 from server.protocol.wire import Question, Transport
-from server.transfer.client import PrimaryClient, SourceAddresses, exchange_datagram
-from server.transfer.config import Peer, SecondaryConfig, TransferConfig, parse_peer
+from server.transfer.config import TransferConfig, parse_peer
 from server.transfer.handler import build_empty_reply
 from server.transfer.message_writer import MessageBuilder, TransferEncoder, pack
+from server.transfer.notifier import SourceAddresses, exchange_datagram
 from server.transfer.quota import TransferQuota
 from server.transfer.service import TransferService
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
-from tests.server.transfer.fake_primary import ZONE, FakePrimary, reply, soa
-from tests.server.transfer.harness import edit, query, run_primary, serials, stream
+from tests.server.transfer.harness import edit, query, run_primary, send_tcp, serials, stream
 from tests.server.transfer.test_journal import version
 from tests.server.transfer.zone import MutableZone
 from tests.server.zone_strategy import APEX
@@ -37,18 +35,13 @@ from tests.support.name_servers import HOST
 from tools.ports import free_port
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire
-from zonemodel.protocol.client import PrimaryError
 from zonemodel.protocol.message_reader import read_message
 from zonemodel.protocol.record import Record
 from zonemodel.records.model import name_text
 
-PRIMARY, KEY = "192.0.2.9", to_wire("key")
-
 
 def build_service(catalog: Catalog) -> TransferService:
-    secondary = SecondaryConfig(to_wire(ZONE), (Peer(Address(PRIMARY, 53), KEY),))
-    config = TransferConfig(secondaries=(secondary,))
-    return TransferService(config, catalog, None, (), lambda *_: None, 1232, TransferEncoder())
+    return TransferService(TransferConfig(), catalog, None, (), lambda *_: None, 1232, TransferEncoder())
 
 
 def request(kind: str, opcode: dns.opcode.Opcode = dns.opcode.QUERY, serial: int | None = None) -> Query:
@@ -87,13 +80,17 @@ async def test_notify_is_accepted_only_for_a_secondary_zone() -> None:
     assert rcode(service, notify) == "REFUSED"
     service.delegate.relay_notify = lambda apex, sender: (apex, sender) == (APEX, HOST)
     assert rcode(service, notify) == "NOERROR"
+    assert rcode(service, request("A", dns.opcode.NOTIFY)) == "NOTIMP"
 
 
-@pytest.mark.parametrize(
-    ("sender", "key", "expected"), [(PRIMARY, "other", "NOERROR"), (HOST, "key", "NOERROR"), (HOST, "other", "REFUSED")]
-)
-async def test_notify_needs_the_address_or_the_key_of_a_primary(sender: str, key: str, expected: str) -> None:
-    assert build_service(Catalog())._secondaries.handle_notify(to_wire(ZONE), sender, to_wire(key)).name == expected
+async def test_reply_to_a_signed_notify_is_signed_and_authoritative(tmp_path: Path) -> None:
+    notify = query("SOA", signed=True)
+    notify.set_opcode(dns.opcode.NOTIFY)
+    async with run_primary(MutableZone(), tmp_path) as (server, _):
+        server.transfers.delegate.relay_notify = lambda _apex, _sender: True
+        answer = await send_tcp(server, notify)
+    assert (answer.opcode(), answer.rcode(), answer.had_tsig) == (dns.opcode.NOTIFY, dns.rcode.NOERROR, True)
+    assert answer.flags & dns.flags.AA
 
 
 async def test_datagrams_that_are_not_the_response_are_ignored() -> None:
@@ -105,28 +102,6 @@ async def test_datagrams_that_are_not_the_response_are_ignored() -> None:
         for datagram in (b"ID" + response[2:], response[:-1], echo, response):
             peer.send(datagram, sender)
         assert await exchange == response
-
-
-def with_flags(octets: bytes, flags: int) -> bytes:
-    return octets[:2] + bytes((flags,)) + octets[3:]
-
-
-@pytest.mark.parametrize(
-    ("records", "flags", "error"),
-    [
-        ([soa(1)], 0x80, "not authoritative"),
-        ([], 0x84, "not authoritative"),
-        ([soa(1), soa(2)], 0x84, "not authoritative"),
-        ([soa(1)], 0x04, "does not match"),
-        ([soa(1)], 0xA4, "does not match"),
-    ],
-)
-async def test_serial_needs_one_authoritative_answer(records: list[str], flags: int, error: str) -> None:
-    async with FakePrimary() as primary:
-        primary.soa = lambda message: [with_flags(reply(message, *records), flags)]
-        peer = PrimaryClient(Peer(Address(HOST, primary.port)), SourceAddresses(()), KeyStore(()), Catalog.read_records)
-        with pytest.raises(PrimaryError, match=error):
-            await peer.query_serial(to_wire(ZONE))
 
 
 @pytest.mark.parametrize(("kind", "klass"), [(0, 1), (41, 1), (255, 1), (65280, 3)])
@@ -151,7 +126,7 @@ def test_address_needs_both_brackets(text: str) -> None:
 
 def test_source_address_has_the_family_and_scope_of_the_peer() -> None:
     sources = SourceAddresses(Address(each, 53) for each in ("127.0.0.2", "192.0.2.1", "0.0.0.0"))
-    assert [sources.for_peer(each) for each in (PRIMARY, HOST, "::1")] == [("192.0.2.1", 0), ("127.0.0.2", 0), None]
+    assert [sources.for_peer(each) for each in ("192.0.2.9", HOST, "::1")] == [("192.0.2.1", 0), ("127.0.0.2", 0), None]
 
 
 def test_only_the_reply_to_a_query_repeats_the_recursion_flag() -> None:

@@ -5,23 +5,22 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import dns.opcode
 import pytest
 from structlog.testing import capture_logs
 
-from server.transfer import diff, handler, history, journal, notifier, secondary
-from server.transfer.config import SecondaryConfig, TransferConfig, parse_peer
+from server.transfer import diff, handler, history, journal, notifier
+from server.transfer.config import parse_peer
 from server.transfer.journal import JournalEntry
-from server.transfer.message_writer import MessageBuilder, TransferEncoder
-from server.transfer.record import iter_records, soa_record, zone_records
-from server.transfer.service import TransferService, _on_task_done
+from server.transfer.message_writer import MessageBuilder
+from server.transfer.record import iter_records
+from server.transfer.service import _on_task_done
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
 from tests.server.transfer.test_history import serve, track
-from tests.server.transfer.test_journal import open_storage, version
+from tests.server.transfer.test_journal import derive, open_storage, version
 from tests.server.transfer.test_peers import build_service, request
 from tests.server.zone_strategy import APEX
 from tests.spy import spy
@@ -30,30 +29,8 @@ from zonemodel import rdtype
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire
 from zonemodel.protocol.message_reader import read_message
-from zonemodel.protocol.record import Record, ZoneDiff
+from zonemodel.protocol.record import Record
 from zonemodel.rrset import RRset
-
-
-def derive(zone: Zone, serial: int, *hosts: int) -> Zone:
-    return zone.with_changes(diff.diffs_to_changes(zone.index, [diff.diff_zones(zone.index, version(serial, *hosts))]))
-
-
-def build_secondary(catalog: Catalog) -> Any:
-    return secondary.Secondary(SecondaryConfig(APEX, ()), Mock(catalog=catalog, counters=Mock(received={"AXFR": 0})))
-
-
-def test_single_record_is_not_canonicalized() -> None:
-    with spy(diff, "canonicalize_rdata") as canonicalize:
-        assert diff.group_rrsets([Record(APEX, 1, 60, bytes(4))]) == (RRset(APEX, 1, 60, (bytes(4),)),)
-    canonicalize.assert_not_called()
-
-
-def test_replaced_records_take_the_new_ttl() -> None:
-    first, second = version(1, 1), version(2, 1)
-    (old,) = (each for each in zone_records(first) if each.owner != APEX)
-    change = ZoneDiff(soa_record(first), soa_record(second), (old,), (old._replace(ttl_s=120),))
-    changed = Zone(first).with_changes(diff.diffs_to_changes(first, [change]))
-    assert changed.index.rrsets_at(old.owner)[old.rdtype].ttl_s == 120
 
 
 def test_only_signatures_take_the_ttl_of_another_type() -> None:
@@ -88,7 +65,7 @@ async def test_small_change_is_journaled_inline(monkeypatch: pytest.MonkeyPatch,
 
 
 def test_unchanged_zone_is_not_hashed(tmp_path: Path) -> None:
-    loaded = history.ZoneHistory.load(version(1, 1), open_storage(tmp_path), keeps_copy=False)
+    loaded = history.ZoneHistory.load(version(1, 1), open_storage(tmp_path))
     with spy(history, "update_fingerprint") as update:
         assert loaded.prepare_update(version(1, 1), None).entry is None
     update.assert_not_called()
@@ -131,49 +108,6 @@ async def test_response_to_a_notify_needs_its_opcode(monkeypatch: pytest.MonkeyP
     catalog.replace(Zone(version(1)))
     with pytest.raises(ValueError, match="not NOTIFY"):
         await notifier.Notifier(catalog, Mock(), Mock(), Mock(), Mock(notifies_sent=0))._send(APEX, parse_peer(HOST))
-
-
-def test_failed_refresh_is_repeated_after_the_retry_interval() -> None:
-    soa = Mock(refresh_s=3600, retry_s=600)
-    assert secondary.refresh_delay_s(soa, 1) <= 600 < secondary.refresh_delay_s(soa, 0)
-
-
-def test_records_outside_the_zone_are_reported() -> None:
-    records = [soa_record(version(1)), *zone_records(version(1)), Record(to_wire("other"), 1, 60, bytes(4))]
-    with capture_logs() as logs:
-        secondary._build_index(APEX, records)
-    assert [each["records"] for each in logs] == [1]
-
-
-def test_journal_continues_a_copy_with_the_same_fingerprint() -> None:
-    first, second = version(1, 1), version(2, 2)
-    entry = JournalEntry.from_diff(diff.diff_zones(first, second), diff.zone_fingerprint(second))
-    assert secondary._diffs_since_copy([entry], 1, diff.zone_fingerprint(first)) == [entry.to_diff()]
-
-
-async def test_first_transfer_is_counted_and_prepared_in_a_thread() -> None:
-    copy = build_secondary(Catalog())
-    copy._load_result = AsyncMock(return_value=Zone(version(1)))
-    with spy(asyncio, "to_thread") as to_thread:
-        for _ in range(2):
-            await copy._transfer_from(AsyncMock(), 1)
-    assert (copy._context.counters.received, to_thread.call_count) == ({"AXFR": 1}, 1)
-
-
-async def test_zone_that_is_not_served_does_not_expire_again() -> None:
-    copy = build_secondary(Catalog())
-    copy._zone = Zone(version(1))
-    with capture_logs() as logs:
-        copy._schedule_expiry()
-    assert (copy._expiry, logs) == (None, [])
-
-
-async def test_missing_cache_directory_matters_only_to_secondaries() -> None:
-    with capture_logs() as logs:
-        TransferService(TransferConfig(), Catalog(), None, (), lambda *_: None, 1232, TransferEncoder())
-        assert logs == []
-        build_service(Catalog())
-    assert len(logs) == 1
 
 
 async def test_stop_waits_for_the_tasks_and_is_no_failure() -> None:

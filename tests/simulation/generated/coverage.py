@@ -25,7 +25,7 @@ _READING: Final = (
         "ownership show",
         "ownership verify",
     ),
-    *("plan", "get", "describe", "wait", "events", "check-zone", "query", "trace", "verify", "doctor", "backup"),
+    *("plan", "get", "describe", "wait", "trace", "verify", "doctor", "backup"),
     "migrate external-dns",
 )
 LEAVE_DNS_ALONE: Final = {

@@ -1,4 +1,4 @@
-//! Python bindings for bulk loading from zone files, snapshots and zone transfers.
+//! Python bindings for bulk loading from zone files and snapshots.
 
 use std::panic::{self, AssertUnwindSafe};
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use crate::table::nodes::{put_rrset, Node, RRset};
 use crate::table::rcu::lock;
 use crate::table::weights::{Variant, WeightedSet, Weights};
 use crate::table::zone::{Editor, Zone};
-use crate::zonefile::{self, message, snapshot, OwnedRecord, Record, Source, Ttls};
+use crate::zonefile::{self, snapshot, OwnedRecord, Record, Source, Ttls};
 
 /// An immutable version of a zone in native memory.
 #[pyclass(frozen)]
@@ -62,24 +62,6 @@ fn parse_in_python(
         parse_entry.call1((entry, origin, defaults))?.extract()?;
     let records = records.into_iter().map(|(owner, rdtype, ttl_s, rdata)| OwnedRecord { owner, rdtype, ttl_s, rdata });
     Ok((records.collect(), Ttls { directive_s, last_explicit_s, soa_minimum_s }))
-}
-
-/// Reads up to `count` records of a message, stopping at an uncommon one. Also returns the next position.
-#[pyfunction]
-pub fn read_records<'py>(
-    py: Python<'py>,
-    packet: &[u8],
-    mut pos: usize,
-    count: usize,
-) -> PyResult<(Vec<RecordTuple<'py>>, usize)> {
-    catch_panic(|| {
-        let mut record = OwnedRecord::default();
-        let records = (0..count).map_while(|_| {
-            pos = message::read_record(packet, pos, &mut record)?;
-            Some((PyBytes::new(py, &record.owner), record.rdtype, record.ttl_s, PyBytes::new(py, &record.rdata)))
-        });
-        Ok((records.collect(), pos))
-    })
 }
 
 #[pymethods]
@@ -214,9 +196,9 @@ impl BulkZoneBuilder {
         self.catch_panic(|| py.detach(|| text.split(|byte| *byte == b'\n').filter(needs_python).collect()))
     }
 
-    /// Adds records in any order.
-    fn add_records(&self, records: Vec<RecordTuple<'_>>, synthesized: bool) {
-        let source = if synthesized { Source::Generated } else { Source::Individual };
+    /// Adds the records that dns-api generates. Call this before adding any RRset.
+    fn add_synthesized(&self, records: Vec<RecordTuple<'_>>) {
+        let source = Source::Generated;
         self.catch_panic(|| {
             let Some((builder, _)) = &mut *lock(&self.builder) else { return };
             for (owner, rdtype, ttl_s, rdata) in records {

@@ -1,11 +1,10 @@
-//! Parsers for zone files (RFC 1035 section 5), HostedZone snapshots and zone transfers.
+//! Parsers for zone files (RFC 1035 section 5) and HostedZone snapshots.
 //!
 //! Each parser leaves single uncommon records to Python. If a file is invalid, parsing stops, and the caller runs the
 //! parser in `zonemodel` to report the error.
 #![forbid(unsafe_code)]
 
 mod lexer;
-pub mod message;
 mod rdata;
 pub mod snapshot;
 
@@ -33,7 +32,7 @@ pub struct Record<'a> {
 /// How a record was declared, which decides how it merges with the others of its RRset.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Source {
-    /// On its own, as in a zone file or a transfer.
+    /// On its own, as in a zone file.
     Individual,
     /// By dns-api. An explicit RRset replaces generated records, which must be added first.
     Generated,
@@ -42,7 +41,6 @@ pub enum Source {
 }
 
 /// A record that owns its data. Python passes one as a tuple.
-#[derive(Default)]
 pub struct OwnedRecord {
     pub owner: Vec<u8>,
     pub rdtype: u16,

@@ -21,7 +21,6 @@ pub enum Field {
     Ipv4,
     Ipv6,
     Name,
-    UncompressedName,
     Text,
     Salt,
     Hash,
@@ -40,7 +39,7 @@ pub struct Layout {
     pub fields: &'static [Field],
 }
 
-pub const LAYOUTS: &[Layout] = &[
+const LAYOUTS: &[Layout] = &[
     Layout::new("A", 1, &[Ipv4]),
     Layout::new("NS", 2, &[Name]),
     Layout::new("CNAME", 5, &[Name]),
@@ -57,7 +56,7 @@ pub const LAYOUTS: &[Layout] = &[
     Layout::new("DS", 43, &[U16, U8, U8, Hex]),
     Layout::new("SSHFP", 44, &[U8, U8, Hex]),
     Layout::new("RRSIG", 46, &[Type, U8, U8, Ttl, Time, Time, U16, Name, Base64]),
-    Layout::new("NSEC", 47, &[UncompressedName, Bitmap]),
+    Layout::new("NSEC", 47, &[Name, Bitmap]),
     Layout::new("DNSKEY", 48, &[U16, U8, U8, Base64]),
     Layout::new("DHCID", 49, &[Base64]),
     Layout::new("NSEC3", 50, &[U8, U8, U16, Salt, Hash, Bitmap]),
@@ -67,8 +66,8 @@ pub const LAYOUTS: &[Layout] = &[
     Layout::new("CDS", 59, &[U16, U8, U8, Hex]),
     Layout::new("CDNSKEY", 60, &[U16, U8, U8, Base64]),
     Layout::new("OPENPGPKEY", 61, &[Base64]),
-    Layout::new("SVCB", 64, &[U16, UncompressedName, Params]),
-    Layout::new("HTTPS", 65, &[U16, UncompressedName, Params]),
+    Layout::new("SVCB", 64, &[U16, Name, Params]),
+    Layout::new("HTTPS", 65, &[U16, Name, Params]),
     Layout::new("SPF", 99, &[Texts]),
     Layout::new("URI", 256, &[U16, U16, Octets]),
     Layout::new("CAA", 257, &[U8, Text, Octets]),
@@ -99,7 +98,7 @@ impl Layout {
     }
 
     /// Checks the constraints between fields, such as the length of each type of digest.
-    pub fn has_valid_values(&self, rdata: &[u8]) -> bool {
+    fn has_valid_values(&self, rdata: &[u8]) -> bool {
         match self.mnemonic {
             "DS" | "CDS" => matches!((rdata[3], rdata.len() - 4), (1, 20) | (2, 32) | (4, 48)),
             "SSHFP" => matches!((rdata[1], rdata.len() - 2), (1, 20) | (2, 32)),
@@ -122,7 +121,7 @@ fn put_field(field: Field, tokens: &[&[u8]], origin: Option<&[u8]>, out: &mut Ve
         Type => out.extend(Layout::named(token)?.rdtype.to_be_bytes()),
         Ipv4 => out.extend(parse::<Ipv4Addr>(token)?.octets()),
         Ipv6 => out.extend(parse::<Ipv6Addr>(token)?.octets()),
-        Name | UncompressedName => put_name(token, origin, out)?,
+        Name => put_name(token, origin, out)?,
         Text | Texts => tokens.iter().try_for_each(|token| with_length(out, |out| put_string(token, out)))?,
         Salt if token == b"-" => out.push(0),
         Salt => with_length(out, |out| put_decoded(&HEXLOWER_PERMISSIVE, token, out))?,
@@ -202,11 +201,11 @@ fn put_params(tokens: &[&[u8]], out: &mut Vec<u8>) -> Option<()> {
     Some(())
 }
 
-pub fn is_valid_param(key: usize, data: &[u8]) -> bool {
+fn is_valid_param(key: usize, data: &[u8]) -> bool {
     let is_list_of = |size: usize| !data.is_empty() && data.len() % size == 0;
     match PARAMS.get(key).copied().unwrap_or_default() {
         "mandatory" => is_list_of(2) && data[..2] != [0, 0] && data.chunks(2).is_sorted_by(|left, right| left < right),
-        "alpn" => is_string_list(data, 1),
+        "alpn" => is_string_list(data),
         "no-default-alpn" => data.is_empty(),
         "port" => data.len() == 2,
         "ipv4hint" => is_list_of(4),
@@ -217,10 +216,10 @@ pub fn is_valid_param(key: usize, data: &[u8]) -> bool {
     }
 }
 
-/// Returns whether `data` consists of one or more length-prefixed strings.
-pub fn is_string_list(data: &[u8], min_length: u8) -> bool {
+/// Returns whether `data` consists of one or more non-empty, length-prefixed strings.
+fn is_string_list(data: &[u8]) -> bool {
     let mut pos = 0;
-    while let Some(length) = data.get(pos).filter(|length| **length >= min_length) {
+    while let Some(length) = data.get(pos).filter(|length| **length > 0) {
         pos += 1 + usize::from(*length);
     }
     pos > 0 && pos == data.len()

@@ -67,7 +67,7 @@ fn format_field(field: Field, value: &Value) -> Option<String> {
     Some(match field {
         Field::U8 | Field::U16 => value.as_u64()?.to_string(),
         Field::Ipv4 | Field::Ipv6 => plain_word(value)?.to_owned(),
-        Field::Name | Field::UncompressedName if value != "." => format!("{}.", plain_word(value)?),
+        Field::Name if value != "." => format!("{}.", plain_word(value)?),
         Field::Text | Field::Octets => format!("\"{}\"", text?.replace('\\', "\\\\").replace('"', "\\\"")),
         _ => text?.to_owned(),
     })
