@@ -24,12 +24,12 @@ from controllers.core.declaration.payload_rule import convert_record_set, resolv
 from controllers.core.declaration.record_rule import evaluate_at_place, in_terms_of
 from controllers.core.declaration.zone_rule import evaluate_and_convert_payload, validate_references
 from controllers.core.move.progress import find_failure, is_in_conflict
+from controllers.core.state.empty_part import build_empty_part
 from controllers.core.state.inputs import ZoneInputs, contracts_of, place_revision
 from controllers.core.state.parts import (
     ClaimResult,
     MergedZoneUnit,
     assign_parts,
-    build_empty_part,
     build_item,
     item_matches_claim,
     with_minimum_ttl,

@@ -37,13 +37,13 @@ from controllers.core.declaration.zone_rule import (
     validate_references,
 )
 from controllers.core.providercontract.conversion import Converted
+from controllers.core.state.empty_part import build_empty_part
 from controllers.core.state.grant import GrantUsage, evaluate_record_set_grant
 from controllers.core.state.inputs import ZoneInputs, contracts_of
 from controllers.core.state.parts import (
     WITHDRAWAL_BYTES,
     MergedZoneUnit,
     assign_parts,
-    build_empty_part,
     item_matches_claim,
 )
 from controllers.core.withdrawal.inventory import (

@@ -1,0 +1,38 @@
+"""The fields that all ZoneUnit parts of a zone share, at its active place and at a standby place."""
+
+from __future__ import annotations
+
+from controllers.api.meta import FullRef, ProviderRef
+from controllers.api.server_group import group_of_class
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import (
+    UnitZone,
+    ZoneUnitSpec,
+)
+from controllers.core.providercontract.conversion import Converted
+from controllers.core.state.inputs import ZoneInputs, class_key_of, contracts_of
+
+
+def build_empty_part(zone: Zone, inputs: ZoneInputs, payloads: Converted) -> ZoneUnitSpec:
+    """Return the spec that all parts of an accepted Zone start from."""
+    meta, class_key, zone_class = zone.meta, class_key_of(zone), inputs.zone_class
+    assert zone_class is not None, "an accepted Zone has a ZoneClass"
+    unit_zone = UnitZone(
+        ref=FullRef(namespace=meta.namespace, name=meta.name),
+        observed_generation=meta.generation,
+        domain_name=zone.spec.domain_name,
+        zone_class_ref=FullRef(namespace=class_key.namespace, name=class_key.name),
+        controller_name=zone_class.spec.controller_name,
+        server_group=group_of_class(zone_class) or None,
+        adoption=payloads.payloads.get("adoption"),
+        parent_refs=inputs.authority.parent_refs or None,
+        deletion_protection=inputs.has_deletion_protection or None,
+        replaces=inputs.authority.replaces or None,
+        moved_from=inputs.authority.moved_from,
+        secondary=zone.spec.secondary,
+        place=inputs.place or None,
+        catalog=zone.spec.catalog or None,
+        awaits=inputs.awaits,
+    )
+    provider = ProviderRef(name=zone.spec.provider.name, version=contracts_of(inputs)[1].version.name)
+    return ZoneUnitSpec(provider=provider, zone=unit_zone)
