@@ -12,16 +12,26 @@ from dataclasses import dataclass, field, replace
 from itertools import count
 from typing import Any, Final, TypeVar
 
+from controllers.api.condition import ConditionResult
 from controllers.api.record_set import RecordSet
 from controllers.api.replacement import Replacement, find_replacements, involves_cname
 from controllers.api.ttl import DEFAULT_TTL_S
-from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, ZoneUnitSpec, is_pruned, results_of
+from controllers.api.zone_unit import (
+    UnitRecordSet,
+    UnitRecordSetStatus,
+    ZoneUnit,
+    ZoneUnitSpec,
+    is_pruned,
+    results_of,
+)
 from kube.objects import ObjectKey
 from zonemodel.model import encode_canonical
 from zonemodel.overlay import OverlayDict
 from zonemodel.records import RecordBodies, RecordType
 
 T = TypeVar("T")
+ClaimResult = ConditionResult | UnitRecordSet
+"""The rejection of a RecordSet, or its ZoneUnit item."""
 
 
 @dataclass(frozen=True, slots=True)
