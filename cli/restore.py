@@ -69,7 +69,7 @@ def restore_command(
         _print_warnings(scope.warnings)
         if dry_run:
             typer.echo("\n".join(await preview_restore(client, scope)))
-            _print_warnings(locked_out)
+            _print_warnings([*scope.failures, *locked_out])
             typer.echo("nothing was changed because of --dry-run", err=True)
             return 0
         result = await restore_backup(client, request)
@@ -77,6 +77,10 @@ def restore_command(
             typer.echo(f"RecordSet {key} pruned")
         typer.echo(f"restored {result.objects:,} objects")
         _print_warnings(locked_out)
+        if result.failures:
+            raise CommandError(
+                "\n  ".join(["these objects are not restored; fix them and repeat the command:", *result.failures])
+            )
         return 0
 
     run_with_client(connect(kubeconfig, context), run)

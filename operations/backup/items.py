@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable, Mapping
 
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
+from controllers.api.group import ZONE_UNITS
 from kube.objects import ObjectKey
-from operations.backup.archive import Object
+from operations.backup.archive import Object, Objects
 from operations.read.store import derivation_in
 
 
@@ -20,6 +21,19 @@ def items_of(unit: Object) -> list[Object]:
 
 def with_items(unit: Object, items: Iterable[Object]) -> Object:
     return unit | {"spec": unit["spec"] | {"recordSets": list(items)}}
+
+
+def without_items(units: Mapping[ObjectKey, Object], owners: Container[ObjectKey]) -> dict[ObjectKey, Object]:
+    """Remove the items of some RecordSets from ZoneUnits."""
+    return {
+        key: with_items(unit, (each for each in items_of(unit) if owner_of(each) not in owners))
+        for key, unit in units.items()
+    }
+
+
+def published_keys(objects: Objects) -> set[ObjectKey]:
+    """Return the RecordSets that have an item."""
+    return {owner_of(item) for unit in objects[ZONE_UNITS].values() for item in items_of(unit)}
 
 
 def results_of(unit: Object) -> dict[ObjectKey, Object]:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from controllers.api.delegation import DELEGATION_FINALIZER
@@ -16,6 +16,7 @@ from controllers.api.group import (
     GROUP,
     HOSTED_ZONES,
     LEASES,
+    NAMESPACES,
     RECORD_SETS,
     SECRETS,
     SERVICES,
@@ -39,8 +40,9 @@ from operations.backup.items import (
     is_generated,
     items_of,
     owner_of,
+    published_keys,
     results_of,
-    with_items,
+    without_items,
     zone_of_unit,
 )
 from operations.backup.places import keep_places
@@ -85,8 +87,11 @@ class RestoreRequest:
 
 @dataclass(frozen=True, slots=True)
 class RestoreResult:
+    """`failures` has a message for each of the tenants' RecordSets that is not restored."""
+
     objects: int
     pruned: Sequence[ObjectKey]
+    failures: Sequence[str]
 
 
 async def preview_restore(client: Client, scope: Scope) -> list[str]:
@@ -111,7 +116,7 @@ async def restore_backup(client: Client, request: RestoreRequest) -> RestoreResu
     try:
         await asyncio.sleep(STEP_DOWN_S)
         scope = await check_restore(client, request)
-        pruned = await _write_all(client, scope)
+        result = await _write_all(client, scope)
         await _patch_leases(client, leases, RESUMED)
     except BaseException:
         warn(
@@ -119,7 +124,7 @@ async def restore_backup(client: Client, request: RestoreRequest) -> RestoreResu
             f"`dns-api delete lease {LEASE_NAME} -n {leases[0].namespace}`"
         )
         raise
-    return RestoreResult(sum(map(len, scope.backup.values())), pruned)
+    return result
 
 
 async def _patch_leases(client: Client, leases: Iterable[ObjectKey], spec: Object) -> None:
@@ -132,9 +137,11 @@ async def check_restore(client: Client, request: RestoreRequest) -> Scope:
     live = await read_objects(client)
     scope = Scope(without_refused(request.backup.objects), live)
     if request.zone:
-        scope = select_zone(scope.backup, live, request.zone, prune=request.prune)
+        scope = select_zone(scope.backup, live, request.zone)
     problems = list(find_domain_conflicts(scope.backup, live, request.backup))
     scope = keep_places(scope)
+    if not request.prune:
+        scope = _without_waiting_requests(scope)
     backup, live = scope.backup, scope.live
     if not request.prune:
         problems += (
@@ -148,13 +155,54 @@ async def check_restore(client: Client, request: RestoreRequest) -> Scope:
             for key in backup[ref]
             if key not in live[ref]
         )
-    for ref in RESOURCES:
-        for key, saved in backup[ref].items():
-            if key in live[ref] and (problem := await _check_existing(client, ref, live[ref][key], saved)):
-                problems.append(f"{ref.kind} {key} {problem}")
+    skipped = {}
+    async for ref, key, problem in _find_obstacles(client, scope):
+        if _belongs_to_tenant(ref, backup[ref][key]):
+            skipped[key] = problem
+        else:
+            problems.append(f"{ref.kind} {key} {problem}")
     if problems:
         raise CommandError("\n  ".join(["cannot restore:", *problems]))
-    return scope
+    return _without_record_sets(scope, skipped)
+
+
+async def _find_obstacles(client: Client, scope: Scope) -> AsyncIterator[tuple[ResourceRef, ObjectKey, str]]:
+    """Yield the existing objects that cannot be reset to the backup, each with the reason."""
+    backup, live = scope.backup, scope.live
+    # A namespace that has only RecordSets in the backup is a tenant's. If it is terminating, they fail alone.
+    needed = {key.namespace for ref in RESOURCES if ref != RECORD_SETS for key in backup[ref]}
+    for ref in RESOURCES:
+        for key, saved in backup[ref].items():
+            if key not in live[ref] or (ref == NAMESPACES and key.name not in needed):
+                continue
+            if problem := await _check_existing(client, ref, live[ref][key], saved):
+                yield ref, key, problem
+
+
+def _without_waiting_requests(scope: Scope) -> Scope:
+    """Ignore the newer RecordSets that are not published. They may stay, because they get only the names that nobody held."""
+    relevant = published_keys(scope.live).union(scope.backup[RECORD_SETS])
+    record_sets = {key: each for key, each in scope.live[RECORD_SETS].items() if key in relevant}
+    return replace(scope, live=scope.live | {RECORD_SETS: record_sets})
+
+
+def _belongs_to_tenant(ref: ResourceRef, saved: Object) -> bool:
+    """Return whether an object fails alone. A tenant's finalizer or quota must not keep a zone from being restored."""
+    return ref == RECORD_SETS and ObjectKey(*zone_ref_key(saved)).namespace != saved["metadata"]["namespace"]
+
+
+def _without_record_sets(scope: Scope, problems: Mapping[ObjectKey, str]) -> Scope:
+    """Leave the RecordSets with `problems` as they are. That is a failure only for those that had records."""
+    published = published_keys(scope.backup)
+    warnings, failures = list(scope.warnings), list(scope.failures)
+    for key, problem in problems.items():
+        messages = failures if key in published else warnings
+        messages.append(f"RecordSet {key} {problem}")
+    backup, live = dict(scope.backup), dict(scope.live)
+    for objects in (backup, live):
+        objects[RECORD_SETS] = {key: each for key, each in objects[RECORD_SETS].items() if key not in problems}
+    backup[ZONE_UNITS] = without_items(backup[ZONE_UNITS], problems)
+    return Scope(backup, live, tuple(warnings), tuple(failures))
 
 
 async def _check_existing(client: Client, ref: ResourceRef, current: Object, saved: Object) -> str | None:
@@ -176,7 +224,7 @@ async def _check_existing(client: Client, ref: ResourceRef, current: Object, sav
 def _added_record_sets(backup: Objects, live: Objects) -> Iterator[ObjectKey]:
     """Yield the RecordSets that need `--prune`. Generated ones follow their source instead."""
     # The backup of a deleted zone has only the item of a RecordSet that the deleting user could not read.
-    published = {owner_of(item) for unit in backup[ZONE_UNITS].values() for item in items_of(unit)}
+    published = published_keys(backup)
     for key, obj in live[RECORD_SETS].items():
         is_saved = key in backup[RECORD_SETS] or key in published
         if not is_saved and zone_ref_key(obj) in backup[ZONES] and not is_generated(obj):
@@ -208,24 +256,21 @@ def _without_live_ds(backup: Objects, live: Objects) -> Objects:
             )
             if not published.isdisjoint([zone_ref_key(obj), *children]):
                 stale.add(key)
-    units = {}
-    for key, unit in backup[ZONE_UNITS].items():
-        units[key] = with_items(unit, (item for item in items_of(unit) if owner_of(item) not in stale))
     return backup | {
-        ZONE_UNITS: units,
+        ZONE_UNITS: without_items(backup[ZONE_UNITS], stale),
         RECORD_SETS: {key: obj for key, obj in backup[RECORD_SETS].items() if key not in stale},
     }
 
 
-async def _write_all(client: Client, scope: Scope) -> list[ObjectKey]:
-    """Write the saved objects, and return the RecordSets that were pruned."""
+async def _write_all(client: Client, scope: Scope) -> RestoreResult:
+    """Write the saved objects, and delete the RecordSets that must go."""
     backup, live = _without_live_ds(scope.backup, scope.live), scope.live
     pruned = _record_sets_to_delete(backup, live)
     removed = pruned | find_displaced(backup, live)
     backup = backup | {ZONE_UNITS: dict(_merge_units(backup, live, removed))}
     # A restored delegation keeps its owner, the child's ZoneUnit, if that still exists.
     uids = {each["metadata"]["uid"]: each["metadata"]["uid"] for each in live[ZONE_UNITS].values()}
-    errors = []
+    errors, failures = list[str](), list(scope.failures)
     for ref in RESOURCES:
         oldest_first = sorted(backup[ref].items(), key=lambda item: item[1]["metadata"]["creationTimestamp"])
         for number, (key, saved) in enumerate(oldest_first, 1):
@@ -236,7 +281,8 @@ async def _write_all(client: Client, scope: Scope) -> list[ObjectKey]:
             except RetryableError:
                 raise
             except KubeError as error:
-                errors.append(f"{ref.kind} {key}: {error.message}")
+                # The item of a tenant's RecordSet keeps its name until the restore is repeated.
+                (failures if _belongs_to_tenant(ref, saved) else errors).append(f"{ref.kind} {key}: {error.message}")
     if errors:
         raise CommandError("\n  ".join(["the API server rejected these objects:", *errors]))
     for key in sorted(pruned):
@@ -253,7 +299,7 @@ async def _write_all(client: Client, scope: Scope) -> list[ObjectKey]:
     for ref in (ZONES, ENDPOINT_RECORD_SETS):
         for key in sorted(live[ref].keys() - backup[ref].keys()):
             warn(f"{ref.kind} {key} is not in the backup and was kept")
-    return sorted(pruned)
+    return RestoreResult(sum(map(len, backup.values())), sorted(pruned), failures)
 
 
 async def _write_with_retry(client: Client, ref: ResourceRef, saved: Object, uids: dict[str, str]) -> None:

@@ -12,6 +12,7 @@ from controllers.api.move import zone_name_of
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
+from controllers.api.zone_unit import Awaited
 from kube.objects import ObjectKey, ResourceRef
 from operations.backup.archive import IDENTITIES, RESOURCES, Object, Objects, referenced_secrets
 from operations.backup.holders import select_returning
@@ -20,9 +21,9 @@ from operations.change.diff import compare_lines
 from operations.output.errors import CommandError
 from operations.read.manifests import zone_ref_key
 from operations.read.moves import classes_in_use
-from operations.read.objects import StoredZone, parse_each
+from operations.read.objects import StoredZone, parse_each, select_active_units
 from operations.read.store import Record, choose_zone, dnssec_status
-from zonemodel.name import Fqdn
+from zonemodel.name import Fqdn, ancestors
 
 _DERIVED: Final = (ZONE_HISTORIES, ZONE_UNITS, HOSTED_ZONES)
 """Kinds that follow from the others, so a preview omits them."""
@@ -39,19 +40,22 @@ def find_saved_zone(backup: Objects, text: str, *, destructive: bool = False) ->
 
 @dataclass(frozen=True, slots=True)
 class Scope:
-    """What to restore, and the live objects to compare it with."""
+    """What to restore, and the live objects to compare it with. `failures` say which records cannot return, and why."""
 
     backup: Objects
     live: Objects
     warnings: tuple[str, ...] = ()
+    failures: tuple[str, ...] = ()
 
 
-def select_zone(backup: Objects, live: Objects, zone: ObjectKey, *, prune: bool = False) -> Scope:
+def select_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Scope:
     """Narrow a restore to one zone, so that it changes no other.
 
     Sources can publish in several zones, so they are left as they are. See `select_returning` for their records.
     """
     selected = _objects_of_zone(backup, live, zone)
+    if _is_absent_hosted_child(backup, live, zone):
+        selected = _as_unserved(selected)
     others = parse_each(StoredZone.parse, (each for key, each in live[ZONES].items() if key != zone))
     shared, warnings = set[ObjectKey]().union(*map(classes_in_use, others)), list[str]()
     needed = classes_in_use(StoredZone.parse(backup[ZONES][zone]))
@@ -71,9 +75,6 @@ def select_zone(backup: Objects, live: Objects, zone: ObjectKey, *, prune: bool 
     selected[NAMESPACES] = {key: each for key, each in backup[NAMESPACES].items() if key.name in used}
 
     narrowed = {ZONES: _only(live[ZONES], {zone}), ENDPOINT_RECORD_SETS: {}}
-    if zone not in live[ZONES] and not prune:
-        # These requests wait for the Zone. They may stay, because they get only the names that nobody held.
-        narrowed[RECORD_SETS] = _only(live[RECORD_SETS], selected[RECORD_SETS])
     return Scope(selected, live | narrowed, tuple(warnings))
 
 
@@ -97,6 +98,28 @@ def _objects_of_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Objects
     for key, unit in where(ZONE_UNITS, lambda each: zone_of_unit(each) == zone).items():
         selected[ZONE_UNITS][key] = with_items(unit, (each for each in items_of(unit) if owner_of(each) in returning))
     return selected
+
+
+def _is_absent_hosted_child(backup: Objects, live: Objects, zone: ObjectKey) -> bool:
+    spec = StoredZone.parse(backup[ZONES][zone]).spec
+    units = live[ZONE_UNITS].values()
+    if spec.provider.name != HOSTED_ZONES.group or zone in map(zone_of_unit, units):
+        return False
+    parents = ancestors(spec.domain_name)
+    return any(each["spec"]["zone"]["domainName"] in parents for each in units)
+
+
+def _as_unserved(selected: Objects) -> Objects:
+    """Make a child zone take over from its parent again, as a new one does.
+
+    The parent has answered for the domain since the deletion. A snapshot that is served at once could hide newer records
+    of the parent, and would fail validation until a signed parent has the delegation again.
+    """
+    units = dict(selected[ZONE_UNITS])
+    for unit in select_active_units(list(units.values())):
+        zone = unit["spec"]["zone"] | {"awaits": Awaited.NAMES.value}
+        units[ObjectKey.parse(unit)] = unit | {"spec": unit["spec"] | {"zone": zone}, "status": {}}
+    return selected | {ZONE_UNITS: units, HOSTED_ZONES: {}}
 
 
 def _only(objects: dict[ObjectKey, Object], keys: Collection[ObjectKey]) -> dict[ObjectKey, Object]:

@@ -37,6 +37,7 @@ from tests.simulation.site import (
     wait_until_programmed,
 )
 from tests.simulation.test_delegation import LABEL, child_of, run_site, wait_for_reason, wait_until_gone
+from tests.support.objects import new_namespace
 
 ZONE = f"{PLATFORM}/example"
 INGRESS = PATHS["ingress"]
@@ -269,6 +270,45 @@ def test_delegation_to_a_child_that_was_deleted_meanwhile_does_not_return() -> N
 
         site.public.wait_for(ANCHOR, ANCHOR_ADDRESS)
         assert served == only()
+
+
+def test_child_takes_over_from_its_parent_like_a_new_one() -> None:
+    with run_cluster(Features()) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "example", signed=True)
+        site.create()
+        child = child_of(site, PLATFORM)
+        www = site.change(PLATFORM, "www")
+        cluster.apply(child.zone_class(), child.zone(delegation={"ttl": TTL}), child.record_set(www))
+        wait_for_reason(child, "Delegated")
+        restore = printed_restore(cluster.cli.ok("zone", "delete", f"{PLATFORM}/{child.name}", "--yes"))
+        cluster.apply(site.public.record_set(newer := site.change(PLATFORM, f"new.{LABEL}")))
+        site.public.wait_for(newer.label, newer.value)
+
+        cluster.cli.ok(*restore)
+
+        cluster.world.sleep(SETTLE_S)
+        assert site.public.answers(newer.label) == only(newer.value)
+        cluster.delete(site.public.record_set(newer))
+        child.wait_for("www", www.value)
+
+
+@pytest.mark.parametrize("obstacle", ["finalizer", "namespace"])
+def test_tenant_cannot_keep_the_zone_from_being_restored(obstacle: str) -> None:
+    with run_shared_site() as site:
+        cluster = site.cluster
+        cart = publish(site, "recordset", site.change(SHOP, "cart"))
+        rivals = site.public.record_set(publish(site, "recordset", site.change(RIVAL, "blog")))
+        restore = delete_zone(site)
+        # The finalizer keeps the RecordSet, or else another one keeps the namespace, in the terminating state.
+        name = rivals["metadata"]["name"] if obstacle == "finalizer" else "other"
+        stuck = rivals | {"metadata": {"namespace": RIVAL, "name": name, "finalizers": ["example.com/never"]}}
+        cluster.apply(stuck)
+        cluster.delete(stuck if obstacle == "finalizer" else new_namespace(RIVAL))
+
+        assert f"RecordSet {RIVAL}/example-blog-a" in cluster.cli.fails(*restore)
+
+        assert_holds(site, "recordset", cart)
 
 
 def interrupt_after(patch: pytest.MonkeyPatch, module: object, name: str) -> None:
