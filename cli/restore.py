@@ -67,15 +67,16 @@ def restore_command(
         scope = await check_restore(client, request)
         locked_out = await describe_locked_out(client, backup.joined_servers)
         _print_warnings(scope.warnings)
-        if dry_run:
+        if dry_run or selected:  # The plan for a whole installation is printed only on request.
             typer.echo("\n".join(await preview_restore(client, scope)))
+        if dry_run:
             _print_warnings([*scope.failures, *locked_out])
             typer.echo("nothing was changed because of --dry-run", err=True)
             return 0
         result = await restore_backup(client, request)
         for key in result.pruned:
             typer.echo(f"RecordSet {key} pruned")
-        typer.echo(f"restored {result.objects:,} objects")
+        typer.echo(f"restored {result.objects:,} objects; the controllers publish their records in a few seconds")
         _print_warnings(locked_out)
         if result.failures:
             raise CommandError(

@@ -19,7 +19,7 @@ from operations.read.reader import Reader, fetch_zone
 from operations.read.setting import DNSSEC, SETTINGS, Edits, normalize, settings_of
 from operations.read.store import describe_delegation
 from operations.zones import sharing
-from operations.zones.deletion import Deletion, propose_deletion
+from operations.zones.deletion import Deletion, Erasure, propose_deletion
 from operations.zones.parent import TTL_FIELD, propose_delegation
 from operations.zones.settings import (
     edit_classes,
@@ -121,7 +121,7 @@ async def delete(request: Request, *, keep_records: bool = False) -> Page | Redi
     (deletion,) = proposal.steps_of(Deletion)
     done = Redirect("/", f"Deleted {deletion.subject}.")
     heading = f"Delete {deletion.subject}"
-    download = Download(backup_name(zone), f"{zone_path(zone)}/backup{'?erased=1' if deletion.erases_zone else ''}")
+    download = Download(backup_name(zone), f"{zone_path(zone)}/backup?erasure={deletion.erasure}")
     dialog = Dialog(done, zone, heading, "Delete zone", wait_s=LIFE_CYCLE_WAIT_S, backup=download)
     if proposal.delay_s >= LIFE_CYCLE_WAIT_S:
         dialog = replace(dialog, done=Redirect("/", f"The deletion of {deletion.subject} has started."), wait_s=0)
@@ -131,11 +131,15 @@ async def delete(request: Request, *, keep_records: bool = False) -> Page | Redi
 async def backup(request: Request) -> web.Response:
     """Download the file with which `dns-api restore` undoes the deletion of the zone."""
     zone = await read_own_zone(request)
+    try:
+        erasure = Erasure(request.field("erasure") or Erasure.NOTHING)
+    except ValueError as error:
+        raise CommandError("The link is invalid. Download the backup from the page that deletes the zone.") from error
     # The console's cache can lag behind the API server.
     reader = Reader(request.cluster.client, request.cluster.namespace)
     reader.other_namespaces = request.cluster.other_namespaces
     zone = await fetch_zone(reader.client, zone.key)
-    content = encode_backup(await collect_zone_backup(reader, zone, is_erased="erased" in request.form))
+    content = encode_backup(await collect_zone_backup(reader, zone, erasure))
     headers = {"Content-Disposition": f"attachment; filename={backup_name(zone)}"}
     return web.Response(body=content, content_type="application/json", headers=headers)
 

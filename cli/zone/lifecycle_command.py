@@ -357,6 +357,7 @@ def _describe_deleted(deletion: Deletion) -> str:
 def undelete_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
     """Cancel the deletion of a Zone that is still terminating, without interrupting its records.
 
+    The objects are replaced, so the command first saves a backup, which `dns-api restore` can use after an interruption.
     To get back a zone that is gone, run the `dns-api restore` command that `zone delete` printed.
     """
 

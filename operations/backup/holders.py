@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from controllers.api.condition import Reason
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from kube.objects import ObjectKey
@@ -23,28 +22,36 @@ from operations.backup.items import (
     with_items,
     zone_of_unit,
 )
+from operations.read.conditions import find_condition
 from operations.read.store import derivation_in
 from zonemodel.hostname import hostnames_of
 from zonemodel.name import APEX, is_at_or_below
 
 
-def without_refused(backup: Objects) -> Objects:
-    """Omit the items that the provider had refused because someone else's records were there. Their RecordSets ask again.
+def without_outrun(backup: Objects, live: Objects) -> Objects:
+    """Omit the items that never had records, if another tenant has published their name since. They ask again.
 
     Suppose that `shop` asked in vain for the hand-made `www`, which the Zone's owner adopted after the backup. The restored
     item of `shop` would take the place of the owner's item, and with it the records.
     """
+    holders = {zone: _tenants_by_claim(items) for zone, items in _items_by_zone(live, established=True).items()}
     units = {}
     for key, unit in backup[ZONE_UNITS].items():
-        refused = {owner for owner, result in results_of(unit).items() if _is_refusal(result)}
-        units[key] = with_items(unit, (each for each in items_of(unit) if owner_of(each) not in refused))
+        established, taken = _established_keys(unit), holders.get(zone_of_unit(unit), {})
+        kept = (each for each in items_of(unit) if owner_of(each) in established or not _is_anothers(each, taken))
+        units[key] = with_items(unit, kept)
     return backup | {ZONE_UNITS: units}
 
 
-def _is_refusal(result: Object) -> bool:
-    is_conflict = any(each["reason"] == Reason.PROVIDER_CONFLICT for each in result.get("conditions", ()))
-    # With provider state, the item has records of its own, and only its latest change was refused.
-    return is_conflict and not result.get("provider")
+def _established_keys(unit: Object) -> set[ObjectKey]:
+    """Return the RecordSets for which the provider has published records. The others are refused or still waiting."""
+    established = set()
+    for key, result in results_of(unit).items():
+        programmed = find_condition({"status": result}, "Programmed") or {}
+        # With provider state, an item has records of its own even if its latest change has failed.
+        if result.get("provider") or programmed.get("status") == "True":
+            established.add(key)
+    return established
 
 
 def select_returning(backup: Objects, live: Objects, zone: ObjectKey) -> set[ObjectKey]:
@@ -54,7 +61,9 @@ def select_returning(backup: Objects, live: Objects, zone: ObjectKey) -> set[Obj
     returns only to keep a name for its tenant. Its controller then brings the records up to date.
     """
     saved_items, live_items = _items_by_zone(backup).get(zone, []), _items_by_zone(live).get(zone)
-    still_held = {(tenant_of(each), each["name"]) for each in live_items or () if not is_being_deleted(each)}
+    established = _items_by_zone(live, established=True).get(zone, [])
+    still_held = {(tenant_of(each), each["name"]) for each in established if not is_being_deleted(each)}
+    live_owners = set(map(owner_of, live_items or ()))
     requested = _requested_names(live, backup[ZONES][zone]["spec"]["domainName"])
     live_uids = {each["metadata"]["uid"] for each in live[ZONE_UNITS].values()}
     returning = set()
@@ -67,9 +76,11 @@ def select_returning(backup: Objects, live: Objects, zone: ObjectKey) -> set[Obj
         elif is_being_deleted(item) or name in still_held:
             returns = False
         elif record_set is not None and derivation_in(record_set) is not None:
-            # While the zone exists, its derived records are current. A delegation goes with the child's ZoneUnit.
+            # While the zone exists, it has items for the derived records that are current.
+            is_wanted = live_items is None or key in live_owners
+            # A delegation goes with the child's ZoneUnit.
             owners = {each["uid"] for each in record_set["metadata"].get("ownerReferences", ())}
-            returns = live_items is None and owners <= live_uids
+            returns = is_wanted and owners <= live_uids
         else:
             returns = name in requested
         if returns:
@@ -96,36 +107,44 @@ def find_displaced(backup: Objects, live: Objects) -> set[ObjectKey]:
     live_items = _items_by_zone(live)
     for zone, saved_items in _items_by_zone(backup).items():
         owners = set(map(owner_of, saved_items))
-        holders = _holders_by_hostname(saved_items)
+        holders = _tenants_by_claim(saved_items)
         for item in live_items.get(zone, ()):
-            if owner_of(item) not in owners and _intrudes(item, holders, zone):
+            may_join = tenant_of(item) == zone.namespace  # The Zone's namespace may join any hostname.
+            if owner_of(item) not in owners and not may_join and _is_anothers(item, holders):
                 displaced.add(owner_of(item))
     return displaced
 
 
-def _holders_by_hostname(items: Sequence[Object]) -> dict[str, set[str]]:
-    holders: dict[str, set[str]] = {}
+def _claims_of(item: Object) -> tuple[str, ...]:
+    """Return what only one tenant can hold: the name with its type, and any hostnames that the records control."""
+    return f"{item['name']} {item['type']}", *hostnames_of(item["name"], item["type"])
+
+
+def _tenants_by_claim(items: Sequence[Object]) -> dict[str, set[str]]:
+    tenants: dict[str, set[str]] = {}
     for item in items:
         if is_being_deleted(item):
             continue
-        for hostname in hostnames_of(item["name"], item["type"]):
-            holders.setdefault(hostname, set()).add(tenant_of(item))
-    return holders
+        for claim in _claims_of(item):
+            tenants.setdefault(claim, set()).add(tenant_of(item))
+    return tenants
 
 
-def _intrudes(item: Object, holders: Mapping[str, set[str]], zone: ObjectKey) -> bool:
-    tenant = tenant_of(item)
-    if tenant == zone.namespace:
-        return False  # The Zone's namespace may join any hostname.
-    held = (holders[name] for name in hostnames_of(item["name"], item["type"]) if name in holders)
-    return any(tenant not in tenants for tenants in held)
+def _is_anothers(item: Object, holders: Mapping[str, set[str]]) -> bool:
+    held = (holders[claim] for claim in _claims_of(item) if claim in holders)
+    return any(tenant_of(item) not in tenants for tenants in held)
 
 
-def _items_by_zone(objects: Objects) -> dict[ObjectKey, list[Object]]:
-    items: dict[ObjectKey, list[Object]] = {}
+def _items_by_zone(objects: Objects, *, established: bool = False) -> dict[ObjectKey, list[Object]]:
+    """Return the items of each zone that has a ZoneUnit, or only the `established` ones."""
+    by_zone: dict[ObjectKey, list[Object]] = {}
     for unit in objects[ZONE_UNITS].values():
-        items.setdefault(zone_of_unit(unit), []).extend(items_of(unit))
-    return items
+        items = items_of(unit)
+        if established:
+            keys = _established_keys(unit)
+            items = [each for each in items if owner_of(each) in keys]
+        by_zone.setdefault(zone_of_unit(unit), []).extend(items)
+    return by_zone
 
 
 def find_domain_conflicts(restored: Objects, live: Objects, backup: Backup) -> Iterator[str]:

@@ -58,3 +58,7 @@ def is_generated(record_set: Object) -> bool:
     """Return whether a controller writes a RecordSet, for a source or for another zone."""
     labels = record_set["metadata"].get("labels", {})
     return labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER or derivation_in(record_set) is not None
+
+
+def without(obj: Object, *fields: str) -> Object:
+    return {field: value for field, value in obj.items() if field not in fields}

@@ -25,7 +25,7 @@ from controllers.api.group import (
     ZONES,
 )
 from controllers.api.move import place_name, zone_name_of
-from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS
+from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES
 from controllers.providers.hosted.dnssec.secret import merge_keys
@@ -34,7 +34,7 @@ from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey, ResourceRef
 from operations.backup.archive import IDENTITIES, RESOURCES, SOURCES, Backup, Object, Objects, read_objects
-from operations.backup.holders import find_displaced, find_domain_conflicts, without_refused
+from operations.backup.holders import find_displaced, find_domain_conflicts, without_outrun
 from operations.backup.items import (
     is_being_deleted,
     is_generated,
@@ -42,6 +42,7 @@ from operations.backup.items import (
     owner_of,
     published_keys,
     results_of,
+    without,
     without_items,
     zone_of_unit,
 )
@@ -75,6 +76,9 @@ _IDENTIFYING_FIELDS: Final = {
 }
 """The resources that are recreated while they are terminating, and the fields that must still be those in the backup."""
 _REVIVABLE_FINALIZERS: Final = frozenset({CORE_FINALIZER, DELEGATION_FINALIZER})
+_TENANT_RESOURCES: Final = (RECORD_SETS, UPDATE_KEYS, SECRETS, RECORD_WITHDRAWALS, RECORD_WITHDRAWAL_WAIVERS)
+"""The resources that a namespace has in order to use someone else's Zone."""
+_ObjectId = tuple[ResourceRef, ObjectKey]
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +91,7 @@ class RestoreRequest:
 
 @dataclass(frozen=True, slots=True)
 class RestoreResult:
-    """`failures` has a message for each of the tenants' RecordSets that is not restored."""
+    """`failures` has a message for each of the tenants' objects that is not restored."""
 
     objects: int
     pruned: Sequence[ObjectKey]
@@ -135,7 +139,7 @@ async def _patch_leases(client: Client, leases: Iterable[ObjectKey], spec: Objec
 async def check_restore(client: Client, request: RestoreRequest) -> Scope:
     """Return the saved and the live objects, or raise CommandError with everything that prevents the restore."""
     live = await read_objects(client)
-    scope = Scope(without_refused(request.backup.objects), live)
+    scope = Scope(without_outrun(request.backup.objects, live), live)
     if request.zone:
         scope = select_zone(scope.backup, live, request.zone)
     problems = list(find_domain_conflicts(scope.backup, live, request.backup))
@@ -155,28 +159,40 @@ async def check_restore(client: Client, request: RestoreRequest) -> Scope:
             for key in backup[ref]
             if key not in live[ref]
         )
+    tenants_objects = _find_tenants_objects(backup)
     skipped = {}
     async for ref, key, problem in _find_obstacles(client, scope):
-        if _belongs_to_tenant(ref, backup[ref][key]):
-            skipped[key] = problem
+        if (ref, key) in tenants_objects:
+            skipped[ref, key] = problem
         else:
             problems.append(f"{ref.kind} {key} {problem}")
     if problems:
         raise CommandError("\n  ".join(["cannot restore:", *problems]))
-    return _without_record_sets(scope, skipped)
+    scope = _without_objects(scope, skipped)
+    return replace(scope, warnings=(*scope.warnings, *_describe_differences(scope)))
 
 
 async def _find_obstacles(client: Client, scope: Scope) -> AsyncIterator[tuple[ResourceRef, ObjectKey, str]]:
     """Yield the existing objects that cannot be reset to the backup, each with the reason."""
-    backup, live = scope.backup, scope.live
-    # A namespace that has only RecordSets in the backup is a tenant's. If it is terminating, they fail alone.
-    needed = {key.namespace for ref in RESOURCES if ref != RECORD_SETS for key in backup[ref]}
     for ref in RESOURCES:
-        for key, saved in backup[ref].items():
-            if key not in live[ref] or (ref == NAMESPACES and key.name not in needed):
-                continue
-            if problem := await _check_existing(client, ref, live[ref][key], saved):
+        for key, saved in scope.backup[ref].items():
+            current = scope.live[ref].get(key)
+            if current is not None and (problem := await _check_existing(client, ref, current, saved)):
                 yield ref, key, problem
+
+
+def _describe_differences(scope: Scope) -> Iterator[str]:
+    """Yield a warning wherever a zone will not answer as it did at the time of the backup."""
+    for key, zone in sorted(scope.backup[ZONES].items()):
+        if zone.get("status", {}).get("blockedChange"):
+            yield f"Zone {key} had a change that needed confirmation; the change guard does not hold it back again"
+    existing = set(map(zone_of_unit, scope.live[ZONE_UNITS].values()))
+    for unit in scope.backup[ZONE_UNITS].values():
+        if zone_of_unit(unit) in existing:
+            continue
+        for item in items_of(unit):
+            if item.get("allowed") is False:
+                yield f"RecordSet {owner_of(item)} has lost its grant, so its records do not return if they were erased"
 
 
 def _without_waiting_requests(scope: Scope) -> Scope:
@@ -186,22 +202,35 @@ def _without_waiting_requests(scope: Scope) -> Scope:
     return replace(scope, live=scope.live | {RECORD_SETS: record_sets})
 
 
-def _belongs_to_tenant(ref: ResourceRef, saved: Object) -> bool:
-    """Return whether an object fails alone. A tenant's finalizer or quota must not keep a zone from being restored."""
-    return ref == RECORD_SETS and ObjectKey(*zone_ref_key(saved)).namespace != saved["metadata"]["namespace"]
+def _find_tenants_objects(backup: Objects) -> set[_ObjectId]:
+    """Return the objects that fail alone. A tenant's finalizer or quota must not keep a zone from being restored.
+
+    Sources are not among them, because the controllers would delete the records of one that is missing.
+    """
+    vital = [key for ref in RESOURCES if ref not in _TENANT_RESOURCES for key in backup[ref]]
+    vital += (key for key, secret in backup[SECRETS].items() if _is_dnssec(secret))
+    vital_namespaces = {key.namespace for key in vital}
+    found = {(NAMESPACES, key) for key in backup[NAMESPACES] if key.name not in vital_namespaces}
+    found.update(
+        (ref, key) for ref in _TENANT_RESOURCES for key in backup[ref] if key.namespace not in vital_namespaces
+    )
+    for key, record_set in backup[RECORD_SETS].items():
+        if ObjectKey(*zone_ref_key(record_set)).namespace != key.namespace:
+            found.add((RECORD_SETS, key))
+    return found
 
 
-def _without_record_sets(scope: Scope, problems: Mapping[ObjectKey, str]) -> Scope:
-    """Leave the RecordSets with `problems` as they are. That is a failure only for those that had records."""
+def _without_objects(scope: Scope, problems: Mapping[_ObjectId, str]) -> Scope:
+    """Leave the objects with `problems` as they are. That is a failure only for the RecordSets that had records."""
     published = published_keys(scope.backup)
     warnings, failures = list(scope.warnings), list(scope.failures)
-    for key, problem in problems.items():
-        messages = failures if key in published else warnings
-        messages.append(f"RecordSet {key} {problem}")
-    backup, live = dict(scope.backup), dict(scope.live)
-    for objects in (backup, live):
-        objects[RECORD_SETS] = {key: each for key, each in objects[RECORD_SETS].items() if key not in problems}
-    backup[ZONE_UNITS] = without_items(backup[ZONE_UNITS], problems)
+    backup = {ref: dict(found) for ref, found in scope.backup.items()}
+    live = {ref: dict(found) for ref, found in scope.live.items()}
+    for (ref, key), problem in problems.items():
+        messages = failures if ref == RECORD_SETS and key in published else warnings
+        messages.append(f"{ref.kind} {key} {problem}")
+        del backup[ref][key], live[ref][key]
+    backup[ZONE_UNITS] = without_items(backup[ZONE_UNITS], {key for ref, key in problems if ref == RECORD_SETS})
     return Scope(backup, live, tuple(warnings), tuple(failures))
 
 
@@ -270,6 +299,7 @@ async def _write_all(client: Client, scope: Scope) -> RestoreResult:
     backup = backup | {ZONE_UNITS: dict(_merge_units(backup, live, removed))}
     # A restored delegation keeps its owner, the child's ZoneUnit, if that still exists.
     uids = {each["metadata"]["uid"]: each["metadata"]["uid"] for each in live[ZONE_UNITS].values()}
+    tenants_objects = _find_tenants_objects(backup)
     errors, failures = list[str](), list(scope.failures)
     for ref in RESOURCES:
         oldest_first = sorted(backup[ref].items(), key=lambda item: item[1]["metadata"]["creationTimestamp"])
@@ -282,7 +312,7 @@ async def _write_all(client: Client, scope: Scope) -> RestoreResult:
                 raise
             except KubeError as error:
                 # The item of a tenant's RecordSet keeps its name until the restore is repeated.
-                (failures if _belongs_to_tenant(ref, saved) else errors).append(f"{ref.kind} {key}: {error.message}")
+                (failures if (ref, key) in tenants_objects else errors).append(f"{ref.kind} {key}: {error.message}")
     if errors:
         raise CommandError("\n  ".join(["the API server rejected these objects:", *errors]))
     for key in sorted(pruned):
@@ -355,7 +385,7 @@ async def _create_or_reset(client: Client, ref: ResourceRef, saved: Object, desi
 
 def _build_manifest(ref: ResourceRef, saved: Object, uids: dict[str, str]) -> Object:
     metadata = _build_metadata(saved["metadata"], uids)
-    obj: Object = _without(saved, "status") | {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata}
+    obj: Object = without(saved, "status") | {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata}
     spec = obj.get("spec", {})
     # Only the manager can sign a serial, and that of a secondary zone is its primary's.
     if ref == HOSTED_ZONES and "serial" in spec and spec.keys().isdisjoint(("soaSignatures", "secondary")):
@@ -363,7 +393,7 @@ def _build_manifest(ref: ResourceRef, saved: Object, uids: dict[str, str]) -> Ob
     elif ref == RECORD_WITHDRAWAL_WAIVERS and spec["claimRef"]["uid"] in uids:
         obj["spec"] = spec | {"claimRef": spec["claimRef"] | {"uid": uids[spec["claimRef"]["uid"]]}}
     elif ref == SERVICES and spec.get("clusterIP") != "None":
-        obj["spec"] = _without(spec, "clusterIP", "clusterIPs")
+        obj["spec"] = without(spec, "clusterIP", "clusterIPs")
     return obj
 
 
@@ -416,7 +446,7 @@ def _merge_units(backup: Objects, live: Objects, removed: set[ObjectKey]) -> Ite
             items = items_of(saved_parts[key]) if key in saved_parts else []
             items += saved_items.select_later(items_of(current), removed)
             spec = unit["spec"] | {"recordSets": items, "withdrawals": current["spec"].get("withdrawals")}
-            newest = current.get("status") or _without(unit.get("status", {}), "withdrawals")
+            newest = current.get("status") or without(unit.get("status", {}), "withdrawals")
             status = _without_conditions(newest) | {"recordSets": _take_states(states, items)}
             yield key, unit | {"spec": spec, "status": status}
 
@@ -464,7 +494,7 @@ def _provider_states(parts: Iterable[Object]) -> dict[tuple[str, str], Object]:
         for item in sorted(items_of(part), key=is_being_deleted):
             result = results.get(owner_of(item), {})
             if result.get("provider") and not result.get("deletionCompleted"):
-                states[item["name"], item["type"]] = _without(result, "conditions")
+                states[item["name"], item["type"]] = without(result, "conditions")
     return states
 
 
@@ -482,9 +512,9 @@ def _take_states(states: dict[tuple[str, str], Object], items: Iterable[Object])
 
 def _without_conditions(status: Object) -> Object:
     """Remove what describes the earlier spec, so that nothing counts as programmed until the provider has run."""
-    status = _without(status, "conditions", "observedGeneration")
+    status = without(status, "conditions", "observedGeneration")
     if "zone" in status:
-        status["zone"] = _without(status["zone"], "conditions")
+        status["zone"] = without(status["zone"], "conditions")
     return status
 
 
@@ -503,7 +533,3 @@ def _is_terminating(obj: Object) -> bool:
 
 def _is_pruned(unit: Object) -> bool:
     return _is_terminating(unit) and bool(unit["spec"].get("part")) and not items_of(unit)
-
-
-def _without(obj: Object, *fields: str) -> Object:
-    return {field: value for field, value in obj.items() if field not in fields}

@@ -25,7 +25,7 @@ from operations.backup.archive import (
     encode_backup,
     write_private,
 )
-from operations.backup.items import is_being_deleted, items_of, owner_of, zone_of_unit
+from operations.backup.items import is_being_deleted, items_of, owner_of, results_of, with_items, without, zone_of_unit
 from operations.change.builder import DEDICATED_ANNOTATION
 from operations.change.proposal import Effect, Proposal, Step, WriteContext
 from operations.change.records import Change
@@ -35,7 +35,7 @@ from operations.read.objects import StoredZone, select_active_units
 from operations.read.reader import Reader, is_partial
 from operations.read.selection import Selection, named, units_of
 from operations.zones.connection import uses_own_server
-from operations.zones.deletion import Deletion
+from operations.zones.deletion import Deletion, Erasure
 from operations.zones.tsig import secret_key_of
 from operations.zones.undelete import without_deletion
 from standalone.up.instances import state_directory
@@ -53,7 +53,7 @@ class SaveBackup(Step):
     namespace: str
     """The user's own namespace."""
     file: Path
-    is_erased: bool
+    erasure: Erasure
 
     def effects(self) -> Sequence[Effect]:
         return ()
@@ -62,7 +62,7 @@ class SaveBackup(Step):
         return ()
 
     async def write(self, context: WriteContext) -> None:
-        backup = await collect_zone_backup(Reader(context.client, self.namespace), self.zone, is_erased=self.is_erased)
+        backup = await collect_zone_backup(Reader(context.client, self.namespace), self.zone, self.erasure)
         try:
             self.file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             write_private(self.file, encode_backup(backup))
@@ -91,16 +91,17 @@ def with_backup(proposal: Proposal, zone: StoredZone, namespace: str) -> Proposa
     numbers = count(2)
     while zone.deleting and file.exists():
         file = first.with_stem(f"{first.stem}-{next(numbers)}")
-    is_erased = any(each.erases_zone for each in proposal.steps_of(Deletion))
-    steps = [SaveBackup(zone, namespace, file, is_erased), *proposal.steps]
+    erasure = next((each.erasure for each in proposal.steps_of(Deletion)), Erasure.NOTHING)
+    steps = [SaveBackup(zone, namespace, file, erasure), *proposal.steps]
     return replace(proposal, steps=steps, notes=[*proposal.notes, f"A backup is saved first, as {file}."])
 
 
-async def collect_zone_backup(reader: Reader, zone: StoredZone, *, is_erased: bool) -> Backup:
+async def collect_zone_backup(reader: Reader, zone: StoredZone, erasure: Erasure) -> Backup:
     """Read the objects that `restore --zone` needs to undo the deletion of a zone. Raises KubeError.
 
     Shared classes and credentials, DNSSEC keys and update keys outlive the Zone, so they stay out of the file.
-    If the provider's zone `is_erased` too, so does its ID, and the restored Zone creates a new one.
+    So do the references to what the `erasure` removes at the provider. If the deletion does not get that far, the live
+    ZoneUnits still have them, and a restore prefers those.
     """
     client, key = reader.client, zone.key
     objects: Objects = {ref: {} for ref in RESOURCES}
@@ -118,34 +119,38 @@ async def collect_zone_backup(reader: Reader, zone: StoredZone, *, is_erased: bo
     for name in sorted({each.namespace for found in objects.values() for each in found}):
         if namespace := await _get(client, NAMESPACES, ObjectKey("", name)):
             objects[NAMESPACES][ObjectKey("", name)] = namespace
-    if is_erased:
+    if erasure is not Erasure.NOTHING:
+        _forget_provider_records(objects)
+    if erasure is Erasure.ZONE:
         _forget_provider_zone(objects, zone)
     return Backup(objects, zone=key, neighbors=await _list_neighbors(reader, zone))
 
 
-def _forget_provider_zone(objects: Objects, zone: StoredZone) -> None:
-    """Remove the references to the provider's zone at the active place, and to its records. Nothing will be left to adopt.
-
-    If the deletion does not get that far, the live ZoneUnits still have the state, and a restore prefers theirs.
-    """
+def _forget_provider_records(objects: Objects) -> None:
+    """Make the restored RecordSets create their records. Any that exist by then are someone else's."""
     for unit in select_active_units(list(objects[ZONE_UNITS].values())):
-        spec = unit["spec"] | {"zone": _without_adoption(unit["spec"]["zone"])}
-        spec["recordSets"] = [_without_adoption(each) for each in items_of(unit)]
-        objects[ZONE_UNITS][ObjectKey.parse(unit)] = unit | {"spec": spec, "status": {}}
+        results = [without(each, "provider") for each in results_of(unit).values()]
+        forgotten = with_items(unit, (without(each, "adoption") for each in items_of(unit)))
+        forgotten["status"] = unit.get("status", {}) | {"recordSets": results}
+        objects[ZONE_UNITS][ObjectKey.parse(unit)] = forgotten
     for key, record_set in objects[RECORD_SETS].items():
-        objects[RECORD_SETS][key] = record_set | {"spec": _without_adoption(record_set["spec"])}
+        objects[RECORD_SETS][key] = record_set | {"spec": without(record_set["spec"], "adoption")}
+
+
+def _forget_provider_zone(objects: Objects, zone: StoredZone) -> None:
+    """Make the restored Zone create a new zone at its active place."""
+    for unit in select_active_units(list(objects[ZONE_UNITS].values())):
+        spec = unit["spec"] | {"zone": without(unit["spec"]["zone"], "adoption")}
+        status = without(unit["status"], "zone", "provider")
+        objects[ZONE_UNITS][ObjectKey.parse(unit)] = unit | {"spec": spec, "status": status}
     manifest = objects[ZONES][zone.key]
     spec = manifest["spec"]
     if switched := count_switched(zone.spec, zone.status):
         moves = list(spec["moves"])
-        moves[switched - 1] = _without_adoption(moves[switched - 1])
+        moves[switched - 1] = without(moves[switched - 1], "adoption")
         objects[ZONES][zone.key] = manifest | {"spec": spec | {"moves": moves}}
     else:
-        objects[ZONES][zone.key] = manifest | {"spec": _without_adoption(spec)}
-
-
-def _without_adoption(fields: Object) -> Object:
-    return {name: value for name, value in fields.items() if name != "adoption"}
+        objects[ZONES][zone.key] = manifest | {"spec": without(spec, "adoption")}
 
 
 def _is_unit_in_use(unit: Object, zone: ObjectKey) -> bool:

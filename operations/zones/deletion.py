@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from enum import StrEnum
 from functools import partial
 from typing import Final
 
@@ -55,6 +56,14 @@ _REMOVE_WITHDRAWALS: Final = (
 )
 
 
+class Erasure(StrEnum):
+    """What a deletion removes at the provider."""
+
+    NOTHING = "nothing"
+    RECORDS = "records"
+    ZONE = "zone"
+
+
 @dataclass(frozen=True, slots=True)
 class Deletion(Step):
     """Delete a Zone and its RecordSets, and then the class that was generated for it."""
@@ -63,8 +72,7 @@ class Deletion(Step):
     records: Sequence[Record] = ()
     has_other_views: bool = False
     keeps_records: bool = False
-    erases_zone: bool = False
-    """Whether the provider deletes its zone too."""
+    erasure: Erasure = Erasure.RECORDS
     withdrawals: Sequence[ObjectKey] = ()
     """The RecordWithdrawals that the Zone waits for. They are evidence, so only their owners delete them."""
 
@@ -164,12 +172,12 @@ async def propose_deletion(
         views = await list_other_views(client, zone)
     withdrawals = await _list_withdrawals(client, zone)
     zone_class = await read_zone_class(client, zone)
-    erases_zone = not keep_records and _erases_zone(zone_class)
-    deletion = Deletion(zone, records, bool(views), keep_records, erases_zone, withdrawals)
+    erasure = _find_erasure(zone, zone_class, keep_records=keep_records)
+    deletion = Deletion(zone, records, bool(views), keep_records, erasure, withdrawals)
 
     effect = await describe_effect(client, zone, zone_class, keep_records=keep_records)
     if keep_records and is_hosted(zone):
-        effect += " The record sets stay saved, and are served again if you create the zone again."
+        effect += " The record sets stay saved, but the zone's settings, grants and history return only from a backup."
     for label, owner in deletion.owners:
         owner.require_editable(label, force)
     # A release waits for the Zone before it deletes the RecordSets, so it could only time out.
@@ -247,17 +255,21 @@ async def describe_effect(client: Client, zone: StoredZone, zone_class: ZoneClas
         return f"The zone will no longer be answered by {location}."
     if is_name_taken(zone):
         return f"Nothing changes at {location}, because the Zone has not adopted the zone that exists there."
+    match _find_erasure(zone, zone_class, keep_records=keep_records):
+        case Erasure.NOTHING:
+            return f"The records will stay at {location}."
+        case Erasure.ZONE:
+            return f"The zone and its records will be erased from {location}."
+        case Erasure.RECORDS:
+            return f"The records will be erased from {location}, including those that were imported from there."
+
+
+def _find_erasure(zone: StoredZone, zone_class: ZoneClass | None, *, keep_records: bool) -> Erasure:
     is_only_observed = provider_of(zone) == "external"
     if keep_records or is_only_observed or retains_records(zone_class):
-        return f"The records will stay at {location}."
-    if _erases_zone(zone_class):
-        return f"The zone and its records will be erased from {location}."
-    return f"The records will be erased from {location}, including those that were imported from there."
-
-
-def _erases_zone(zone_class: ZoneClass | None) -> bool:
+        return Erasure.NOTHING
     parameters = (zone_class.spec.parameters if zone_class else None) or {}
-    return parameters.get("zoneDeletionPolicy") == "Delete" and not retains_records(zone_class)
+    return Erasure.ZONE if parameters.get("zoneDeletionPolicy") == "Delete" else Erasure.RECORDS
 
 
 async def _require_keep_records(client: Client, zone: StoredZone) -> None:

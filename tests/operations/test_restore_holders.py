@@ -11,7 +11,7 @@ from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import ZONE_UNITS
 from kube.objects import ObjectKey
 from operations.backup.archive import Backup, HeldDomain
-from operations.backup.holders import find_displaced, find_domain_conflicts, select_returning, without_refused
+from operations.backup.holders import find_displaced, find_domain_conflicts, select_returning, without_outrun
 from operations.backup.items import items_of
 from tests.operations.test_restore_scope import KEY, objects
 from tests.support.objects import manifest, zone
@@ -39,18 +39,26 @@ def endpoint(namespace: str, hostname: str) -> Object:
     return manifest("EndpointRecordSet", "source", {"hostnames": [hostname]}, namespace=namespace)
 
 
+def with_result(zone_unit: Object, status: str = "True", state: Object | None = None) -> Object:
+    result = {"conditions": [{"type": "Programmed", "status": status}], "provider": state}
+    return zone_unit | {"status": {"recordSets": [each | result for each in items_of(zone_unit)]}}
+
+
 @pytest.mark.parametrize(
-    ("reason", "state", "is_restored"),
+    ("saved", "live", "is_restored"),
     [
-        ("ProviderConflict", None, False),
-        ("ProviderConflict", {"state": {"ids": ["1"]}}, True),
-        ("Programmed", None, True),
+        (with_result(unit(item("shop")), "False"), with_result(unit(item("blog"))), False),
+        (unit(item("shop")), with_result(unit(item("blog", rdtype="AAAA"))), False),
+        (unit(item("shop", rdtype="MX")), with_result(unit(item("blog", rdtype="MX"))), False),
+        (with_result(unit(item("shop"))), with_result(unit(item("blog"))), True),
+        (with_result(unit(item("shop")), "False", {"state": {"ids": ["1"]}}), with_result(unit(item("blog"))), True),
+        (unit(item("shop")), unit(item("blog")), True),
+        (unit(item("shop")), with_result(unit(item("shop", rdtype="AAAA"))), True),
+        (unit(item("shop")), with_result(unit(item("blog", "api"))), True),
     ],
 )
-def test_item_that_the_provider_refused_is_not_restored(reason: str, state: Object | None, is_restored: bool) -> None:
-    result = item("shop") | {"conditions": [{"reason": reason}], "provider": state}
-    backup = objects(unit(item("shop")) | {"status": {"recordSets": [result]}})
-    assert bool(items_of(without_refused(backup)[ZONE_UNITS][KEY])) is is_restored
+def test_item_without_records_does_not_displace_a_later_holder(saved: Object, live: Object, is_restored: bool) -> None:
+    assert bool(items_of(without_outrun(objects(saved), objects(live))[ZONE_UNITS][KEY])) is is_restored
 
 
 @pytest.mark.parametrize("is_readable", [True, False])
@@ -60,8 +68,9 @@ def test_item_that_the_provider_refused_is_not_restored(reason: str, state: Obje
         (item("shop"), [endpoint("shop", "www.a.test")], True),
         (item("shop") | {"name": "@"}, [endpoint("shop", "a.test")], True),
         (item("shop"), [endpoint("shop", "www.a.test"), unit(item("blog"))], True),
-        (item("shop"), [endpoint("shop", "www.a.test"), unit(item("shop", deletionRequested=True))], True),
-        (item("shop"), [endpoint("shop", "www.a.test"), unit(item("shop", rdtype="CNAME"))], False),
+        (item("shop"), [endpoint("shop", "www.a.test"), with_result(unit(item("shop", deletionRequested=True)))], True),
+        (item("shop"), [endpoint("shop", "www.a.test"), with_result(unit(item("shop")), "False")], True),
+        (item("shop"), [endpoint("shop", "www.a.test"), with_result(unit(item("shop", rdtype="CNAME")))], False),
         (item("shop", deletionRequested=True), [endpoint("shop", "www.a.test")], False),
         (item("shop"), [endpoint("blog", "www.a.test")], False),
         (item("shop"), [endpoint("shop", "www")], False),
@@ -86,6 +95,11 @@ def test_delegation_returns_to_a_deleted_zone_while_its_child_exists(live: list[
     backup = objects(zone("a.test"), unit(item("shop")), glue)
     units = objects(*(unit(key=KEY._replace(name=name)) for name in live))
     assert bool(select_returning(backup, units, KEY)) is returns
+
+
+def test_delegation_that_the_provider_refuses_gets_its_state_back() -> None:
+    backup = objects(zone("a.test"), unit(item("shop")), shops_record_set(labels=dict([DELEGATION.label])))
+    assert select_returning(backup, objects(with_result(unit(item("shop")), "False")), KEY) == {SHOPS}
 
 
 @pytest.mark.parametrize(

@@ -189,6 +189,69 @@ def test_name_returns_after_the_zone_was_created_again_and_a_rival_was_first(pro
         assert site.public.answers("web", "AAAA") == only()
 
 
+@pytest.mark.parametrize(("provider", "tracking"), [("route53", True), ("rfc2136", False)])
+def test_record_that_someone_created_after_the_deletion_is_left_alone(provider: str, tracking: bool) -> None:
+    with run_shared_site(provider, tracking=tracking) as site:
+        publish(site, "recordset", site.change(SHOP, "web"))
+        if provider == "route53":
+            site.cluster.patch(site.public.zone_class(), {"spec": {"parameters": {"zoneDeletionPolicy": "Retain"}}})
+        restore = delete_zone(site)
+        site.cluster.backends[provider].set_addresses(site.domain, f"web.{site.domain}", "203.0.113.9")
+
+        site.cluster.cli.ok(*restore)
+
+        site.cluster.world.sleep(SETTLE_S)
+        assert site.public.answers("web") == only("203.0.113.9")
+
+
+def test_kept_records_return_to_their_source_after_the_zone_was_applied_again() -> None:
+    with run_shared_site("rfc2136") as site:
+        web = publish(site, "ingress", site.change(SHOP, "web"))
+        restore = delete_zone(site, "--keep-records")
+        site.cluster.apply(site.public.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}]))
+        site.cluster.world.sleep(SETTLE_S)
+
+        site.cluster.cli.ok(*restore)
+
+        assert_holds(site, "ingress", web)
+
+
+def test_request_that_waits_for_a_foreign_record_keeps_its_turn() -> None:
+    with run_shared_site("rfc2136") as site:
+        INGRESS.publish(site, first := site.change(SHOP, FOREIGN))
+        site.cluster.world.sleep(SETTLE_S)
+        site.cluster.apply(site.public.record_set(site.change(RIVAL, FOREIGN)))
+
+        site.cluster.cli.ok(*delete_zone(site, "--keep-records"))
+
+        site.cluster.backends["rfc2136"].set_addresses(site.domain, f"{FOREIGN}.{site.domain}")
+        site.public.wait_for(FOREIGN, first.value)
+
+
+def test_restore_warns_about_records_that_cannot_return() -> None:
+    with run_site() as site:
+        publish(site, "recordset", site.change(RIVAL, "blog"))
+        site.revoke(RIVAL)
+        assert f"{RIVAL}/example-blog-a has lost its grant" in site.cluster.cli.run(*delete_zone(site)).stderr
+
+
+def test_terminating_update_key_of_a_tenant_is_skipped() -> None:
+    with run_shared_site() as site:
+        cluster, backup = site.cluster, str(site.cluster.folder / "backup.json")
+        secret, key = PATHS["update"].objects(site, site.change(RIVAL, "router"))
+        cluster.apply(secret, key | {"metadata": key["metadata"] | {"finalizers": ["example.com/never"]}})
+        cluster.cli.ok("backup", backup)
+        delete_zone(site)
+        cluster.delete(key)
+
+        assert (
+            f"UpdateKey {ObjectKey.parse(key)} is terminating"
+            in cluster.cli.run("restore", backup, "--zone", ZONE).stderr
+        )
+
+        site.public.wait_for(ANCHOR, ANCHOR_ADDRESS)
+
+
 def test_records_of_a_deleted_source_do_not_return() -> None:
     with run_shared_site() as site:
         web = publish(site, "ingress", site.change(SHOP, "web"))

@@ -165,7 +165,7 @@ async def test_undelete_and_delete(
         while "not reviewed" not in (await session.send(path))[1]:
             pass  # The console's cache follows a watch.
         assert (await session.send(f"{path}/delete", {"confirm": token}))[0] == 409
-        (link,) = re.findall(f'({path}/backup)" download', (await session.send(f"{path}/delete"))[1])
+        (link,) = re.findall(f'({path}/backup[^"]*)" download', (await session.send(f"{path}/delete"))[1])
         (tmp_path / "backup.json").write_text((await session.send(link))[1])
         assert "Deleted zone" in await confirm(session, f"{path}/delete", {})
         await asyncio.to_thread(poll_until, lambda: not resolve(up, served_zone, "SOA"), "the zone to disappear")
