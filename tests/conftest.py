@@ -21,6 +21,7 @@ import structlog
 from hypothesis import HealthCheck, settings
 
 from kube.event_loop import EventLoop
+from tests.cpu_report import CpuReport
 from tests.effort import SEED, effort
 from tests.isolation import has_real_control_plane, isolated, shares_installation
 from tests.simulation.world import active_world
@@ -52,6 +53,7 @@ def pytest_configure(config: pytest.Config) -> None:
     if SEED is not None:
         config.option.hypothesis_seed = str(SEED)
     _use_memory_for_temporary_files()
+    config.pluginmanager.register(CpuReport())
 
 
 def pytest_report_header() -> list[str]:
