@@ -10,7 +10,7 @@ import re
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -94,6 +94,31 @@ class Redirect:
 View = Callable[[Request], Awaitable[Page | Redirect | web.Response]]
 
 
+@cache
+def _load_templates() -> jinja2.Environment:
+    """Return the environment that all consoles of a process share, so that each template is compiled once."""
+    templates = jinja2.Environment(
+        loader=jinja2.PackageLoader("cli.console"), autoescape=True, trim_blocks=True, lstrip_blocks=True
+    )
+    templates.filters |= {"plural": pluralize, "prose": _format_code_spans}
+    functions = (
+        dnssec_status,
+        is_generated,
+        is_moving,
+        secondary_status,
+        find_condition,
+        is_partial,
+        is_overridable,
+        server_group_of,
+        summarize_status,
+        zone_path,
+    )
+    templates.globals.update({each.__name__: each for each in functions}, IN_PROGRESS=IN_PROGRESS)
+    templates.globals["is_being_undeleted"] = is_being_undeleted
+    templates.globals["SOA_SETTINGS"] = [each.name for each in SOA_SETTINGS]
+    return templates
+
+
 class Console:
     """The web application. `login` is a store, or the token of a login that ends with the process."""
 
@@ -103,25 +128,7 @@ class Console:
         self._cluster = cluster
         logins = LoginStore(Login(token=login)) if isinstance(login, str) else login
         self._sessions = Sessions(cluster, logins, proxy)
-        self._templates = jinja2.Environment(
-            loader=jinja2.PackageLoader("cli.console"), autoescape=True, trim_blocks=True, lstrip_blocks=True
-        )
-        self._templates.filters |= {"plural": pluralize, "prose": _format_code_spans}
-        functions = (
-            dnssec_status,
-            is_generated,
-            is_moving,
-            secondary_status,
-            find_condition,
-            is_partial,
-            is_overridable,
-            server_group_of,
-            summarize_status,
-            zone_path,
-        )
-        self._templates.globals.update({each.__name__: each for each in functions}, IN_PROGRESS=IN_PROGRESS)
-        self._templates.globals["is_being_undeleted"] = is_being_undeleted
-        self._templates.globals["SOA_SETTINGS"] = [each.name for each in SOA_SETTINGS]
+        self._templates = _load_templates()
         self.app = web.Application(middlewares=[self._guard], client_max_size=MAX_FORM_BYTES)
         self.app.on_response_prepare.append(_add_headers)
         self.app.on_cleanup.append(lambda _: self._sessions.close())

@@ -10,7 +10,7 @@ import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 from typing import IO, Any
@@ -53,6 +53,8 @@ class Result:
     code: int
     stdout: str
     stderr: str
+    output: str = field(default="", repr=False, compare=False)
+    """Both streams, as a terminal shows them. Only a command that runs in this process has it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,14 +70,14 @@ class Cli:
     def run(self, *args: str, stdin: str | None = None) -> Result:
         """Run a command in this process."""
         code = 0
-        with CliRunner().isolation(input=stdin, env=dict(self.environment)) as (stdout, stderr, _):
+        with CliRunner().isolation(input=stdin, env=dict(self.environment)) as (stdout, stderr, output):
             try:
                 load_command(args[0]).main(self._arguments(args), prog_name="dns-api")
             except SystemExit as exiting:
                 code = int(exiting.code or 0)
             sys.stdout.flush()
             sys.stderr.flush()
-            return Result(code, stdout.getvalue().decode(), stderr.getvalue().decode())
+            return Result(code, stdout.getvalue().decode(), stderr.getvalue().decode(), output.getvalue().decode())
 
     def ok(self, *args: str, stdin: str | None = None) -> str:
         """Assert that the command succeeds and return its stdout."""

@@ -18,14 +18,12 @@ from pathlib import Path
 
 import pytest
 from aiohttp.test_utils import make_mocked_request
-from typer.testing import CliRunner
 
 from cli import change as cli_change
 from cli.connection import Connection
 from cli.console.cluster import Cluster
 from cli.console.command import VIEWS
 from cli.console.server import Console, Page, Request
-from cli.main import build_app
 from controllers.api.group import CORE_FINALIZER, NAMESPACES, PROVIDERS, RECORD_SETS
 from controllers.api.switches import HEALTH_CHECKS, UP_SETTINGS_ANNOTATION
 from controllers.providers.hosted.contract import provider_manifest
@@ -38,6 +36,7 @@ from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
 from operations.read.reader import Reader
 from operations.zones.saved import copy_id, save_zone
+from tests.cli.command import Cli
 from tests.kube.fake_api import FakeApi
 from tests.operations.zone.conftest import api, client, write_kubeconfig
 from tests.operations.zone.objects import (
@@ -275,9 +274,8 @@ class Site:
 
     async def run(self, operation: Operation, *flags: str) -> str:
         arguments = [*shlex.split(operation.command.format_map(self.values)), *flags]
-        environment = {"KUBECONFIG": str(self.directory / "kubeconfig")}
-        app = build_app(*arguments[:2])
-        return (await asyncio.to_thread(CliRunner().invoke, app, arguments, "y\n", environment, False)).output
+        cli = Cli({"KUBECONFIG": str(self.directory / "kubeconfig")})
+        return (await asyncio.to_thread(cli.run, *arguments, stdin="y\n")).output
 
     async def post(self, operation: Operation, **extra: str) -> str:
         """Return the page that a form leads to, or empty text if its change is made. `//` starts a path outside the zone."""

@@ -8,10 +8,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from typer.testing import CliRunner
 
-from cli.main import build_app
 from controllers.api.group import NAMESPACES
+from tests.cli.command import Cli
 from tests.kube.fake_api import FakeApi
 from tests.kube.fake_api_fixtures import client
 from tests.operations.zone.objects import SERVED, Run, refuse, report
@@ -54,10 +53,9 @@ def run(api: FakeApi, tmp_path: Path) -> Run:
     refuse(api, "GET", "recordwithdrawalwaivers")  # The test decides what the manager says, so nothing is predicted.
 
     async def invoke(line: str, code: int = 0, stdin: str = "") -> str:
-        arguments = line.split()
-        app, environment = build_app(*arguments[:2]), {"KUBECONFIG": str(kubeconfig)}
-        result = await asyncio.to_thread(CliRunner().invoke, app, arguments, stdin, environment, False)
-        assert result.exit_code == code, result.output
+        cli = Cli({"KUBECONFIG": str(kubeconfig)})
+        result = await asyncio.to_thread(cli.run, *line.split(), stdin=stdin)
+        assert result.code == code, result.output
         return result.output
 
     return invoke
