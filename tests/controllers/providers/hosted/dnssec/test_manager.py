@@ -11,7 +11,7 @@ import pytest
 from prometheus_client import REGISTRY
 
 from controllers.api.delegation import read_cds
-from controllers.providers.hosted.dnssec.inputs import PublishedZone
+from controllers.providers.hosted.dnssec.inputs import ActivePlace, PublishedZone
 from controllers.providers.hosted.dnssec.keys import KeyRing, ds_record
 from controllers.providers.hosted.dnssec.manager import RETRY_S
 from controllers.providers.hosted.dnssec.rollover import add_keys
@@ -236,6 +236,21 @@ async def test_keys_restored_into_an_unsigned_zone_wait_before_offering_a_ds(sec
     secure.inputs = replace(secure.inputs, published=PublishedZone(is_signed=False))
     secure.ds = []
     assert await secure.run() == SIGNING
+
+
+async def test_mismatch_of_a_signed_zone_names_the_ds_record_to_publish(secure: Rig) -> None:
+    (ds,) = secure.status["ds"]
+    secure.ds = [FOREIGN_DS]
+    await secure.run()
+    assert secure.zone is not None
+    assert secure.zone.failure is not None
+    assert ds in secure.zone.failure.message
+
+
+async def test_signed_standby_keeps_signing_before_the_active_place_has_reported(secure: Rig) -> None:
+    secure.inputs = replace(secure.inputs, is_moving=True, follows=ActivePlace(is_current=False))
+    assert await secure.run() == SECURE
+    assert secure.reason is None
 
 
 async def test_mismatch_pauses_rollovers_and_outlasts_failed_checks(secure: Rig) -> None:

@@ -126,6 +126,15 @@ def test_conflict_names_the_other_owner(declared: Item) -> None:
     assert (cluster.condition().message.count("'other'"), own_entries(cluster)) == (1, set())
 
 
+def test_entry_of_a_creation_that_lost_the_race_is_removed() -> None:
+    cluster = published(ownership=TRACKED)
+    run(Publisher(cluster.service.ownership, ME).add([build_entry(ME, WWW, Member(MemberType.A, OTHER_ADDRESS))]))
+    cluster.service.records.append(Record("theirs"))
+    share_with_other_owner(cluster)
+    cluster.apply(a("www", OTHER_ADDRESS))
+    assert (cluster.condition().reason, own_entries(cluster)) == (Reason.PROVIDER_CONFLICT, set())
+
+
 def test_successor_inherits_the_share_of_a_terminating_record_set() -> None:
     cluster = published(a(), ownership=TRACKED)
     share_with_other_owner(cluster)

@@ -93,6 +93,12 @@ def test_different_records_are_adopted_only_if_they_may_be_updated_and_keep_thei
     assert plan(a("www", OTHER_ADDRESS, adoption={"may_update": True}), FIRST).blocked is ADOPTION_DIFFERS
 
 
+def test_adoption_that_may_redirect_replaces_the_targets() -> None:
+    planned = plan(a("www", OTHER_ADDRESS, adoption={"may_update": True, "may_redirect": True}), FIRST)
+    assert planned.adopts
+    assert (change_of(planned).created, change_of(planned).deleted_ids) == ((OTHER_ADDRESS,), ("1",))
+
+
 def test_record_set_that_owns_records_adopts_no_more() -> None:
     planned = plan(a("www", ADDRESS, OTHER_ADDRESS, adoption={}), FIRST, SECOND, state=owns("1"))
     assert (reason(planned), planned.foreign) == (Reason.PROVIDER_CONFLICT, [SECOND])
@@ -141,6 +147,10 @@ def test_deletion_waits_until_unlisted_records_are_verified_to_be_gone() -> None
 def test_deletion_waits_for_a_request_with_an_unknown_outcome() -> None:
     assert plan(a(deleting=True), state=INTENDED).blocked is MAY_STILL_BE_CREATED
     assert plan(a(deleting=True), state=INTENDED, at=AFTER_GRACE).is_deleted
+
+
+def test_waiting_deletion_keeps_its_intent() -> None:
+    assert plan(a(deleting=True), state=INTENDED).state.intent == INTENDED.intent
 
 
 def test_intent_ends_when_the_records_of_its_only_attempt_are_listed() -> None:
