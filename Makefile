@@ -14,11 +14,12 @@ BIN := $(VENV)/bin
 IMAGE_ENV := $(VENV)/image-python
 TEST_ENV ?= $(IMAGE_ENV)
 TEST_PYTHON := $(TEST_ENV)/bin/python
-# Use at most four workers, to leave CPU for the processes that tests start.
+# Use one worker per core and at most four, because each imports the product and collects every test.
 # A module stays on one worker, because its tests can share an installation.
 PYTEST := $(TEST_PYTHON) -m pytest -q -n auto --maxprocesses=4 --dist loadfile
-# `make lint` runs tests/rules.
-ALL_TESTS := tests --ignore=tests/rules
+# `make lint` runs tests/rules. Modules that are slow as a whole would be imported only to be deselected.
+SLOW_MODULES = $(shell grep -rlE --include='test_*.py' '^pytestmark = .*mark\.slow' tests)
+FAST_TESTS = tests --ignore=tests/rules $(SLOW_MODULES:%=--ignore=%)
 CRATES := server/native bench/generator
 UV := $(BIN)/uv
 PIP_INSTALL := $(UV) pip install --quiet --constraints constraints.txt --build-constraints constraints.txt
@@ -110,7 +111,7 @@ run: $(PRODUCT) ## Run dns-api with the example zone; does not need root
 
 test: setup ## Run the fast tests, or those in TESTS; DNS_API_SEED=random shuffles them
 	@echo "==> tests"
-	@$(PYTEST) $(SHUFFLE) $(or $(TESTS),$(ALL_TESTS))
+	@$(PYTEST) $(SHUFFLE) $(or $(TESTS),$(FAST_TESTS))
 
 # Every worker collects its own tests, so pass only the files that contain slow ones.
 SLOW_FILES = $(sort $(shell grep -rlF --include='test_*.py' mark.slow tests))
@@ -140,9 +141,10 @@ test-kube: setup ## Run the tests against a real kube-apiserver and etcd
 test-kube-short: setup ## Run a subset of test-kube that takes a few minutes
 	@$(TEST_PYTHON) -m tests.cluster --short
 
-# These modules start no name server or select its data plane, so DNS_API_PURE_PYTHON has no effect on them.
+# These modules start no name server, select its data plane or run in the simulator, so DNS_API_PURE_PYTHON has no effect on them.
 PLANE_INDEPENDENT := test_broken_dnssec test_fuzz test_guided_fuzz test_native_bulk test_native_matcher test_native_parsers \
-	test_native_udp test_persistent test_zone_index transfer/test_diff transfer/test_native_packing transfer/test_tsig
+	test_native_udp test_persistent test_tcp_turns test_zone_index transfer/test_diff transfer/test_native_packing \
+	transfer/test_notifier transfer/test_tsig
 
 test-pure: setup ## Run the name server tests without the native data plane
 	@echo "==> name server tests in pure Python"

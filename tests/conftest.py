@@ -105,12 +105,15 @@ def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.Tes
 
 @pytest.hookimpl(tryfirst=True)  # xdist 3.8 reads the groups in the same hook.
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """With `--dist loadgroup`, keep the tests that share an installation on one worker."""
+    """With `--dist loadgroup`, keep a module on one worker, so that its fixtures and caches are built once.
+
+    The simulator's modules are the exception. Some take minutes, and their tests start their own clusters.
+    """
     if not config.getoption("loadgroup", default=False):
         return
     for item in items:
-        if shares_installation(item):
-            module_path = item.nodeid.partition("::")[0]
+        module_path = item.nodeid.partition("::")[0]
+        if shares_installation(item) or not module_path.startswith("tests/simulation/"):
             item.add_marker(pytest.mark.xdist_group(module_path))
 
 
@@ -135,12 +138,6 @@ def shared_products(tmp_path_factory: pytest.TempPathFactory, state_home: Path) 
 
     with closing(SharedProducts(tmp_path_factory, state_home)) as found:
         yield found
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_xdist_auto_num_workers() -> int:
-    """Use one more worker than there are cores for `-n auto`, because controller tests spend much of their time waiting."""
-    return (os.cpu_count() or 1) + 1
 
 
 def pytest_runtest_setup() -> None:

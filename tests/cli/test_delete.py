@@ -11,6 +11,8 @@ from tests.cli.api import CONFIG_MAPS, ApiClient
 from tests.cli.command import Cli
 from tests.support.objects import config_map, record_set, to_yaml, zone, zone_class
 
+pytestmark = pytest.mark.slow
+
 
 def test_delete_removes_the_object(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
@@ -21,7 +23,6 @@ def test_delete_removes_the_object(cli: Cli, served_zone: str) -> None:
 
 
 @pytest.mark.real_process
-@pytest.mark.slow
 def test_zone_deletion_reports_blocking_record_sets(cli: Cli, namespace: str, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
     cli.ok("wait", "rrset/www")
@@ -81,7 +82,6 @@ def test_delete_from_manifests_removes_dependents_first(cli: Cli, domain: str, t
     assert [last_zone, last_class] == ["zone.dns.appthrust.io/zone deleted", "zoneclass.dns.appthrust.io/class deleted"]
 
 
-@pytest.mark.slow
 def test_namespace_deletion_removes_its_objects(cluster_cli: Cli, cli: Cli, namespace: str, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("a"), record_set("b")))
     assert cluster_cli.ok("delete", "namespace", namespace) == f"namespace/{namespace} deleted\n"
@@ -114,7 +114,6 @@ def test_delete_requires_either_names_or_manifests(cli: Cli, args: list[str]) ->
     assert "specify either TYPE and names, or manifests with -f" in cli.fails("delete", *args, code=2)
 
 
-@pytest.mark.slow
 def test_manifests_of_a_renamed_zone_are_deleted_together(cli: Cli, served_zone: str) -> None:
     old, copy = to_yaml(zone(served_zone), record_set("www")), record_set("copy", owner="www")
     copy["spec"]["zoneRef"]["name"] = "renamed"

@@ -10,6 +10,8 @@ from tests.cli.api import EVENTS, ApiClient
 from tests.cli.command import Cli
 from tests.support.objects import config_map, record_set, to_yaml, zone
 
+pytestmark = pytest.mark.slow
+
 
 def section(description: str, title: str) -> list[str]:
     below = description.split(f"\n{title}\n", 1)[1]

@@ -21,6 +21,8 @@ from tests.product.product import Up
 from tests.support.objects import to_yaml, zone, zone_class
 from tools.polling import poll_until
 
+pytestmark = pytest.mark.slow
+
 
 def run_checks(cli: Cli) -> dict[str, Any]:
     return dict(json.loads(cli.run("doctor", "-o", "json").stdout))

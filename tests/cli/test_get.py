@@ -10,6 +10,8 @@ import yaml
 from tests.cli.command import Cli
 from tests.support.objects import config_map, record_set, to_yaml
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def populated_zone(cli: Cli, served_zone: str) -> str:
@@ -141,7 +143,6 @@ def test_name_cannot_be_combined_with_all_namespaces(cluster_cli: Cli) -> None:
 
 
 @pytest.mark.real_process
-@pytest.mark.slow
 def test_watch_rows_align_with_the_initial_list(cli: Cli, populated_zone: str) -> None:
     with cli.spawn("get", "rrset", "-w") as process:
         process.stdout.read_until("www ")

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.cli.command import Cli
 from tests.support.objects import to_yaml, zone, zone_class
+
+pytestmark = pytest.mark.slow
 
 
 def test_tenant_is_warned_about_a_type_that_the_zone_does_not_grant(

@@ -14,6 +14,8 @@ from kube.objects import MAX_METADATA_ENTRIES, ResourceRef
 from operations.read.manifests import Manifest
 from tests.cli.command import Cli
 
+pytestmark = pytest.mark.slow
+
 TENANT_KINDS = (ZONE_CLASSES, ZONES, RECORD_SETS, UPDATE_KEYS)
 COMMANDS = (
     "zone list",
@@ -46,7 +48,7 @@ def malformed_copy(obj: Manifest, fault: str) -> Manifest:
     return obj | {"metadata": metadata, "spec": spec}
 
 
-@pytest.mark.parametrize("fault", ["labels", pytest.param("spec", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("fault", ["labels", "spec"])
 def test_commands_work_beside_a_malformed_object(
     cli: Cli, served_zone: str, monkeypatch: pytest.MonkeyPatch, fault: str
 ) -> None:

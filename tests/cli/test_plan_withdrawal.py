@@ -10,6 +10,8 @@ import pytest
 from tests.cli.command import Cli
 from tests.support.objects import manifest, record_set, to_yaml, withdrawal
 
+pytestmark = pytest.mark.slow
+
 REJECTED, CHANGED = 1, 2
 
 
@@ -44,7 +46,6 @@ def test_plan_lists_withdrawals_under_their_zone(cli: Cli, namespace: str, serve
     assert cli.run("withdrawal", "list").stdout == "", "a plan writes nothing"
 
 
-@pytest.mark.slow
 def test_plan_includes_existing_withdrawals_only_when_affected(cli: Cli, namespace: str, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("apply", "-f", "-", stdin=to_yaml(withdrawal("old", "www", "192.0.2.7")))

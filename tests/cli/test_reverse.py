@@ -13,6 +13,8 @@ from tests.cli.test_record import resolve
 from tests.product.product import Up
 from tools.polling import poll_until
 
+pytestmark = pytest.mark.slow
+
 Run = Callable[[str], str]
 Expect = Callable[[str, str | None], None]
 
@@ -52,7 +54,6 @@ def test_pointer_follows_its_address_and_gives_way(cli: Cli, run: Run, expect: E
     expect("10.61.0.5", None)
 
 
-@pytest.mark.slow
 def test_choice_is_stable_and_visible(cli: Cli, run: Run, expect: Expect, domain: str) -> None:
     run(f"zone create {domain} --name-server ns.example.net")
     run(f"record add a.{domain} A 10.62.0.1")
@@ -79,7 +80,6 @@ def test_choice_is_stable_and_visible(cli: Cli, run: Run, expect: Expect, domain
     run("zone delete 10.62.0.0/24 --with-records")
 
 
-@pytest.mark.slow
 def test_export_import_and_renumbering_make_no_duplicates(cli: Cli, run: Run, expect: Expect, domain: str) -> None:
     run(f"zone create {domain} --name-server ns.example.net")
     run("zone create 10.63.0.0/16")
@@ -102,7 +102,6 @@ def test_export_import_and_renumbering_make_no_duplicates(cli: Cli, run: Run, ex
     assert "no reverse zone of its view" in cli.run("record", "replace", "10.63.1.5", "10.64.0.5", "--dry-run").stderr
 
 
-@pytest.mark.slow
 def test_classless_zone_follows_a_plan_a_move_and_a_deletion(cli: Cli, run: Run, expect: Expect, domain: str) -> None:
     network, name = "10.65.0.128/25", "131.128/25.0.65.10.in-addr.arpa"
     run(f"zone create {domain} --name-server ns.example.net")
@@ -119,7 +118,6 @@ def test_classless_zone_follows_a_plan_a_move_and_a_deletion(cli: Cli, run: Run,
     expect(name, None)
 
 
-@pytest.mark.slow
 def test_classless_zone_takes_over_through_the_cnames_of_its_parent(
     cli: Cli, up: Up, run: Run, expect: Expect, domain: str
 ) -> None:

@@ -20,6 +20,8 @@ from operations.diagnose.trace.run import TIME_LIMIT_S
 from operations.diagnose.zone_servers import DiagnosticClient
 from tests.cli.command import Cli
 
+pytestmark = pytest.mark.slow
+
 
 def conclusion(cli: Cli, *args: str, code: int = 0) -> str:
     result = cli.run("trace", *args)
@@ -40,7 +42,6 @@ def test_dangling_cname_is_explained_and_the_advice_repairs_it(cli: Cli, served_
     assert f"get A 192.0.2.9 through gone.{served_zone}" in conclusion(cli, f"www.{served_zone}")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("records", "cause"),
     [
@@ -60,7 +61,6 @@ def test_fault_is_named(cli: Cli, served_zone: str, records: list[str], cause: s
     assert re.search(cause, conclusion(cli, f"x.{served_zone}", code=1))
 
 
-@pytest.mark.slow
 def test_working_names_raise_no_alarm(cli: Cli, domain: str) -> None:
     cli.ok("zone", "create", domain)
     cli.ok("zone", "create", f"lab.{domain}")
@@ -82,13 +82,11 @@ def test_working_names_raise_no_alarm(cli: Cli, domain: str) -> None:
     assert json.loads(cli.ok("trace", f"me@mail.{domain}", "-o", "json"))["status"] == "ok"
 
 
-@pytest.mark.slow
 def test_challenge_may_lead_nowhere(cli: Cli, served_zone: str) -> None:
     cli.ok("record", "add", f"_acme-challenge.{served_zone}", "CNAME", f"token.{served_zone}.")
     assert "which is normal" in conclusion(cli, f"_acme-challenge.{served_zone}")
 
 
-@pytest.mark.slow
 def test_everyday_mistakes(cli: Cli, served_zone: str) -> None:
     records = ["nas A 192.0.2.1", "nas TXT text", "web1 A 192.0.2.2", "www CNAME nsa.@.", "mail MX 10 nas.@."]
     for each in [*records, "_dmarc.mail TXT 'v=DMARC1; p=rejct'", "off A 192.0.2.3", "off A --disable"]:
@@ -109,7 +107,6 @@ def test_everyday_mistakes(cli: Cli, served_zone: str) -> None:
     assert f"get A 192.0.2.1 through {nas}" in conclusion(cli, f"www.{served_zone}")
 
 
-@pytest.mark.slow
 def test_names_for_documentation_need_not_exist(cli: Cli, served_zone: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """The example zone must work on a machine whose resolver denies its mail and name servers."""
     query = DiagnosticClient.query
@@ -142,7 +139,6 @@ def test_invalid_name_is_rejected(cli: Cli, text: str) -> None:
     assert "is not a" in cli.fails("trace", text)
 
 
-@pytest.mark.slow
 def test_dead_servers_and_resolvers_take_bounded_time(cli: Cli, domain: str) -> None:
     cli.ok("zone", "create", domain, *(f"--name-server=ns{host}.{domain}=127.0.9.{host}" for host in range(1, 9)))
     cli.ok("record", "add", f"www.{domain}", "CNAME", "www.example.net.")
@@ -152,7 +148,6 @@ def test_dead_servers_and_resolvers_take_bounded_time(cli: Cli, domain: str) -> 
     cli.ok("zone", "delete", domain, "--with-records", "--yes")
 
 
-@pytest.mark.slow
 def test_tenant_learns_nothing_of_other_namespaces(
     cli: Cli, cluster_cli: Cli, served_zone: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -180,7 +175,6 @@ def test_tenant_learns_nothing_of_other_namespaces(
     cluster_cli.ok("zone", "delete", other, "--with-records", "--yes")
 
 
-@pytest.mark.slow
 def test_cname_into_a_child_zone_does_not_work_behind_a_forwarder(
     cli: Cli, domain: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -201,7 +195,6 @@ def test_cname_into_a_child_zone_does_not_work_behind_a_forwarder(
     assert "get A 10.0.0.9" in conclusion(cli, f"pi.lab.{domain}", f"--resolver={forwarder}")
 
 
-@pytest.mark.slow
 def test_doctor_and_trace_advise_the_automatic_delegation(cli: Cli, domain: str) -> None:
     def doctor_advice() -> list[str]:
         findings = json.loads(cli.run("doctor", "-o", "json").stdout)["findings"]

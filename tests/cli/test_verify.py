@@ -15,6 +15,8 @@ from tests.product.product import Up
 from tests.support.objects import manifest, record_set, to_yaml
 from zonemodel.records import RecordType
 
+pytestmark = pytest.mark.slow
+
 
 def address(up: Up) -> str:
     return f"{up.dns.host}:{up.dns.port}"
@@ -58,7 +60,6 @@ def test_verify_succeeds_when_all_answers_match(cli: Cli, up: Up, served_zone: s
     )
 
 
-@pytest.mark.slow
 def test_verify_fails_when_one_server_times_out(cli: Cli, up: Up, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")
@@ -70,7 +71,6 @@ def test_verify_fails_when_one_server_times_out(cli: Cli, up: Up, served_zone: s
     assert result.stdout.splitlines()[-1] == "2 answers from 2 servers: 1 matched, 1 failed"
 
 
-@pytest.mark.slow
 def test_verify_fails_when_a_server_name_does_not_resolve(cli: Cli, up: Up, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")

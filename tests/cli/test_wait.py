@@ -13,6 +13,8 @@ from tests.cli.command import Cli
 from tests.product.product import Up
 from tests.support.objects import config_map, record_set, to_yaml, zone, zone_class
 
+pytestmark = pytest.mark.slow
+
 THINGS = ResourceRef("dns.appthrust.io", "v1alpha1", "recordsets", "RecordSet")
 
 
@@ -31,7 +33,6 @@ def test_record_is_served_once_wait_returns(cli: Cli, up: Up, served_zone: str) 
 
 
 @pytest.mark.real_process
-@pytest.mark.slow
 def test_wait_blocks_until_the_condition_is_met(cli: Cli, domain: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain), record_set("www")))
     with cli.spawn("wait", "zone,rrset") as process:
@@ -103,7 +104,6 @@ def test_invalid_goal_or_timeout_is_a_usage_error(cli: Cli, args: list[str]) -> 
     assert "must be" in cli.fails("wait", "zone/zone", *args, code=2)
 
 
-@pytest.mark.slow
 def test_wait_handles_many_objects(cli: Cli, served_zone: str) -> None:
     manifests: list[dict[str, Any]] = [record_set(f"w{number}") for number in range(60)]
     cli.ok("apply", "-f", "-", stdin=to_yaml(*manifests))
@@ -119,7 +119,6 @@ def test_timeout_output_is_capped(cli: Cli, domain: str) -> None:
 
 
 @pytest.mark.real_process
-@pytest.mark.slow
 def test_interrupt_exits_without_a_traceback(cli: Cli, domain: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain)))
     with cli.spawn("wait", "zone/zone") as process:

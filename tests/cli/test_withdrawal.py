@@ -12,6 +12,8 @@ from tests.cli.command import Cli
 from tests.support.objects import PROVIDER, manifest, record_set, to_yaml
 from tools.polling import poll_until
 
+pytestmark = pytest.mark.slow
+
 WAIVE = (
     "--reason",
     "The service is retired.",
@@ -89,7 +91,6 @@ def test_waiver_references_the_withdrawal_by_name_and_uid(cli: Cli, served_zone:
     cli.ok("wait", "recordwithdrawalwaiver/release", "--for", "Accepted")
 
 
-@pytest.mark.slow
 def test_rejected_withdrawal_cannot_be_waived(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=withdrawal("star", "*", "192.0.2.7"))
     wait(cli, "star", "Accepted=False")
@@ -100,7 +101,6 @@ def test_rejected_withdrawal_cannot_be_waived(cli: Cli, served_zone: str) -> Non
     assert "is not accepted" in cli.fails("withdrawal", "waive", "star", *WAIVE, "--dry-run")
 
 
-@pytest.mark.slow
 def test_late_withdrawal_waits_for_the_ttl_before_it_was_lowered(cli: Cli, served_zone: str) -> None:
     publish_and_delete(cli, 7200, 60)
     cli.ok("apply", "-f", "-", stdin=withdrawal("old", "www", "192.0.2.7"))
@@ -109,7 +109,6 @@ def test_late_withdrawal_waits_for_the_ttl_before_it_was_lowered(cli: Cli, serve
     assert status["withdrawals"][0]["provider"]["state"]["ttlSeconds"] == 7200
 
 
-@pytest.mark.slow
 def test_archive_prints_and_deletes_only_ready_withdrawals(cli: Cli, served_zone: str) -> None:
     for name in ("pending", "old"):
         cli.ok("apply", "-f", "-", stdin=withdrawal(name, name, "192.0.2.7"))
@@ -126,7 +125,6 @@ def test_list_is_empty_without_withdrawals(cli: Cli) -> None:
     assert cli.ok("withdrawal", "list") == ""
 
 
-@pytest.mark.slow
 def test_unpublished_address_is_verified_as_withdrawn(cli: Cli, served_zone: str) -> None:
     publish_and_delete(cli, 60)
     cli.ok("apply", "-f", "-", stdin=withdrawal("old", "www", "192.0.2.7"))

@@ -15,6 +15,8 @@ from tests.product.product import Up
 from tests.support.objects import to_yaml, zone
 from tools.polling import poll_until
 
+pytestmark = pytest.mark.slow
+
 
 def test_settings_are_shown_planned_and_served(cli: Cli, cluster_cli: Cli, up: Up, domain: str) -> None:
     cli.ok("zone", "create", domain)
@@ -72,7 +74,6 @@ def test_shared_class_is_changed_only_with_consent(cli: Cli, up: Up, served_zone
     assert "needs an address" in error
 
 
-@pytest.mark.slow
 def test_blocked_change_is_listed_and_confirmed(cli: Cli, up: Up, served_zone: str) -> None:
     name = f"www.{served_zone}"
     cli.ok("record", "add", name, "A", "192.0.2.1")
@@ -88,7 +89,6 @@ def test_blocked_change_is_listed_and_confirmed(cli: Cli, up: Up, served_zone: s
     assert resolve(up, name, "A") == ["300 192.0.2.2"]
 
 
-@pytest.mark.slow
 def test_reverse_zones_of_any_prefix(cli: Cli, up: Up) -> None:
     refused = cli.run("zone", "create", "10.78.2.0/23", stdin="n\n")
     assert (refused.code, "3.78.10.in-addr.arpa" in refused.stdout) == (1, True)
@@ -104,7 +104,6 @@ def test_reverse_zones_of_any_prefix(cli: Cli, up: Up) -> None:
     assert resolve(up, "5.2.78.10.in-addr.arpa", "PTR") == ["300 low.example.com."]
 
 
-@pytest.mark.slow
 def test_history_hides_automated_changes(cli: Cli, served_zone: str) -> None:
     cli.ok("record", "add", f"hand.{served_zone}", "A", "192.0.2.1")
     spec = {"hostnames": [f"app.{served_zone}"], "targets": [{"type": "IPAddress", "value": "192.0.2.9"}]}
@@ -116,7 +115,6 @@ def test_history_hides_automated_changes(cli: Cli, served_zone: str) -> None:
     assert "app." not in manual
 
 
-@pytest.mark.slow
 def test_restore_preview_changes_nothing(cli: Cli, cluster_cli: Cli, up: Up, served_zone: str, tmp_path: Path) -> None:
     name, file = f"www.{served_zone}", str(tmp_path / "backup.json")
     cli.ok("record", "add", name, "A", "192.0.2.1")

@@ -12,6 +12,8 @@ from tests.cli.test_record import resolve
 from tests.product.product import Up
 from tests.support.objects import record_set, to_yaml, zone_class
 
+pytestmark = pytest.mark.slow
+
 Import = Callable[..., Result]
 
 
@@ -30,7 +32,6 @@ def diff(output: str, domain: str) -> list[str]:
     return [each for each in lines if each.startswith(("+", "-"))]
 
 
-@pytest.mark.slow
 def test_repeated_import_converges(cli: Cli, up: Up, domain: str, run_import: Import) -> None:
     assert run_import("www A 192.0.2.1, old A 192.0.2.9, mail TXT x").code == 0
     assert resolve(up, domain, "NS") == ["300 ns.example.net."]
@@ -82,7 +83,6 @@ def test_import_leaves_what_others_manage(cli: Cli, up: Up, served_zone: str, ru
     assert "is also used by" in run_import("", "--with-zone-class").stderr
 
 
-@pytest.mark.slow
 def test_plans_show_the_address_of_a_name_server(cli: Cli, up: Up, domain: str) -> None:
     name, glue = f"ns1.{domain}", "ns1 3600 A 192.0.2.53"
     cli.ok("zone", "create", domain, "--name-server", f"{name}=192.0.2.53")
@@ -101,7 +101,6 @@ def test_plans_show_the_address_of_a_name_server(cli: Cli, up: Up, domain: str) 
     assert diff(cli.ok("record", "delete", name, "A"), domain) == ["- ns1 3600 A 192.0.2.1"]
 
 
-@pytest.mark.slow
 def test_zones_without_name_servers_converge(cli: Cli, up: Up, domain: str, tmp_path: Path) -> None:
     flags = ("zone", "import", str(tmp_path), "--apply", "--strict", "--with-zone-class", "--timeout=60s")
     for name in ("a", "b"):
@@ -116,7 +115,6 @@ def test_zones_without_name_servers_converge(cli: Cli, up: Up, domain: str, tmp_
     assert resolve(up, f"a.{domain}", "NS") == ["3600 ns.example.net."]
 
 
-@pytest.mark.slow
 def test_dead_alias_does_not_use_up_the_timeout(
     up: Up, domain: str, run_import: Import, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -79,7 +79,12 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
 RBAC: Final = (*SERIAL, "tests/cluster/test_rbac.py")
 SHORT: Final[Mapping[str, tuple[str, ...]]] = {
     "behaviour of the API": (*SERIAL, *USUAL, *(each for each in STANDALONE if each not in (COLLECTOR, FUZZ))),
-    "contract and lifecycle": (*PARALLEL, "tests/product/contract/test_reasons.py", "tests/cluster/test_lifecycle.py"),
+    "contract and lifecycle": (
+        *PARALLEL,
+        *USUAL,
+        "tests/product/contract/test_reasons.py",
+        "tests/cluster/test_lifecycle.py",
+    ),
 }
 SHORT_RBAC: Final = (*RBAC, "-k", "every_request_is_authorized")
 EXIT_INTERRUPTED: Final = 128 + signal.SIGINT

@@ -6,7 +6,6 @@ import re
 from collections.abc import Iterator
 from contextlib import nullcontext
 from itertools import product
-from typing import Any
 
 import pytest
 
@@ -18,6 +17,8 @@ from tests.conformance.scenario import Scenario
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
 from tests.support.installation import current_condition
+
+pytestmark = pytest.mark.slow
 
 ADDRESS = "192.0.2.1"
 
@@ -41,17 +42,14 @@ def create_dependencies(case: Scenario, policy: str, **parameters: object) -> di
     return found
 
 
-def orders() -> Iterator[Any]:
+def orders() -> Iterator[tuple[str, ...]]:
     firsts = ("class", "identity", "secret")
     for values in product(CLOUDS, firsts, ("delete", "retain"), ("records", "empty"), ("restart", "running")):
         if values[:2] != ("route53", "secret"):
-            yield pytest.param(
-                *values, marks=() if values[2:] == ("delete", "records", "restart") else pytest.mark.slow
-            )
+            yield values
 
 
 @pytest.mark.parametrize(("provider", "first", "policy", "content", "manager"), list(orders()))
-@pytest.mark.slow
 def test_deletion_finishes_or_names_the_missing_object(
     harness: Harness, provider: str, first: str, policy: str, content: str, manager: str
 ) -> None:
@@ -86,7 +84,6 @@ def test_deletion_finishes_or_names_the_missing_object(
 
 
 @pytest.mark.parametrize("provider", CLOUDS)
-@pytest.mark.slow
 def test_retained_records_are_updated_and_outlast_all_manifests(harness: Harness, provider: str) -> None:
     case = Scenario(harness, harness.drivers[provider])
     dependencies = create_dependencies(case, "retain", recordDeletionPolicy="Retain")
@@ -108,7 +105,6 @@ def test_records_cannot_be_retained_in_a_zone_that_is_deleted(harness: Harness, 
 
 
 @pytest.mark.parametrize("provider", CLOUDS)
-@pytest.mark.slow
 def test_protected_records_outlast_the_deletion_of_all_manifests(harness: Harness, provider: str) -> None:
     """Deleting a namespace deletes the Zone and its RecordSets together."""
     case = Scenario(harness, harness.drivers[provider])

@@ -35,6 +35,8 @@ from tests.product.update.client import Updater, key_manifests, nsupdate
 from tests.server.async_server import run_server
 from tools.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 INITIAL = ("add changed 60 A 192.0.2.1", "add deleted 60 A 192.0.2.1")
 UPDATE = ("add added 60 A 192.0.2.2", "add changed 60 A 192.0.2.2", "delete deleted")
 
@@ -115,7 +117,6 @@ class Scenario:
 
 
 @pytest.mark.parametrize("provider", [*CLOUDS, *EXISTING_ZONES])
-@pytest.mark.slow
 def test_nsupdate_changes_a_cloud_zone(harness: Harness, provider: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.apps.update.controller.BRIEF_WAIT_S", 30)
     scenario = Scenario(harness, provider)
@@ -136,7 +137,6 @@ def test_nsupdate_changes_a_cloud_zone(harness: Harness, provider: str, monkeypa
         assert scenario.driver.lookup(domain, f"foreign.{domain}", "A") == rrset("A", "192.0.2.9")
 
 
-@pytest.mark.slow
 def test_key_adds_and_deletes_text_with_a_nul_octet(harness: Harness) -> None:
     scenario, text = Scenario(harness, "hosted"), r'"a\000b"'
     name = f"nul.{scenario.domain}"
@@ -147,7 +147,6 @@ def test_key_adds_and_deletes_text_with_a_nul_octet(harness: Harness) -> None:
         assert scenario.driver.lookup(scenario.domain, name, "TXT") == {(60, '"plain"')}
 
 
-@pytest.mark.slow
 def test_update_waits_until_the_zone_class_is_reconciled(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     scenario, checked, check = Scenario(harness, "hosted"), asyncio.Event(), Transaction.check
 
@@ -187,7 +186,6 @@ def fail_writes(patch: pytest.MonkeyPatch, errors: Iterator[Exception | None]) -
         patch.setattr(Transaction, method.__name__, write)
 
 
-@pytest.mark.slow
 def test_crash_after_any_write_publishes_nothing(harness: Harness) -> None:
     scenario = Scenario(harness, "hosted")
     with scenario.gateway():
@@ -206,7 +204,6 @@ def test_crash_after_any_write_publishes_nothing(harness: Harness) -> None:
             assert scenario.served() == [0, 1, 1]
 
 
-@pytest.mark.slow
 def test_admission_denial_rolls_back_earlier_writes(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     scenario = Scenario(harness, "hosted")
     with scenario.gateway():
@@ -217,7 +214,6 @@ def test_admission_denial_rolls_back_earlier_writes(harness: Harness, monkeypatc
         assert scenario.served() == [1, 2, 0]
 
 
-@pytest.mark.slow
 def test_replay_changes_nothing_even_after_a_restart(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     scenario = Scenario(harness, "hosted")
     with scenario.gateway():
@@ -233,7 +229,6 @@ def test_replay_changes_nothing_even_after_a_restart(harness: Harness, monkeypat
     assert scenario.served() == [0, 0, 0]
 
 
-@pytest.mark.slow
 def test_update_that_failed_is_not_applied_by_a_replay(harness: Harness) -> None:
     scenario = Scenario(harness, "hosted")
     with scenario.gateway():
@@ -247,7 +242,6 @@ def test_update_that_failed_is_not_applied_by_a_replay(harness: Harness) -> None
 
 
 @pytest.mark.parametrize("is_running", [True, False])
-@pytest.mark.slow
 def test_replay_changes_nothing_after_the_key_is_recreated(harness: Harness, is_running: bool) -> None:
     scenario = Scenario(harness, "hosted")
 
@@ -273,7 +267,6 @@ def test_replay_changes_nothing_after_the_key_is_recreated(harness: Harness, is_
     assert scenario.served() == [0, 0, 0]
 
 
-@pytest.mark.slow
 def test_replay_from_a_fast_clock_changes_nothing_if_the_key_is_recreated_without_a_gateway(harness: Harness) -> None:
     scenario = Scenario(harness, "hosted")
 
@@ -309,7 +302,6 @@ def test_key_explains_that_its_namespace_has_not_opted_in(harness: Harness) -> N
                 break
 
 
-@pytest.mark.slow
 def test_update_that_spans_parts_is_published_at_once(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_PART_ITEMS", 1)
     scenario, published, writes = Scenario(harness, "hosted"), set(), count()
@@ -334,7 +326,6 @@ def test_update_that_spans_parts_is_published_at_once(harness: Harness, monkeypa
     assert published - {(60, 60)} == {(90, 90)}
 
 
-@pytest.mark.slow
 def test_stalled_namespace_cannot_occupy_all_workers(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.apps.update.controller.WORKERS", 3)
     monkeypatch.setattr("controllers.apps.update.controller.WORKERS_PER_NAMESPACE", 2)

@@ -20,6 +20,8 @@ from tests.controllers.providers.webhook.services import FakeWebhook
 from tests.support.installation import current_condition
 from tests.support.name_servers import HOST
 
+pytestmark = pytest.mark.slow
+
 OLD, NEW, FOREIGN = "192.0.2.1", "192.0.2.2", "198.51.100.1"
 OWNERSHIP = {"mode": "Snapshot", "ownerID": "team"}
 both = pytest.mark.parametrize("provider", EXISTING_ZONES)
@@ -55,7 +57,6 @@ def expect_message(case: Scenario, manifest: Object, text: str) -> None:
 
 
 @both
-@pytest.mark.slow
 def test_foreign_records_stay_identical(harness: Harness, case: Scenario, driver: ExistingZoneDriver) -> None:
     for owner, rdtype, *texts in (
         ("www", "TXT", '"Split" "In Two"', '"other"'),
@@ -74,7 +75,6 @@ def test_foreign_records_stay_identical(harness: Harness, case: Scenario, driver
 
 
 @both
-@pytest.mark.slow
 def test_ownership_records_restore_a_lost_installation(harness: Harness, case: Scenario) -> None:
     www = case.a("www", OLD)
     harness.apply(case.use_class(ownership=OWNERSHIP, recordDeletionPolicy="Retain"))
@@ -98,7 +98,6 @@ def test_missing_zone_is_reported(harness: Harness, case: Scenario, provider: st
 
 
 @both
-@pytest.mark.slow
 def test_invalid_record_fails_alone(harness: Harness, case: Scenario, driver: ExistingZoneDriver) -> None:
     good, bad = [case.a(f"good{each}", OLD) for each in range(3)], case.a("bad", FOREIGN)
     with pytest.MonkeyPatch.context() as patch:
@@ -110,7 +109,6 @@ def test_invalid_record_fails_alone(harness: Harness, case: Scenario, driver: Ex
 
 @both
 @pytest.mark.parametrize("applied", [True, False])
-@pytest.mark.slow
 def test_change_without_a_response_is_settled_by_reading(
     case: Scenario, driver: ExistingZoneDriver, applied: bool
 ) -> None:
@@ -125,7 +123,6 @@ def test_change_without_a_response_is_settled_by_reading(
 
 @both
 @pytest.mark.parametrize("manager", ["running", "restarted"])
-@pytest.mark.slow
 def test_deletion_does_not_wait_for_requests_that_took_effect(
     harness: Harness, case: Scenario, monkeypatch: pytest.MonkeyPatch, manager: str
 ) -> None:
@@ -141,7 +138,6 @@ def test_deletion_does_not_wait_for_requests_that_took_effect(
 
 @on_rfc2136
 @pytest.mark.parametrize(("rdtype", "text"), [("A", FOREIGN), ("CNAME", "example.net.")])
-@pytest.mark.slow
 def test_nsupdate_that_wins_the_race_for_a_name_keeps_it(
     harness: Harness, case: Scenario, driver: Rfc2136Driver, rdtype: str, text: str
 ) -> None:
@@ -156,7 +152,6 @@ def test_nsupdate_that_wins_the_race_for_a_name_keeps_it(
 
 
 @on_rfc2136
-@pytest.mark.slow
 def test_nsupdate_during_an_adoption_loses_nothing(harness: Harness, case: Scenario, driver: Rfc2136Driver) -> None:
     case.publish(case.zone)
     case.set_addresses("www", OLD)
@@ -169,7 +164,6 @@ def test_nsupdate_during_an_adoption_loses_nothing(harness: Harness, case: Scena
 
 
 @on_rfc2136
-@pytest.mark.slow
 def test_name_with_escapes_converges(case: Scenario) -> None:
     printer = case.record_set("printer", "TXT", {"values": ["a"]}, name=r"my\032\040old\041._ipp._tcp")
     case.publish(case.zone, printer)
@@ -177,7 +171,6 @@ def test_name_with_escapes_converges(case: Scenario) -> None:
 
 
 @on_rfc2136
-@pytest.mark.slow
 def test_programmed_waits_for_every_name_server(
     harness: Harness, case: Scenario, driver: Rfc2136Driver, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
@@ -193,7 +186,6 @@ def test_programmed_waits_for_every_name_server(
 
 
 @on_rfc2136
-@pytest.mark.slow
 def test_wrong_key_is_reported_and_never_completes_a_deletion(harness: Harness, case: Scenario) -> None:
     metadata = {"namespace": PLATFORM, "name": case.domain}
     secret, identity = ({**each, "metadata": metadata} for each in case.driver.credentials())
@@ -217,7 +209,6 @@ def test_wrong_key_is_reported_and_never_completes_a_deletion(harness: Harness, 
 
 
 @on_webhook
-@pytest.mark.slow
 def test_ignored_changes_are_neither_programmed_nor_deleted(
     harness: Harness, case: Scenario, driver: WebhookDriver
 ) -> None:
@@ -238,7 +229,6 @@ def test_ignored_changes_are_neither_programmed_nor_deleted(
 
 @on_webhook
 @pytest.mark.parametrize("apex", ["listed", "omitted"])
-@pytest.mark.slow
 def test_partial_listing_changes_nothing(
     harness: Harness, case: Scenario, driver: WebhookDriver, apex: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -278,7 +268,6 @@ def test_zone_class_can_use_only_the_endpoints_of_its_namespace(harness: Harness
 
 
 @on_webhook
-@pytest.mark.slow
 def test_undeclared_types_and_properties_are_not_sent(harness: Harness, case: Scenario) -> None:
     pointer = case.record_set("ptr", "PTR", {"rdata": ["example.net."]})
     weighted = case.a("www", OLD, options={"providerSpecific": [{"name": "aws/weight", "value": "1"}]})
@@ -291,7 +280,6 @@ def test_undeclared_types_and_properties_are_not_sent(harness: Harness, case: Sc
 
 
 @on_webhook
-@pytest.mark.slow
 def test_properties_are_sent_updated_and_removed(case: Scenario, driver: WebhookDriver) -> None:
     if not isinstance(driver.backend, FakeWebhook):
         pytest.skip("only the fake stores this property")

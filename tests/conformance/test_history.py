@@ -45,6 +45,8 @@ from tests.conformance.harness import (
     zone,
 )
 
+pytestmark = pytest.mark.slow
+
 OLD, NEW = "192.0.2.1", "192.0.2.2"
 
 
@@ -113,7 +115,6 @@ class Scenario:
 
 
 @pytest.mark.parametrize("provider", [*PROVIDERS, *EXISTING_ZONES])
-@pytest.mark.slow
 def test_changes_made_without_a_manager_are_recorded_and_rolled_back(harness: Harness, provider: str) -> None:
     case, names = Scenario(harness, provider), ("added", "changed", "deleted", "retyped")
     harness.publish(*map(case.a, names[1:]))
@@ -141,7 +142,6 @@ def test_changes_made_without_a_manager_are_recorded_and_rolled_back(harness: Ha
     assert case.plan(good).changes == []
 
 
-@pytest.mark.slow
 def test_failing_history_blocks_nothing_and_lost_changes_are_recovered(harness: Harness) -> None:
     case = Scenario(harness)
     harness.publish(case.a("changed"))
@@ -157,7 +157,6 @@ def test_failing_history_blocks_nothing_and_lost_changes_are_recovered(harness: 
     assert harness.list_objects(ZONE_HISTORIES) == before
 
 
-@pytest.mark.slow
 def test_write_with_a_lost_response_is_recorded_once(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     case = Scenario(harness)
     apply = Client.apply
@@ -174,7 +173,6 @@ def test_write_with_a_lost_response_is_recorded_once(harness: Harness, monkeypat
     assert case.changes_after(0) == [("first", "create", "test"), ("second", "create", "test")]
 
 
-@pytest.mark.slow
 def test_large_history_is_archived_and_survives_an_interrupted_move(
     harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -208,7 +206,6 @@ def test_large_history_is_archived_and_survives_an_interrupted_move(
     assert len(case.plan(0).changes) == 4
 
 
-@pytest.mark.slow
 def test_changes_wait_after_an_archive_is_written(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     case = Scenario(harness)
     start = case.history().latest
@@ -222,7 +219,6 @@ def test_changes_wait_after_an_archive_is_written(harness: Harness, monkeypatch:
     assert [name for name, *_ in case.changes_after(start)] == ["large", "small"]
 
 
-@pytest.mark.slow
 def test_rollback_past_truncated_or_lost_changes_fails(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 2)
     case = Scenario(harness)
@@ -244,7 +240,6 @@ def test_rollback_past_truncated_or_lost_changes_fails(harness: Harness, monkeyp
     assert case.history().latest == 0
 
 
-@pytest.mark.slow
 def test_rollback_skips_sources_and_unreadable_namespaces(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     case = Scenario(harness)
     generated, removed = case.a("taken", NEW), case.a("removed")
@@ -281,7 +276,6 @@ def test_log_is_bounded_in_bytes(sizes_kb: tuple[int, ...], kept: list[int]) -> 
     assert (spec.revision, [each.number for each in spec.decode()]) == (len(sizes_kb), kept)
 
 
-@pytest.mark.slow
 def test_rollback_skips_a_namespace_whose_changes_were_dropped(
     harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -27,6 +27,8 @@ from tests.helm.chart import (
 from tests.helm.validation import validate_object
 from tools.chart import CHART, NAMESPACE, Manifest, helm, render, render_text, template
 
+pytestmark = pytest.mark.slow
+
 REACHABLE = tuple(
     f"providers.hosted.server.{each}"
     for each in (
@@ -103,7 +105,6 @@ def test_chart_passes_lint() -> None:
 
 
 @pytest.mark.parametrize("settings", MATRIX, ids=lambda settings: ",".join(settings)[-70:])
-@pytest.mark.slow
 def test_rendered_objects_are_valid_and_unique(settings: tuple[str, ...]) -> None:
     manifests = render(*settings)
     assert [
@@ -169,7 +170,6 @@ def test_webhooks_exempt_only_writes_by_the_chart() -> None:
     }
 
 
-@pytest.mark.slow
 def test_release_namespace_is_used_everywhere() -> None:
     done = template(*ALL_ENABLED, namespace="elsewhere")
     assert done.returncode == 0
@@ -351,7 +351,6 @@ def test_manager_probes_use_a_listening_port(settings: tuple[str, ...], port: st
     assert port in {each["name"] for each in manager["ports"]}
 
 
-@pytest.mark.slow
 def test_custom_ports_propagate_to_all_objects() -> None:
     settings = ("manager.httpPort=8081", "manager.webhookPort=9444", "providers.hosted.server.httpPort=8082")
     manifests = render(*ALL_ENABLED, *settings)

@@ -15,6 +15,8 @@ from tests.helm.consistency import check_consistency
 from tests.helm.validation import validate_object as schema_errors
 from tools.chart import NAMESPACE, Manifest, render, template
 
+pytestmark = pytest.mark.slow
+
 SERVER: Final = "providers.hosted.server"
 SERVICE: Final = f"{SERVER}.service"
 TLS: Final = f"{SERVER}.tls"
@@ -140,7 +142,6 @@ def rendered(row: Sequence[str]) -> list[Manifest]:
     return [each for each in yaml.load_all(done.stdout, Loader=yaml.CSafeLoader) if each]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("row", ROWS, ids=range(len(ROWS)))
 def test_rendered_objects_are_consistent(row: tuple[str, ...]) -> None:
     manifests = rendered(row)
@@ -225,12 +226,10 @@ def test_rendered_objects_are_consistent(row: tuple[str, ...]) -> None:
     ],
     ids=lambda value: value if isinstance(value, str) else ",".join(value)[-50:],
 )
-@pytest.mark.slow
 def test_conflicting_values_are_rejected_by_name(settings: tuple[str, ...], message: str) -> None:
     assert message in render_error(*only_providers("hosted"), *settings)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("component", ["manager", SERVER])
 def test_extra_args_cannot_repeat_flags_set_by_the_chart(component: str) -> None:
     for word in container(render(*ALL_ENABLED), component.rpartition(".")[2])["args"][1:]:

@@ -16,6 +16,8 @@ from tests.helm.promql import kept_labels, missing_labels, parse
 from tests.helm.promql_eval import History, Vector, evaluate, parse_samples
 from tests.helm.rbac import Permission, required_permission
 
+pytestmark = pytest.mark.slow
+
 _OTHER_PROVIDERS = "only a hosted zone has endpoints here"
 TIMING_DEPENDENT = {
     "dns-api-manager: get hostedzones.hosted.dns.appthrust.io": "read after a create conflict",
@@ -65,7 +67,6 @@ def scraped(exercised: tuple[Cluster, Vector]) -> Vector:
     return exercised[1]
 
 
-@pytest.mark.slow
 def test_no_request_is_denied(cluster: Cluster) -> None:
     assert set(map(str, cluster.manager_proxy.refused)) == set()
     assert set(map(str, cluster.server_proxy.refused)) == set()
@@ -148,7 +149,6 @@ def test_no_alert_fires_when_healthy(scraped: Vector) -> None:
         assert firing(build_history(scraped, *events)) == [], what
 
 
-@pytest.mark.slow
 def test_each_fault_triggers_only_its_own_alert(scraped: Vector) -> None:
     assert {alert.name for alert in alerts()} == FAULTS.keys()
     for name, faults in FAULTS.items():

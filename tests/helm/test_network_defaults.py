@@ -7,6 +7,8 @@ import pytest
 from tests.helm.chart import container, find_object
 from tools.chart import render
 
+pytestmark = pytest.mark.slow
+
 LOOPBACK = ["127.0.0.0/8", "::1/128"]
 
 

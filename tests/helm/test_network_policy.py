@@ -11,6 +11,8 @@ import pytest
 from tests.helm.chart import find_object, only_providers
 from tools.chart import Manifest, render
 
+pytestmark = pytest.mark.slow
+
 ON = "networkPolicy.enabled=true"
 LABELS = {
     component: {"app.kubernetes.io/name": "dns-api", "app.kubernetes.io/component": component}
@@ -78,7 +80,6 @@ def test_aws_credential_endpoints_are_allowed_only_with_route53(address: str) ->
     assert not allowed(render(*only_providers("route53"), ON), "manager", "egress", ANY_PEER, 80, "TCP")
 
 
-@pytest.mark.slow
 def test_https_egress_is_allowed_only_with_cloud_providers() -> None:
     direct = ("networkPolicy.apiServerPorts={6443}", ON)
     for name in ("route53", "cloudflare"):
@@ -89,7 +90,6 @@ def test_https_egress_is_allowed_only_with_cloud_providers() -> None:
         assert allowed(none, component, "egress", ANY_PEER, 6443, "TCP"), "the API server must be reachable"
 
 
-@pytest.mark.slow
 def test_dns_and_webhook_ingress_is_allowed_from_any_address() -> None:
     manifests = render(*only_providers("hosted"), ON, "providers.hosted.server.tls.enabled=true")
     for port, protocol in ((5353, "UDP"), (5353, "TCP"), (8853, "TCP")):

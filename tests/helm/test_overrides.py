@@ -10,6 +10,8 @@ import yaml
 from tests.helm.chart import ALL_ENABLED, container, find_object, names, render_error, strings
 from tools.chart import CHART, helm, render
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(("value", "label"), [("nameOverride", "edge"), ("fullnameOverride", "dns-api")])
 def test_override_renames_objects_and_references(value: str, label: str) -> None:
@@ -25,7 +27,6 @@ def test_override_renames_objects_and_references(value: str, label: str) -> None
     assert "--hosted-server-service=edge-server" in spec["template"]["spec"]["containers"][0]["args"]
 
 
-@pytest.mark.slow
 def test_existing_service_accounts_are_used_and_bound() -> None:
     manifests = render(
         "providers.hosted.enabled=true",
@@ -67,7 +68,6 @@ def test_security_contexts_are_merged_with_the_defaults() -> None:
         assert container(manifests, component)["securityContext"]["capabilities"] == {"drop": ["ALL"], "add": added}
 
 
-@pytest.mark.slow
 def test_names_that_look_like_booleans_stay_strings() -> None:
     server = ("watchNamespace", "priorityClassName", "tsigSecretName", "cookieSecretName", "tls.secretName")
     values = ("nameOverride", *(f"providers.hosted.server.{each}" for each in (*server, "tls.issuerRef.name")))

@@ -14,6 +14,8 @@ from tests.helm.chart import ALL_DISABLED, PROVIDERS, find_object, names, only_p
 from tests.helm.rbac import Permission, granted_permissions
 from tools.chart import NAMESPACE, render
 
+pytestmark = pytest.mark.slow
+
 GOLDEN = Path(__file__).parent / "permissions"
 CASES = {
     "default": (),

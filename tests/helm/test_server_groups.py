@@ -7,6 +7,8 @@ import pytest
 from tests.helm.chart import find_object, names, render_error
 from tools.chart import render
 
+pytestmark = pytest.mark.slow
+
 SERVER, GROUP = "providers.hosted.server", "providers.hosted.serverGroups.internal"
 NAME = "dns-api-server-group-internal"
 BASE = (

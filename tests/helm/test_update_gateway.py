@@ -11,6 +11,8 @@ from tests.helm.chart import container, find_object, names, render_error
 from tests.helm.rbac import granted_permissions
 from tools.chart import NAMESPACE, render
 
+pytestmark = pytest.mark.slow
+
 GATEWAY = "dns-api-update-gateway"
 BASE = ("providers.hosted.enabled=true", "networkPolicy.enabled=true")
 
@@ -32,7 +34,6 @@ def sensitive_permissions(*settings: str) -> set[str]:
     }
 
 
-@pytest.mark.slow
 def test_gateway_reads_secrets_and_writes_records_only_where_namespaces_opt_in() -> None:
     assert sensitive_permissions("providers.hosted.dnssec.enabled=true") == set()
     assert sensitive_permissions("updateGateway.namespaces.shop={one,two}", "updateGateway.namespaces.lab={*}") == {
@@ -74,7 +75,6 @@ def test_gateway_has_a_standby_and_pods_get_time_to_finish_updates() -> None:
     assert server["template"]["spec"]["terminationGracePeriodSeconds"] > 10 + forward.DRAIN_TIMEOUT_S
 
 
-@pytest.mark.slow
 def test_dyndns_is_opt_in_and_has_its_own_service_and_certificate() -> None:
     dyndns = ("updateGateway.dyndns.enabled=true", "updateGateway.dyndns.issuerRef.name=acme")
     assert "requires updateGateway.enabled" in render_error(*BASE, *dyndns)

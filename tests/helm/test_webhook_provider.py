@@ -8,6 +8,8 @@ from controllers.providers.webhook.config import load_endpoints
 from tests.helm.chart import container, find_object, render_error
 from tools.chart import render
 
+pytestmark = pytest.mark.slow
+
 ENABLED = "providers.webhook.enabled=true"
 
 

@@ -10,7 +10,6 @@ import pytest
 import uvloop
 
 from kube.event_loop import EventLoop, run_event_loop
-from tests.rules.source import ROOT, sources
 
 
 class _StalledLoop(uvloop.Loop):
@@ -38,8 +37,3 @@ def test_only_names_depend_on_the_resolver() -> None:
 
 def test_names_are_resolved() -> None:
     run_event_loop(connect("localhost"))
-
-
-def test_no_process_creates_another_uvloop() -> None:
-    importers = [str(each.path.relative_to(ROOT)) for each in sources() if "import uvloop" in each.text]
-    assert importers == ["kube/event_loop.py"]

@@ -18,6 +18,8 @@ from tests.kube.fake_api import FakeApi, Request, error_response
 from tests.kube.fake_api_fixtures import api, client
 from tools.chart import NAMESPACE, render
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["api", "client"]
 
 DEPLOYMENTS = "/apis/apps/v1/deployments"
@@ -82,7 +84,6 @@ def test_required_server_permissions_match_the_chart(case: str, namespace: str) 
     assert {str(each) for each in server_permissions(namespace)} == {str(each) for each in given}
 
 
-@pytest.mark.slow
 async def test_service_accounts_with_chart_roles_pass(api: FakeApi, client: Client, authorizer: Authorizer) -> None:
     install(api, "manager", "server")
     findings = await run_checks(client)
@@ -170,7 +171,6 @@ def test_lease_permissions_are_scoped_by_namespace_and_name() -> None:
     }
 
 
-@pytest.mark.slow
 async def test_renamed_installation_is_found(api: FakeApi, client: Client, authorizer: Authorizer) -> None:
     manifests = render("fullnameOverride=edge")
     authorizer.permissions["edge-manager"] = set(granted_permissions(manifests, "edge-manager"))

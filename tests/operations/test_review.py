@@ -62,6 +62,8 @@ from tests.operations.zone.test_history import change, publish, revision
 from tests.operations.zone.test_secondary import HEAD, transfer
 from tools.process import ROOT
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["api", "client"]
 
 

@@ -13,6 +13,8 @@ from tests.ownership.contract import BackendContract
 from tests.ownership.fake_zone import FakeBackend
 from tests.ownership.primary import KINDS, ZONE_TEXT, run_primary
 
+pytestmark = pytest.mark.slow
+
 
 class TestMasterFile(BackendContract):
     @pytest.fixture

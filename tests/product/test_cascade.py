@@ -18,6 +18,8 @@ from tests.product.product import Up
 from tests.product.test_guard import annotate, until_blocked
 from tests.support.objects import new_namespace, zone
 
+pytestmark = pytest.mark.slow
+
 HOSTS = [claim("www", "A", "192.0.2.1"), claim("mail", "A", "192.0.2.2")]
 
 
@@ -45,6 +47,7 @@ async def delete_namespace(harness: Harness) -> None:
     await harness.until_exists(NAMESPACES, harness.namespace, is_swept)
 
 
+@pytest.mark.cluster
 async def test_shared_zone_outlives_its_namespace_until_other_tenants_leave(harness: Harness) -> None:
     await harness.set_up()
     tenant, shared, theirs = await add_namespace(harness, "app"), zone(harness.domain), HOSTS[0].manifest()
@@ -68,7 +71,6 @@ async def test_shared_zone_outlives_its_namespace_until_other_tenants_leave(harn
     await harness.client.delete(NAMESPACES, name=tenant.namespace)
 
 
-@pytest.mark.slow
 @pytest.mark.cluster
 async def test_protected_records_outlive_their_namespace_until_confirmed(harness: Harness) -> None:
     await set_up_protected(harness)
@@ -80,7 +82,6 @@ async def test_protected_records_outlive_their_namespace_until_confirmed(harness
     await harness.until_deleted(ZONES, ZONE)
 
 
-@pytest.mark.slow
 async def test_protected_records_outlive_the_record_set_crd(own_product: Up) -> None:
     async with connect(own_product.kubeconfig) as client:
         harness = await new_harness(own_product, client)
@@ -90,6 +91,7 @@ async def test_protected_records_outlive_the_record_set_crd(own_product: Up) -> 
         harness.assert_answered(HOSTS)
 
 
+@pytest.mark.cluster
 async def test_deleted_zone_can_be_restored_and_then_deleted_in_one_command(harness: Harness, product: Up) -> None:
     async def run(*args: str) -> None:
         flags = ("-n", harness.namespace, "--kubeconfig", str(product.kubeconfig))

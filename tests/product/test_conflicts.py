@@ -14,6 +14,8 @@ from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.support.objects import zone
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 OWNER = claim("www", "A", "192.0.2.1")
 CONTENDERS = [claim("www", "A", "192.0.2.2"), claim("www", "CNAME", "elsewhere.example.net")]
 
@@ -68,8 +70,6 @@ async def test_oldest_record_set_wins_when_zone_is_created_last(harness: Harness
         assert f"{harness.namespace}/{names[0]}" in found["message"]
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 async def test_recreated_zone_acquires_a_released_domain(product: Up, client: Client, harness: Harness) -> None:
     loser = replace(await new_harness(product, client), domain=harness.domain)
     theirs = claim("www", "A", "192.0.2.2")

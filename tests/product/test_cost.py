@@ -27,7 +27,10 @@ from tests.product.update.client import create_key
 from tests.support.objects import zone
 from tools.control_plane import binary_dir
 
-pytestmark = pytest.mark.skipif(binary_dir() is not None, reason="counts the requests of the embedded API")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(binary_dir() is not None, reason="counts the requests of the embedded API"),
+]
 
 SETTLED_S = 3
 SMALL, LARGE = 40, 140
@@ -193,7 +196,6 @@ async def test_change_does_not_wait_for_the_initial_pass(product: Up, monkeypatc
     assert [finished[name] for name in ("core", "hosted-zone-unit", "history")] == [others] * 3
 
 
-@pytest.mark.slow
 async def test_update_does_little_work_for_the_other_records_of_its_zone(harness: Harness) -> None:
     await harness.set_up()
     updater = await create_key(harness, maxRecords=10000)

@@ -15,6 +15,8 @@ from tests.product.harness import Harness, Object, is_programmed
 from tests.product.product import Up
 from tests.support.objects import PROVIDER
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 WWW, API = claim("www", "A", "192.0.2.1"), claim("api", "AAAA", "2001:db8::1")
 LARGE = [claim(f"text-{number}", "TXT", "x" * 2000) for number in range(50)]
 
@@ -33,8 +35,6 @@ async def test_deleted_hosted_zone_is_recreated(harness: Harness) -> None:
     harness.assert_answered([claim("www", "A", "192.0.2.2"), API])
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 async def test_deleted_hosted_zone_page_is_recreated(harness: Harness) -> None:
     await harness.set_up(*LARGE)
     page = next(name for name in await harness.names(HOSTED_ZONES) if name != ZONE)
@@ -64,8 +64,6 @@ async def test_modified_hosted_zone_is_repaired(harness: Harness) -> None:
         await harness.until_programmed(RECORD_SETS, each.name)
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 async def test_modified_zone_unit_is_repaired(harness: Harness) -> None:
     await harness.set_up(WWW, API)
     await harness.client.patch_merge(ZONE_UNITS, {"spec": {"recordSets": []}}, namespace=harness.namespace, name=ZONE)
@@ -103,8 +101,6 @@ async def test_removed_finalizers_are_restored(harness: Harness) -> None:
     assert harness.rcode("www", "A") == "NXDOMAIN"
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 async def test_records_are_still_served_after_provider_is_deleted(own_product: Up) -> None:
     async with connect(own_product.kubeconfig) as client:
         harness = await new_harness(own_product, client)

@@ -20,6 +20,8 @@ from tests.product.run import Products
 from tests.server.client import records
 from tools.control_plane import binary_dir
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 DOMAIN = "example.com"
 
 

@@ -13,6 +13,8 @@ from tests.effort import effort
 from tests.product.claim import claim
 from tests.product.harness import TIMEOUT_S, Harness
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 NAMES = 8
 HANDOVERS = effort(16, full=200)
 
@@ -40,8 +42,6 @@ async def update_service(harness: Harness, owner: str, number: int, value: str) 
     await harness.client.patch_merge(SERVICES, patch, namespace=harness.namespace, name=owner, subresource="status")
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 async def test_random_handovers_produce_no_negative_answer(harness: Harness) -> None:
     await harness.set_up()
 

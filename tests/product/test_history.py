@@ -15,6 +15,8 @@ from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.test_guard import annotate, guarded, until_blocked, until_unblocked
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 WWW = claim("www", "A", "192.0.2.1")
 MOVED = replace(WWW, values=("192.0.2.2",))
 

@@ -15,6 +15,8 @@ from tests.product.harness import Harness, Object, condition
 from tests.product.product import Up
 from tests.support.objects import zone
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 WWW, API = claim("www", "A", "192.0.2.1"), claim("api", "A", "192.0.2.2")
 
 
@@ -64,8 +66,6 @@ async def test_granted_records_are_served_and_others_report_why_not(harness: Har
     assert found["message"] == "RecordSet type is not allowed for this RecordSet name by the referenced Zone."
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 async def test_record_is_served_until_deleted_after_grant_is_revoked(harness: Harness, team: Harness) -> None:
     await harness.apply(zone_class())
     await harness.apply(open_zone(harness.domain, ".*", "A"))

@@ -13,7 +13,7 @@ import pytest
 from tests.isolation import has_real_control_plane
 from tools.process import ROOT
 
-pytestmark = pytest.mark.skipif(has_real_control_plane(), reason="tests the simulator")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(has_real_control_plane(), reason="tests the simulator")]
 
 MODULE: Final = """
 import re

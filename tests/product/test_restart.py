@@ -20,6 +20,8 @@ from tests.product.harness import ALL_RESOURCES, Harness
 from tests.product.product import Product, Up
 from tests.product.write_counter import checkpoint, versions, writes_since
 
+pytestmark = pytest.mark.slow
+
 SETTLED_S = 3
 MANY = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(effort(40, full=100))]
 LARGE = [claim(f"text-{number}", "TXT", "x" * 2000) for number in range(40)]
@@ -27,14 +29,13 @@ KILLS_IN_DELETION = effort(2, full=8)
 
 End = Callable[[Up], None]
 ENDS = [
-    pytest.param(methodcaller("stop"), id="graceful", marks=pytest.mark.slow),
+    pytest.param(methodcaller("stop"), id="graceful"),
     pytest.param(methodcaller("kill"), id="killed"),
 ]
 
 
 @pytest.mark.parametrize("end", ENDS)
 @pytest.mark.real_process
-@pytest.mark.slow
 @pytest.mark.cluster
 async def test_restart_writes_nothing(own_product: Product, end: End, monkeypatch: pytest.MonkeyPatch) -> None:
     async with connect(own_product.kubeconfig) as client:
@@ -56,6 +57,7 @@ async def test_restart_writes_nothing(own_product: Product, end: End, monkeypatc
         assert await versions(client, ALL_RESOURCES) == before
 
 
+@pytest.mark.cluster
 @pytest.mark.parametrize("end", ENDS)
 async def test_pending_record_sets_are_programmed_after_restart(own_product: Up, end: End) -> None:
     async with connect(own_product.kubeconfig) as client:
@@ -71,7 +73,6 @@ async def test_pending_record_sets_are_programmed_after_restart(own_product: Up,
     harness.assert_answered(MANY)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(KILLS_IN_DELETION))
 async def test_interrupted_deletion_resumes_after_restart(own_product: Up, seed: int) -> None:
     rng = random.Random(seed)

@@ -20,6 +20,8 @@ from tests.product.product import Up
 from tests.product.run import Products
 from tools.ports import free_port
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 BLUE, GREEN, BACKUP = "127.0.0.11", "127.0.0.12", "127.0.0.13"
 WWW = claim("www", "A", BLUE, GREEN)
 

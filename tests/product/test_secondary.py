@@ -27,7 +27,7 @@ from tests.support.name_servers import HOST
 from tools.polling import poll_until
 from tools.ports import free_port
 
-pytestmark = pytest.mark.real_process
+pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 EXTERNAL_DNS = "external-dns.alpha.kubernetes.io"
 Dns = Callable[..., Coroutine[None, None, str]]
@@ -57,6 +57,7 @@ def command_line(product: Up, namespace: str) -> Dns:
     return run
 
 
+@pytest.mark.cluster
 async def test_secondary_follows_bind_and_is_converted_without_a_gap(
     product: Up, harness: Harness, tmp_path: Path
 ) -> None:
@@ -113,7 +114,6 @@ async def test_secondary_follows_bind_and_is_converted_without_a_gap(
     assert await harness.names(SECRETS) == []
 
 
-@pytest.mark.slow
 async def test_copy_survives_a_restart_and_a_restore_and_then_expires(own_product: Up, tmp_path: Path) -> None:
     async with connect(own_product.kubeconfig) as client:
         harness = await new_harness(own_product, client)
@@ -170,7 +170,6 @@ class CatalogBind(Bind):
         return text.replace("recursion no;", f"recursion no;\n    {catalog}")
 
 
-@pytest.mark.slow
 @pytest.mark.cluster
 async def test_knot_and_bind_follow_the_catalog(product: Up, harness: Harness, tmp_path: Path) -> None:
     dns_api, catalog = command_line(product, harness.namespace), f"{harness.namespace}.invalid"
@@ -216,7 +215,6 @@ class SigningKnot(Knot):
         return f"{text}    dnssec-signing: on\n    dnssec-policy: nsec3\n"
 
 
-@pytest.mark.slow
 async def test_signed_copy_validates_and_is_not_converted_by_accident(
     product: Up, harness: Harness, tmp_path: Path
 ) -> None:

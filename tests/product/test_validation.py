@@ -18,6 +18,8 @@ from tests.standalone.kubectl.command import Command
 from tests.support import objects
 from tests.support.objects import PROVIDER, manifest, zone
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 InvalidCase = tuple[dict[str, Any], set[str]]
 
 

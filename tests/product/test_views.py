@@ -29,6 +29,8 @@ from tools.polling import TIMEOUT_S, poll_until
 from tools.ports import free_port
 from zonemodel.hosted_zone import SERVER_GROUP_LABEL
 
+pytestmark = pytest.mark.slow
+
 DOMAIN = "views.test"
 
 
@@ -94,7 +96,6 @@ def transfer(server: DnsClient) -> str:
     return dns.zone.from_xfr(dns.query.xfr(server.host, DOMAIN, port=server.port, lifetime=TIMEOUT_S)).to_text()
 
 
-@pytest.mark.slow
 @pytest.mark.cluster
 def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views) -> None:
     views.ingress("inner", "internal", "10.0.0.7")
@@ -126,6 +127,7 @@ def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views)
     assert "10.0.0.7" not in views.cli.ok("zone", "history", "public") + transfer(views.outside)
 
 
+@pytest.mark.cluster
 def test_included_records_follow_their_original_unless_overridden(views: Views) -> None:
     cli = views.cli
     assert "several Zones match" in cli.run("record", "add", f"www.{DOMAIN}", "A", "203.0.113.1").stderr
@@ -153,6 +155,7 @@ def test_included_records_follow_their_original_unless_overridden(views: Views) 
     assert answer(views.inside, "alias", "TXT") == []
 
 
+@pytest.mark.cluster
 def test_update_key_works_only_through_its_own_group(views: Views) -> None:
     secret = re.findall(r'secret "(.*)"', views.cli.ok("key", "create", "dhcp", "--zone=internal"))[0]
     views.cli.ok("wait", "updatekey/dhcp", "--for=condition=Accepted")
@@ -180,6 +183,7 @@ def test_update_key_works_only_through_its_own_group(views: Views) -> None:
         )
 
 
+@pytest.mark.cluster
 def test_snapshot_returns_to_its_group_if_its_label_is_changed(views: Views) -> None:
     views.cli.ok("record", "add", "nas", "A", "10.0.0.5", "--zone=internal")
     relabel = {"metadata": {"labels": {SERVER_GROUP_LABEL: "other"}}}
@@ -192,7 +196,6 @@ def test_snapshot_returns_to_its_group_if_its_label_is_changed(views: Views) -> 
     assert "immutable" in views.cli.run("apply", "--force", "-f", "-", stdin=json.dumps(zone_class)).stderr
 
 
-@pytest.mark.slow
 @pytest.mark.cluster
 def test_zone_waits_for_the_servers_of_its_own_group(views: Views) -> None:
     views.cli.ok("zone", "create", DOMAIN, "--server-group=absent", "--name-server=ns.example.net", "--no-wait")
@@ -201,7 +204,6 @@ def test_zone_waits_for_the_servers_of_its_own_group(views: Views) -> None:
     views.cli.ok("verify", "internal")
 
 
-@pytest.mark.slow
 @pytest.mark.cluster
 def test_tenant_cannot_take_over_a_name_in_another_view(views: Views) -> None:
     cli, domain = views.cli, "shared.test"
@@ -239,7 +241,6 @@ def test_tenant_cannot_take_over_a_name_in_another_view(views: Views) -> None:
     poll_until(lambda: is_served_inside("203.0.113.2"), "the victim's change")
 
 
-@pytest.mark.slow
 def test_console_shows_a_refused_hostname(views: Views) -> None:
     views.cli.ok("zone", "create", "apps.test", "--name-server=ns.example.net")
     metadata = {"namespace": "shop", "name": "web", "annotations": {"external-dns.kubernetes.io/target": "192.0.2.9"}}

@@ -79,3 +79,8 @@ def test_time_and_randomness_come_from_one_module() -> None:
     )
     users = {each.path.name for each in sources() if direct.search(each.text)}
     assert users == {"system.py", "log_stream.py"}  # The log stream measures how long a real pipe blocks.
+
+
+def test_no_process_creates_another_uvloop() -> None:
+    importers = [str(each.path.relative_to(ROOT)) for each in sources() if "import uvloop" in each.text]
+    assert importers == ["kube/event_loop.py"]

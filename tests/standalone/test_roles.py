@@ -45,6 +45,8 @@ from standalone.up.install import install
 from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.rest_client import Response, RestClient
 
+pytestmark = pytest.mark.slow
+
 Object = dict[str, Any]
 NOBODY: Final = "- - -"
 # The lowest role that can read, write and delete the objects of its scope: first for a namespace, then for a zone.
@@ -260,7 +262,6 @@ async def test_every_route_has_a_row_in_the_table(up: Installation) -> None:
     assert set((await (await up.connect()).get("/")).body["paths"]) == PUBLIC_PATHS
 
 
-@pytest.mark.slow
 async def test_each_role_can_do_exactly_what_the_table_says(up: Installation) -> None:
     users = [(each, await up.sign_in(each)) for each in BINDINGS] + [(EDIT_ZONE, await up.impersonate(EDIT_ZONE))]
     violations = [

@@ -16,6 +16,8 @@ from kube.ratelimit import Backoff
 from tests.controllers.apps.conftest import NAMESPACE, Fault, Harness
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 UNAVAILABLE = "Unknown/EndpointRecordSetConversionUnavailable"
 DENIED = "False/EndpointRecordSetConversionDenied"
 INVALID = "False/EndpointRecordSetConversionInvalid"
@@ -110,7 +112,6 @@ def failure(status: dict[str, Any]) -> None:
         pytest.param(answering(failure), FAILED, id="failure"),
     ],
 )
-@pytest.mark.slow
 async def test_conversion_failure_sets_matching_reason(harness: Harness, fault: Fault, reason: str) -> None:
     harness.converting.fault = fault
     await harness.zone("zone", "example.test")
@@ -186,7 +187,6 @@ async def test_endpoints_share_the_backoff_of_a_conversion_api(
     assert harness.converting.calls == 1
 
 
-@pytest.mark.slow
 async def test_every_endpoint_recovers_from_a_conversion_outage(harness: Harness) -> None:
     harness.converting.fault = hang
     await harness.zone("zone", "example.test")

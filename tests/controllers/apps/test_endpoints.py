@@ -24,6 +24,8 @@ from kube.errors import Invalid
 from tests.controllers.apps.conftest import NAMESPACE, PROVIDER, Harness, WriteBlocker, grant
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 APP = ("app", "A", "192.0.2.1")
 
 
@@ -81,7 +83,6 @@ async def test_hostname_uses_zone_with_longest_label_match(harness: Harness) -> 
     assert chosen == ["short", "long", "long", "long"]
 
 
-@pytest.mark.slow
 async def test_record_sets_track_target_and_hostname_changes(harness: Harness) -> None:
     await harness.zone("zone", "example.test")
     await harness.endpoint("one", ["app.example.test", "old.example.test"])

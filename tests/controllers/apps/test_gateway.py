@@ -25,6 +25,8 @@ from kube.timestamp import format_time, utc_now
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 EDGE = endpoint_key(GATEWAYS, ObjectKey(NAMESPACE, "edge")).name
 A = ("a", "A", "192.0.2.1")
 B = ("b", "A", "192.0.2.1")
@@ -94,7 +96,6 @@ async def test_gateway_without_hostnames_has_no_endpoint(harness: Harness) -> No
     assert len(await harness.endpoints()) == 1
 
 
-@pytest.mark.slow
 async def test_rejected_route_stays_published_during_grace_period(harness: Harness) -> None:
     await harness.zone("zone", "example.test")
     await harness.gateway("edge", "192.0.2.1")
@@ -110,7 +111,6 @@ async def test_rejected_route_stays_published_during_grace_period(harness: Harne
 
 
 @pytest.mark.parametrize("accepted", [True, False])
-@pytest.mark.slow
 async def test_moved_route_stays_published_until_the_new_gateway_decides(harness: Harness, accepted: bool) -> None:
     await harness.zone("zone", "example.test")
     await harness.gateway("edge", "192.0.2.1")
@@ -141,7 +141,6 @@ async def test_deleting_gateway_deletes_its_records(harness: Harness) -> None:
     assert await harness.is_gone(ENDPOINT_RECORD_SETS, EDGE)
 
 
-@pytest.mark.slow
 async def test_deleting_route_deletes_its_records(harness: Harness) -> None:
     await harness.zone("zone", "example.test")
     await harness.gateway("edge", "192.0.2.1")
@@ -154,7 +153,6 @@ async def test_deleting_route_deletes_its_records(harness: Harness) -> None:
     await harness.until_records(("b", "A", "192.0.2.5"))
 
 
-@pytest.mark.slow
 async def test_restart_cleans_up_deleted_gateway_with_long_name(harness: Harness) -> None:
     name = "edge-" + "x" * 100
     await harness.zone("zone", "example.test")

@@ -21,6 +21,8 @@ from tests.controllers.apps.provider_harness import READY, ProviderHarness
 from tests.controllers.providers.shared.example_provider import Notebook
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 RECORD = ("shop", "A", "192.0.2.1")
 WWW = ("www", "A", "192.0.2.1")
 MARKER = ("marker", "A", "192.0.2.7")
@@ -89,7 +91,6 @@ async def test_service_without_addresses_stays_published_for_five_minutes(harnes
     await expire_grace_period(harness, clock, SERVICES, "shop")
 
 
-@pytest.mark.slow
 async def test_new_address_resets_grace_period(harness: Harness, clock: Clock) -> None:
     await harness.service("shop", "shop.example.test", "192.0.2.1")
     await harness.until_records(RECORD)
@@ -109,7 +110,6 @@ async def test_new_address_resets_grace_period(harness: Harness, clock: Clock) -
     assert await is_updated(), "the grace period must restart"
 
 
-@pytest.mark.slow
 async def test_hostnames_are_removed_but_not_added_during_grace_period(harness: Harness) -> None:
     await harness.service("shop", "shop.example.test,www.example.test", "192.0.2.1")
     await harness.until_records(RECORD, WWW)
@@ -183,7 +183,6 @@ async def test_new_leader_restarts_grace_period(harness: Harness, clock: Clock) 
     assert await records_without_markers(harness) == {RECORD}
 
 
-@pytest.mark.slow
 async def test_hostname_keeps_its_record_set_when_removed_before_it_is_added(tmp_path: Path, clock: Clock) -> None:
     async with ProviderHarness(tmp_path, AppsConfig(deletion_delay_s=0.05), Notebook()) as harness:
 

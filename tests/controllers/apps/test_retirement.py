@@ -27,6 +27,8 @@ from tests.controllers.apps.provider_harness import PROVIDER, READY, ProviderHar
 from tests.controllers.providers.shared.example_provider import BINDING, Notebook
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 APP = ("app", "A", "192.0.2.1")
 MARKER = ("marker", "A", "192.0.2.1")
 
@@ -109,7 +111,6 @@ async def retarget(harness: Harness, *addresses: str, name: str = "one", **annot
     await harness.client.patch_merge(ENDPOINT_RECORD_SETS, patch, namespace=NAMESPACE, name=name)
 
 
-@pytest.mark.slow
 async def test_moving_hostname_between_zones_creates_no_withdrawal(tmp_path: Path) -> None:
     async with ProviderHarness(tmp_path, AppsConfig(deletion_delay_s=0.1), Notebook()) as harness:
         await enable_withdrawals(harness)
@@ -132,7 +133,6 @@ async def enable_withdrawals(harness: ProviderHarness) -> None:
     await harness.client.patch_merge(PROVIDERS, {"spec": spec}, name=BINDING.provider_name)
 
 
-@pytest.mark.slow
 async def test_address_shared_with_another_endpoint_is_not_withdrawn(tmp_path: Path) -> None:
     async with ProviderHarness(tmp_path, AppsConfig(deletion_delay_s=0.1), Notebook()) as harness:
         await enable_withdrawals(harness)
@@ -146,7 +146,6 @@ async def test_address_shared_with_another_endpoint_is_not_withdrawn(tmp_path: P
         assert await withdrawals(harness) == {("app", "192.0.2.3")}
 
 
-@pytest.mark.slow
 async def test_unpublished_address_is_not_withdrawn(tmp_path: Path) -> None:
     async with ProviderHarness(tmp_path, AppsConfig(deletion_delay_s=0.1), Notebook()) as harness:
         await enable_withdrawals(harness)
@@ -190,7 +189,6 @@ async def until_annotated(harness: Harness, value: str | None) -> None:
     await wait_until(annotated)
 
 
-@pytest.mark.slow
 async def test_withdrawal_in_shared_namespace_requires_grant_for_endpoint_namespace(tmp_path: Path) -> None:
     async with Harness(tmp_path, AppsConfig(record_set_namespace="dns")) as harness:
         await harness.create_namespace("dns")
@@ -231,7 +229,6 @@ async def until_archived(harness: Harness) -> None:
     await wait_until(archived)
 
 
-@pytest.mark.slow
 async def test_record_set_in_other_tenants_zone_does_not_suppress_withdrawal(
     tmp_path: Path,
 ) -> None:

@@ -24,6 +24,8 @@ from tests.controllers.apps.provider_harness import CLOSED, READY, UNREADY, Prov
 from tests.controllers.providers.shared.example_provider import Notebook
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 SHORT, LONG = ("a.eu", "A", "192.0.2.1"), ("a", "A", "192.0.2.1")
 OTHER = ("other", "A", "192.0.2.1")
 HOSTNAME = "a.eu.example.test"
@@ -62,7 +64,6 @@ async def test_old_records_are_kept_until_new_zone_is_programmed(harness: Provid
     await harness.until_reason("one", HOSTNAME, "True/Resolved")
 
 
-@pytest.mark.slow
 async def test_records_in_old_zone_track_targets(harness: ProviderHarness) -> None:
     await publish_in_parent_zone(harness)
     await harness.provider_zone("long", "eu.example.test", UNREADY)
@@ -73,7 +74,6 @@ async def test_records_in_old_zone_track_targets(harness: ProviderHarness) -> No
     await harness.until_records()
 
 
-@pytest.mark.slow
 async def test_failed_conversion_for_old_zone_is_retried(
     harness: ProviderHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -109,7 +109,6 @@ async def test_failed_conversion_for_old_zone_is_retried(
     await harness.until_records(("a.eu", "A", "192.0.2.9"), ("a", "A", "192.0.2.9"))
 
 
-@pytest.mark.slow
 async def test_rejected_update_in_old_zone_is_retried(
     harness: ProviderHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -132,7 +131,6 @@ async def test_rejected_update_in_old_zone_is_retried(
     assert len(rejected) == 8
 
 
-@pytest.mark.slow
 async def test_rejected_zone_is_not_selected(harness: ProviderHarness) -> None:
     await publish_in_parent_zone(harness)
     before = {each["metadata"]["uid"] for each in await harness.generated()}
@@ -158,7 +156,6 @@ async def test_rejected_zone_is_not_selected(harness: ProviderHarness) -> None:
     await harness.until_records(LONG, ("b", "A", "192.0.2.1"))
 
 
-@pytest.mark.slow
 async def test_no_record_set_remains_in_rejected_zone_when_parent_is_not_ready(
     harness: ProviderHarness,
 ) -> None:
@@ -170,7 +167,6 @@ async def test_no_record_set_remains_in_rejected_zone_when_parent_is_not_ready(
     await harness.until_records(SHORT)
 
 
-@pytest.mark.slow
 async def test_records_are_kept_when_only_zone_is_rejected(harness: ProviderHarness) -> None:
     await harness.allow_class("All")
     await harness.provider_zone("long", "eu.example.test", CLOSED)
@@ -186,7 +182,6 @@ async def test_records_are_kept_when_only_zone_is_rejected(harness: ProviderHarn
     await harness.until_reason("one", HOSTNAME, "True/Resolved")
 
 
-@pytest.mark.slow
 async def test_rejected_zone_keeps_records_when_parent_zone_takes_over(
     harness: ProviderHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -224,7 +219,6 @@ async def test_rejected_zone_keeps_records_when_parent_zone_takes_over(
     assert uid in {each["metadata"]["uid"] for each in await harness.generated()}
 
 
-@pytest.mark.slow
 async def test_hostname_leaves_terminating_zone_immediately(harness: ProviderHarness) -> None:
     await publish_in_parent_zone(harness)
     await harness.provider_zone("again", "example.test", UNREADY)
@@ -239,7 +233,6 @@ async def test_hostname_leaves_terminating_zone_immediately(harness: ProviderHar
     )
 
 
-@pytest.mark.slow
 async def test_removed_hostname_annotation_is_restored(harness: ProviderHarness) -> None:
     await publish_in_parent_zone(harness)
     await harness.provider_zone("long", "eu.example.test", UNREADY)

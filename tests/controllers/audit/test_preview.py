@@ -12,6 +12,8 @@ from kube.objects import ObjectKey
 from operations.change.audit import compare_change
 from operations.change.audit_selection import select_related
 
+pytestmark = pytest.mark.slow
+
 ZONES = {
     ObjectKey("team", name): AuditedZone(ObjectKey("team", name), domain, view=view)
     for name, domain, view in (

@@ -18,6 +18,8 @@ from tests.conformance.harness import (
 )
 from tests.server import hosted_api
 
+pytestmark = pytest.mark.slow
+
 GOOD, EVIL = "192.0.2.20", "203.0.113.66"
 
 
@@ -36,7 +38,6 @@ def addresses(harness: Harness, provider: str, name: str) -> set[str]:
 
 @pytest.mark.parametrize("provider", CLOUDS)
 @pytest.mark.parametrize("namespace", [INTRUDER, OWNER])
-@pytest.mark.slow
 def test_second_zone_cannot_adopt_or_delete_a_managed_zone(harness: Harness, provider: str, namespace: str) -> None:
     domain, owner, api = publish_owner(harness, provider)
     second = zone(namespace, provider, domain, adoption=harness.adoption_of(owner))
@@ -57,7 +58,6 @@ def test_second_zone_cannot_adopt_or_delete_a_managed_zone(harness: Harness, pro
 
 
 @pytest.mark.parametrize("provider", CLOUDS)
-@pytest.mark.slow
 def test_rejected_zone_does_not_delete_a_zone_that_its_owner_retained(harness: Harness, provider: str) -> None:
     domain = harness.new_domain()
     owner = zone(OWNER, provider, domain, "retain")
@@ -74,7 +74,6 @@ def test_rejected_zone_does_not_delete_a_zone_that_its_owner_retained(harness: H
 
 
 @pytest.mark.parametrize("provider", CLOUDS)
-@pytest.mark.slow
 def test_exactly_one_of_two_concurrent_adoptions_succeeds(harness: Harness, provider: str) -> None:
     domain = harness.new_domain()
     previous = zone(OWNER, provider, domain, "retain")
@@ -101,7 +100,6 @@ def test_other_spellings_of_a_zone_id_are_rejected(harness: Harness, provider: s
 
 
 @pytest.mark.parametrize("provider", CLOUDS)
-@pytest.mark.slow
 def test_record_set_cannot_adopt_another_namespaces_records(harness: Harness, provider: str) -> None:
     domain, owner, api = publish_owner(harness, provider, grant("api|other", "A"))
     adopters = [record_set(INTRUDER, owner, name, "A", GOOD, harness.adoption_of(api)) for name in ("api", "other")]

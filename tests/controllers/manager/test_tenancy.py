@@ -26,7 +26,7 @@ from tests.support.objects import new_namespace
 from tools.polling import wait_until
 from tools.ports import free_port
 
-pytestmark = pytest.mark.real_process  # Uses TLS and measures real latency.
+pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 RECORD_SETS_PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
 # Keyed by a spec field that identifies the kind.
@@ -59,7 +59,6 @@ async def background_reviews(harness: Harness, port: int) -> AsyncIterator[list[
         task.cancel()
 
 
-@pytest.mark.slow
 async def test_huge_objects_do_not_block_admission(harness: Harness) -> None:
     port = free_port()
     await harness.start_manager(port)
@@ -109,7 +108,6 @@ async def test_malformed_bodies_do_not_block_admission(harness: Harness, body: b
     assert max(latencies) < MAX_LATENCY_S
 
 
-@pytest.mark.slow
 async def test_stalled_clients_do_not_block_admission(harness: Harness) -> None:
     """A request counts against the concurrency limit only once its body has arrived."""
     port = free_port()
@@ -131,7 +129,6 @@ async def test_stalled_clients_do_not_block_admission(harness: Harness) -> None:
     assert max(latencies) < MAX_LATENCY_S
 
 
-@pytest.mark.slow
 async def test_expensive_grant_patterns_do_not_block_admission(harness: Harness) -> None:
     """The leader keeps serving admission while it matches many RecordSets against the slowest allowed patterns."""
     port = free_port()

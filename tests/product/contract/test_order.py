@@ -21,6 +21,8 @@ from tests.product.contract.fake_provider import FakeProvider
 from tests.product.contract.reason_case import WWW
 from tests.product.product import Up
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 KINDS = ("Provider", "ZoneClass", "Zone", "RecordSets")
 TEXT = claim("text", "TXT", "text")
 SERVED = [("Accepted", "True", "Accepted"), ("Programmed", "True", "Programmed")]

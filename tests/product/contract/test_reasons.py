@@ -19,6 +19,8 @@ from tests.product.contract.provider_cases import PROVIDER_CASES, PROVIDER_ONLY_
 from tests.product.contract.reason_case import Combination, ReasonCase
 from tests.product.product import Up
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 TABLES = {"ZoneClass": ZONE_CLASS_REASONS, "Zone": ZONE_REASONS, "RecordSet": RECORD_SET_REASONS}
 ALL: set[Combination] = {
     (kind, str(condition), str(status), str(reason))

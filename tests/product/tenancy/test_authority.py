@@ -13,6 +13,8 @@ from tests.product.harness import Harness, Object
 from tests.product.tenancy.conftest import tenant_record_set, zone_with_grant
 from tests.support.objects import zone
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 
 def only(harness: Harness) -> Object:
     return {"matchLabels": {"kubernetes.io/metadata.name": harness.namespace}}
@@ -35,8 +37,6 @@ async def test_child_zone_cannot_take_over_a_name(harness: Harness, tenant: Harn
 
 
 @pytest.mark.parametrize("prefix", ["api.", ""], ids=["child", "same-domain"])
-@pytest.mark.slow
-@pytest.mark.cluster
 async def test_denied_zone_does_not_inherit_a_deleted_zone(harness: Harness, tenant: Harness, prefix: str) -> None:
     await harness.set_up()
     for manifest in (zone_class(), zone(prefix + harness.domain)):
@@ -52,8 +52,6 @@ async def test_denied_zone_does_not_inherit_a_deleted_zone(harness: Harness, ten
     assert await tenant.names(ZONE_UNITS) == []
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 async def test_losing_consent_deletes_nothing(harness: Harness, tenant: Harness) -> None:
     child, www = replace(tenant, domain=f"lab.{harness.domain}"), claim("www", "A", "192.0.2.3")
     delegation = claim("lab", "NS", *(each["name"] for each in zone_class()["spec"]["parameters"]["nameServers"]))

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
 from controllers.api.group import RECORD_SETS, ZONES
 from tests.cli.command import Cli
 from tests.product.claim import ZONE, claim, zone_class
 from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.tenancy.conftest import label, tenant_record_set, zone_with_grant
+
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 SHOP = claim("shop", "A", "192.0.2.66")
 

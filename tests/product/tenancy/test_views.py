@@ -22,6 +22,8 @@ from tests.support.name_servers import HOST
 from tests.support.objects import zone
 from tools.polling import TIMEOUT_S
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 VIEW: Final = "view"
 SSO, DATABASE = claim("sso", "A", "192.0.2.1"), claim("db.prod", "A", "192.0.2.2")
 GRANTEE: Final = {"matchLabels": {"tenant": "a"}}

@@ -22,6 +22,8 @@ from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.control_plane import binary_dir
 from tools.ports import free_port
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 
 async def refusal(updater: Updater, *lines: str) -> str:
     reply = await updater.exchange(updater.build(*lines))
@@ -47,8 +49,6 @@ async def test_key_adopts_records_in_place_but_not_those_of_a_tool(harness: Harn
     assert await plain.send("delete home A") == "NOERROR"  # The keys of a namespace share their records.
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 async def test_targets_are_returned_as_sent(harness: Harness) -> None:
     await harness.set_up()
     updater = await create_key(harness)
@@ -76,8 +76,6 @@ async def test_targets_are_returned_as_sent(harness: Harness) -> None:
     assert [each["spec"]["type"] for each in stored if "spelling" in each["spec"]] == ["NS"]
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 async def test_burst_is_served_whenever_its_keys_are_answered(harness: Harness) -> None:
     await harness.set_up()
     keys = [await create_key(harness), await create_key(harness, "early", respondWhen="Stored")]

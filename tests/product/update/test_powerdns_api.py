@@ -32,7 +32,10 @@ from tests.product.update.client import key_manifests
 from tests.support.objects import zone
 from tools.control_plane import binary_dir
 
-pytestmark = pytest.mark.skipif(binary_dir() is not None, reason="The listener is an option of `dns-api up`.")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(binary_dir() is not None, reason="The listener is an option of `dns-api up`."),
+]
 
 SERVER = "/api/v1/servers/localhost"
 SEARCH = f"{SERVER}/search-data"
@@ -203,7 +206,6 @@ async def check_routes(api: Api, kind: Kind, other_domain: str) -> None:
             assert (existing[0], existing) == (kind.status or 404, missing), (method, route)
 
 
-@pytest.mark.slow
 async def test_each_key_can_do_exactly_what_its_scope_says(product: Up, harness: Harness) -> None:
     tenant, stranger = [await new_harness(product, harness.client) for _ in range(2)]
     harnesses = {"owner": harness, "tenant": tenant, "stranger": stranger}

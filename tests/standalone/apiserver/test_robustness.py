@@ -19,6 +19,8 @@ from tests.standalone.conftest import REAL_URL
 from tests.standalone.rest_client import APPLY_PATCH, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, Response, RestClient
 from tests.standalone.widget import CRDS, Widgets, config_map, config_maps
 
+pytestmark = pytest.mark.slow
+
 WIDGETS = Widgets("fuzz.example.com", "default")
 SPEC = {"ports": [{"name": "dns", "port": 53, "protocol": "UDP"}], "selector": {"a": "b"}}
 MANIFESTS: dict[str, dict[str, Any]] = {

@@ -20,7 +20,7 @@ from standalone.store.record import Key
 from tests.standalone.rest_client import APPLY_PATCH, RestClient
 from tests.standalone.widget import CRDS, Widgets
 
-pytestmark = pytest.mark.real_process  # The simulator has no threads.
+pytestmark = [pytest.mark.slow, pytest.mark.cluster, pytest.mark.real_process]  # The simulator has no threads.
 
 OBJECTS = 2_000
 LIMIT_S = 0.1

@@ -7,6 +7,8 @@ import pytest
 from tests.standalone.kubectl.command import Command
 from tests.standalone.kubectl.crontab import crontab
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 
 def test_apply_reports_created_unchanged_and_configured(kubectl: Command) -> None:
     assert kubectl.ok("apply", "-f", "-", stdin=crontab()) == "crontab.stable.example.com/nightly created\n"
@@ -19,8 +21,6 @@ def test_apply_reports_created_unchanged_and_configured(kubectl: Command) -> Non
     assert after["metadata"]["uid"] == before["metadata"]["uid"]
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_apply_removes_omitted_fields(kubectl: Command) -> None:
     kubectl.ok("apply", "-f", "-", stdin=crontab(image="alpine", labels={"team": "a"}))
     kubectl.ok("apply", "-f", "-", stdin=crontab())
@@ -29,8 +29,6 @@ def test_apply_removes_omitted_fields(kubectl: Command) -> None:
     assert "labels" not in found["metadata"]
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_apply_merges_service_ports_by_key(kubectl: Command) -> None:
     service = """
 apiVersion: v1
@@ -50,8 +48,6 @@ spec:
     assert ports["http"]["appProtocol"] == "h2c"
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_server_side_apply_conflict_reports_manager(kubectl: Command) -> None:
     apply = ("apply", "--server-side", "-f", "-")
     assert kubectl.ok(*apply, stdin=crontab(replicas=2)).endswith(" serverside-applied\n")
@@ -63,8 +59,6 @@ def test_server_side_apply_conflict_reports_manager(kubectl: Command) -> None:
     assert owners == {"other"}
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_server_side_apply_takes_over_from_client_side_apply(kubectl: Command) -> None:
     kubectl.ok("apply", "-f", "-", stdin=crontab(image="alpine"))
     manifest = crontab(labels={"team": "a"})
@@ -75,8 +69,6 @@ def test_server_side_apply_takes_over_from_client_side_apply(kubectl: Command) -
     assert {entry["manager"] for entry in found["metadata"]["managedFields"]} <= {"kubectl", "kubectl-last-applied"}
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_diff_shows_changes_without_applying_them(kubectl: Command) -> None:
     kubectl.ok("apply", "-f", "-", stdin=crontab())
     assert kubectl.ok("diff", "-f", "-", stdin=crontab()) == ""
@@ -90,8 +82,6 @@ def test_diff_shows_changes_without_applying_them(kubectl: Command) -> None:
     assert kubectl.json("get", "ct", "nightly")["spec"]["replicas"] == 1
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_replace_overwrites_only_existing_object(kubectl: Command) -> None:
     assert "Error from server (NotFound)" in kubectl.fails("replace", "-f", "-", stdin=crontab())
     kubectl.ok("create", "-f", "-", stdin=crontab(image="alpine", labels={"team": "a"}))
@@ -102,8 +92,6 @@ def test_replace_overwrites_only_existing_object(kubectl: Command) -> None:
     assert "crontab.stable.example.com/nightly replaced" in kubectl.ok("replace", "--force", "-f", "-", stdin=crontab())
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_invalid_manifest_reports_all_errors(kubectl: Command) -> None:
     wrong = crontab(schedule="x", replicas=11, steps=[{"name": "a"}, {"name": "b", "command": 7}])
     for command in (("create",), ("apply",)):
@@ -118,8 +106,6 @@ def test_invalid_manifest_reports_all_errors(kubectl: Command) -> None:
     assert "NotFound" in kubectl.fails("get", "ct", "nightly")
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_validate_flag_controls_unknown_field_handling(kubectl: Command) -> None:
     wrong = crontab(unheard=1)
     assert 'unknown field "spec.unheard"' in kubectl.fails("apply", "-f", "-", stdin=wrong)
@@ -130,8 +116,6 @@ def test_validate_flag_controls_unknown_field_handling(kubectl: Command) -> None
     assert "unheard" not in kubectl.json("get", "ct", "other")["spec"]
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_server_dry_run_returns_defaults_without_persisting(kubectl: Command) -> None:
     output = kubectl.ok("apply", "--dry-run=server", "-f", "-", stdin=crontab())
     assert output == "crontab.stable.example.com/nightly created (server dry run)\n"
@@ -140,8 +124,6 @@ def test_server_dry_run_returns_defaults_without_persisting(kubectl: Command) ->
     assert defaulted == "busybox"
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_apply_prune_deletes_omitted_objects(kubectl: Command) -> None:
     labels = {"app": "cron"}
     prune = ("apply", "--prune", "-l", "app=cron", "--prune-allowlist=stable.example.com/v1/CronTab", "-f", "-")
@@ -150,8 +132,6 @@ def test_apply_prune_deletes_omitted_objects(kubectl: Command) -> None:
     assert kubectl.ok("get", "ct", "-o", "name") == "crontab.stable.example.com/a\n"
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_apply_creates_each_item_of_list_manifest(kubectl: Command) -> None:
     items = [json.loads(crontab(f"job-{number}")) for number in range(3)]
     manifest = json.dumps({"apiVersion": "v1", "kind": "List", "items": items})

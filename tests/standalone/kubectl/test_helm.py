@@ -7,6 +7,8 @@ import pytest
 
 from tests.standalone.kubectl.command import Command
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 CHART = {
     "Chart.yaml": "apiVersion: v2\nname: tiny\nversion: 0.1.0\n",
     "values.yaml": "replicas: 1\nmotto: first\n",
@@ -77,8 +79,6 @@ def chart(tmp_path_factory: pytest.TempPathFactory) -> str:
     return write_chart(tmp_path_factory.mktemp("chart"), CHART)
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_helm_installs_upgrades_rolls_back_and_uninstalls_release(helm: Command, kubectl: Command, chart: str) -> None:
     installed = helm.ok("install", "demo", chart)
     assert "STATUS: deployed" in installed
@@ -99,8 +99,6 @@ def test_helm_installs_upgrades_rolls_back_and_uninstalls_release(helm: Command,
     assert kubectl.ok("get", "ct,configmap,secret", "-o", "name") == ""
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_helm_wait_flag_succeeds(helm: Command, kubectl: Command, chart: str) -> None:
     assert "STATUS: deployed" in helm.ok("upgrade", "--install", "patient", chart, "--wait", "--timeout", "25s")
     assert "STATUS: deployed" in helm.ok("status", "patient")
@@ -115,8 +113,6 @@ def test_helm_install_reports_validation_error(helm: Command, chart: str) -> Non
     assert "should be less than or equal to 10" in stderr
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_helm_installs_crd_and_custom_resource_in_one_release(helm: Command, kubectl: Command, tmp_path: Path) -> None:
     chart = write_chart(tmp_path, WITH_DEFINITION)
     assert "STATUS: deployed" in helm.ok("install", "first", chart, "--timeout", "25s")
@@ -126,8 +122,6 @@ def test_helm_installs_crd_and_custom_resource_in_one_release(helm: Command, kub
     assert kubectl.ok("get", "gadgets", "-o", "name") == ""
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_helm_server_dry_run_installs_nothing(helm: Command, kubectl: Command, chart: str) -> None:
     assert "kind: CronTab" in helm.ok("install", "dry", chart, "--dry-run=server")
     assert kubectl.ok("get", "ct,configmap,secret", "-o", "name") == ""

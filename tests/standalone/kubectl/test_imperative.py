@@ -9,6 +9,8 @@ import pytest
 from tests.standalone.kubectl.command import Command
 from tests.standalone.kubectl.crontab import crontab
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 
 def test_create_secret_preserves_binary_data(kubectl: Command, tmp_path: Path) -> None:
     content = bytes(range(256))
@@ -21,8 +23,6 @@ def test_create_secret_preserves_binary_data(kubectl: Command, tmp_path: Path) -
     assert base64.b64decode(found["data"]["blob"]) == content
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_create_configmap_keeps_text_and_bytes(kubectl: Command, tmp_path: Path) -> None:
     (tmp_path / "blob").write_bytes(b"\xff\x00")
     kubectl.ok("create", "configmap", "settings", "--from-literal=a=1", f"--from-file={tmp_path / 'blob'}")
@@ -31,8 +31,6 @@ def test_create_configmap_keeps_text_and_bytes(kubectl: Command, tmp_path: Path)
     assert base64.b64decode(found["binaryData"]["blob"]) == b"\xff\x00"
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_create_service_and_service_account(kubectl: Command) -> None:
     assert kubectl.ok("create", "service", "clusterip", "web", "--tcp=80:8080") == "service/web created\n"
     (port,) = kubectl.json("get", "service", "web")["spec"]["ports"]
@@ -40,8 +38,6 @@ def test_create_service_and_service_account(kubectl: Command) -> None:
     assert kubectl.ok("create", "serviceaccount", "robot") == "serviceaccount/robot created\n"
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_create_ingress(kubectl: Command) -> None:
     create = (
         "create",
@@ -57,8 +53,6 @@ def test_create_ingress(kubectl: Command) -> None:
     assert kubectl.ok("get", "ing", "--no-headers").split()[:5] == ["web", "edge", "a.test", "80,", "443"]
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_edit_saves_editor_changes(kubectl: Command, tmp_path: Path) -> None:
     editor = tmp_path / "editor"
     editor.write_text("#!/bin/sh\nsed -i 's/replicas: 1/replicas: 5/' \"$1\"\n")
@@ -76,8 +70,6 @@ def test_edit_saves_editor_changes(kubectl: Command, tmp_path: Path) -> None:
         ("json", [{"op": "replace", "path": "/spec/replicas", "value": 4}, {"op": "remove", "path": "/spec/image"}]),
     ],
 )
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_custom_resource_supports_merge_and_json_patch(kubectl: Command, patch_type: str, patch: object) -> None:
     kubectl.ok("create", "-f", "-", stdin=crontab(image="alpine"))
     output = kubectl.ok("patch", "ct", "nightly", f"--type={patch_type}", "-p", json.dumps(patch))
@@ -85,8 +77,6 @@ def test_custom_resource_supports_merge_and_json_patch(kubectl: Command, patch_t
     assert kubectl.json("get", "ct", "nightly")["spec"] == {"schedule": "0 3 * * *", "image": "busybox", "replicas": 4}
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_strategic_patch_works_only_for_builtin_kinds(kubectl: Command) -> None:
     kubectl.ok("create", "-f", "-", stdin=crontab())
     stderr = kubectl.fails("patch", "ct", "nightly", "-p", '{"spec":{"replicas":2}}')
@@ -96,8 +86,6 @@ def test_strategic_patch_works_only_for_builtin_kinds(kubectl: Command) -> None:
     assert kubectl.json("get", "configmap", "settings")["data"] == {"a": "1", "b": "2"}
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_spec_and_status_are_patched_independently(kubectl: Command) -> None:
     kubectl.ok("create", "-f", "-", stdin=crontab())
     status = {"status": {"conditions": [{"type": "Ready", "status": "True"}]}, "spec": {"replicas": 9}}
@@ -111,8 +99,6 @@ def test_spec_and_status_are_patched_independently(kubectl: Command) -> None:
     assert kubectl.json("get", "ct", "nightly", "--subresource=status")["status"] == status["status"]
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_delete_blocks_until_finalizers_are_removed(kubectl: Command) -> None:
     kubectl.ok("create", "-f", "-", stdin=crontab())
     finalize = ("patch", "ct", "nightly", "--type=merge", "-p")
@@ -141,8 +127,6 @@ def _owner_and_dependent(kubectl: Command) -> None:
     kubectl.ok("create", "-f", "-", stdin=json.dumps(manifest))
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_wait_supports_create_condition_and_jsonpath(kubectl: Command) -> None:
     ready = '{"status":{"conditions":[{"type":"Ready","status":"True"}]}}'
     with kubectl.stream("wait", "--for=create", "ct/nightly", "--timeout=25s") as creation:

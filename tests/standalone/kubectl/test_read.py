@@ -8,6 +8,8 @@ from standalone.resource import STANDARD_VERBS
 from tests.standalone.kubectl.command import Command
 from tests.standalone.kubectl.crontab import crontab
 
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
+
 
 @pytest.fixture
 def populated(kubectl: Command) -> Command:
@@ -36,8 +38,6 @@ def test_get_prints_crd_printer_columns(populated: Command) -> None:
     assert second.split()[-2] == "1"
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_get_supports_sort_by_and_chunk_size(populated: Command) -> None:
     by_replicas = populated.ok("get", "ct", "--sort-by=.spec.replicas", "--no-headers").splitlines()
     assert [line.split()[0] for line in by_replicas] == ["b", "c", "a"]
@@ -45,15 +45,11 @@ def test_get_supports_sort_by_and_chunk_size(populated: Command) -> None:
     assert [line.split()[0] for line in in_pages] == ["a", "b", "c"]
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_get_all_includes_custom_resources_in_category(populated: Command) -> None:
     output = populated.ok("get", "all")
     assert "crontab.stable.example.com/a" in output
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_get_watch_prints_existing_objects_then_changes(populated: Command) -> None:
     with populated.stream("get", "ct", "-w") as watch:
         watch.wait_for_line(lambda line: line.startswith("c "))
@@ -67,8 +63,6 @@ def test_get_watch_prints_existing_objects_then_changes(populated: Command) -> N
         watch.wait_for_line(lambda line: line.startswith("a "))
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_describe_shows_the_object_and_its_events(populated: Command) -> None:
     uid = populated.json("get", "ct", "a")["metadata"]["uid"]
     _post_event(populated, "a", uid)
@@ -79,8 +73,6 @@ def test_describe_shows_the_object_and_its_events(populated: Command) -> None:
     assert "the schedule is odd" in described
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_events_command_filters_by_object_and_type(populated: Command) -> None:
     uid = populated.json("get", "ct", "b")["metadata"]["uid"]
     _post_event(populated, "b", uid)
@@ -115,8 +107,6 @@ def _post_event(kubectl: Command, name: str, uid: str) -> None:
     kubectl.ok("create", "-f", "-", stdin=json.dumps(event))
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_describe_supports_builtin_kinds(kubectl: Command) -> None:
     kubectl.ok("create", "secret", "generic", "login", "--from-literal=password=hunter2")
     kubectl.ok("create", "configmap", "settings", "--from-literal=a=1")
@@ -131,8 +121,6 @@ def test_describe_supports_builtin_kinds(kubectl: Command) -> None:
         assert "hunter2" not in described, kind
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_describe_supports_service_and_endpoint_slice(kubectl: Command) -> None:
     kubectl.ok("create", "service", "clusterip", "web", "--tcp=80:8080")
     endpoints = {
@@ -148,8 +136,6 @@ def test_describe_supports_service_and_endpoint_slice(kubectl: Command) -> None:
     assert "192.0.2.7" in kubectl.ok("describe", "endpointslice", "web-1")
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_explain_describes_custom_and_builtin_fields(kubectl: Command) -> None:
     root = kubectl.ok("explain", "crontab")
     assert "GROUP:      stable.example.com\nKIND:       CronTab\nVERSION:    v1\n" in root
@@ -186,23 +172,17 @@ def test_explain_supports_all_builtin_kinds(kubectl: Command, kind: str) -> None
     assert "FIELDS:" in kubectl.ok("explain", kind)
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_explain_supports_openapi_v2(kubectl: Command) -> None:
     spec = kubectl.ok("explain", "crontab.spec", "--output=plaintext-openapiv2")
     assert "schedule\t<string> -required-" in spec
     assert "targetPort\t<string>" in kubectl.ok("explain", "service.spec.ports", "--output=plaintext-openapiv2")
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_explain_distinguishes_api_versions(kubectl: Command) -> None:
     assert "involvedObject" in kubectl.ok("explain", "events")
     assert "regarding" in kubectl.ok("explain", "events", "--api-version=events.k8s.io/v1")
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_api_resources_and_api_versions_list_served_apis(kubectl: Command) -> None:
     lines = [columns(line) for line in kubectl.ok("api-resources").splitlines()]
     assert ["crontabs", "ct", "stable.example.com/v1", "true", "CronTab"] in lines
@@ -224,8 +204,6 @@ def test_kubectl_reads_the_server_version(kubectl: Command) -> None:
     assert versions["serverVersion"]["major"] == versions["clientVersion"]["major"]
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_auth_commands_report_admin_access(kubectl: Command) -> None:
     assert kubectl.ok("auth", "can-i", "delete", "crontabs") == "yes\n"
     assert kubectl.ok("auth", "can-i", "get", "crontabs", "--subresource=status") == "yes\n"
@@ -234,8 +212,6 @@ def test_auth_commands_report_admin_access(kubectl: Command) -> None:
     assert "system:masters" in kubectl.ok("auth", "whoami")
 
 
-@pytest.mark.slow
-@pytest.mark.cluster
 def test_crd_is_served_from_establishment_until_deletion(cluster: Command) -> None:
     definition = {
         "apiVersion": "apiextensions.k8s.io/v1",

@@ -40,6 +40,8 @@ from tests.support.objects import PROVIDER
 from tools.certificates import CertificateAuthority
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 DEFINITIONS = ResourceRef(
     "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False
 )
@@ -209,7 +211,6 @@ async def test_zone_unit_stores_payloads_converted_by_the_webhook(world: World) 
     assert len(world.webhook.requests) == 2
 
 
-@pytest.mark.slow
 async def test_webhook_outage_keeps_existing_items_until_it_recovers(world: World) -> None:
     await world.claim("www", "raw")
     before = await world.until_item("www", lambda _: True)
@@ -260,7 +261,6 @@ async def test_invalid_payload_is_not_sent_to_the_webhook(world: World) -> None:
     assert world.webhook.requests == []
 
 
-@pytest.mark.slow
 async def test_hanging_webhook_does_not_block_other_zones(world: World) -> None:
     world.webhook.handler = hang
     spec = provider_spec(world.webhook.declaration(timeoutSeconds=7))
@@ -278,7 +278,6 @@ async def test_hanging_webhook_does_not_block_other_zones(world: World) -> None:
         await world.until_accepted_is(f"{name}-www", ("Unknown", "ProviderConversionUnavailable"))
 
 
-@pytest.mark.slow
 @pytest.mark.real_process  # The simulator skips TLS.
 async def test_conversion_is_retried_at_once_when_the_ca_bundle_is_fixed(world: World) -> None:
     bundle, world.webhook.authority = world.webhook.authority, CertificateAuthority()
@@ -301,7 +300,6 @@ def no_moves(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("no_moves")
-@pytest.mark.slow
 async def test_oversized_update_is_reported_and_keeps_the_old_item(world: World) -> None:
     await world.text("first", 1)
     await world.text("second", 160)
@@ -316,7 +314,6 @@ async def test_oversized_update_is_reported_and_keeps_the_old_item(world: World)
 
 
 @pytest.mark.usefixtures("no_moves")
-@pytest.mark.slow
 async def test_oversized_update_does_not_block_other_record_sets(world: World) -> None:
     await world.text("first", 1)
     await world.text("second", 160)

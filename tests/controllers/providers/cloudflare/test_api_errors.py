@@ -18,6 +18,8 @@ from tests.controllers.providers.cloudflare.fake.errors import Call, FaultKind
 from tests.controllers.providers.cloudflare.harness import DOMAIN, INTERVALS, TEAM, ZONE, Harness, a, txt
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 
 def is_listing(call: Call) -> bool:
     return call.method == "GET" and call.path.endswith("/dns_records")
@@ -57,7 +59,6 @@ async def test_failed_list_page_reports_unknown_and_writes_nothing(tmp_path: Pat
         await env.wait_until(lambda: env.is_programmed("new") and env.is_programmed("www"))
 
 
-@pytest.mark.slow
 async def test_record_stays_programmed_during_short_outage(env: Harness) -> None:
     await env.ready_zone()
     await env.publish(a("www"))
@@ -73,13 +74,7 @@ async def test_record_stays_programmed_during_short_outage(env: Harness) -> None
     assert set(statuses) <= {"True"}
 
 
-QUICK = (FaultKind.SERVER_ERROR, FaultKind.OK_HTML, FaultKind.AFTER_HANG_UP, FaultKind.MALFORMED_ID)
-
-
-@pytest.mark.parametrize(
-    "kind", [pytest.param(kind, marks=() if kind in QUICK else pytest.mark.slow) for kind in FaultKind]
-)
-@pytest.mark.slow
+@pytest.mark.parametrize("kind", FaultKind)
 async def test_record_creation_recovers_from_api_fault(env: Harness, kind: FaultKind) -> None:
     await env.ready_zone()
     fault = env.cloudflare.fail(kind, is_batch, times=2)
@@ -94,7 +89,6 @@ async def test_record_creation_recovers_from_api_fault(env: Harness, kind: Fault
     assert env.records() == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", [FaultKind.MALFORMED_ID, FaultKind.DUPLICATE_ID])
 @pytest.mark.parametrize("where", ["listing", "batch"])
 async def test_invalid_record_ids_are_not_written_to_status(env: Harness, kind: FaultKind, where: str) -> None:
@@ -120,7 +114,6 @@ async def test_invalid_record_ids_are_not_written_to_status(env: Harness, kind: 
     assert seen == {each["id"] for each in env.records()}
 
 
-@pytest.mark.slow
 async def test_record_is_programmed_after_throttling(env: Harness) -> None:
     await env.ready_zone()
     fault = env.cloudflare.fail(FaultKind.TOO_MANY, is_listing, times=1, retry_after_s=1)
@@ -130,7 +123,6 @@ async def test_record_is_programmed_after_throttling(env: Harness) -> None:
     assert fault.times == 0
 
 
-@pytest.mark.slow
 async def test_update_backs_off_when_listed_record_is_not_found(env: Harness) -> None:
     await env.ready_zone()
     await env.publish(a("www", "192.0.2.1"))
@@ -146,7 +138,6 @@ async def test_update_backs_off_when_listed_record_is_not_found(env: Harness) ->
     await env.wait_until(lambda: env.is_programmed("www"))
 
 
-@pytest.mark.slow
 async def test_resources_stay_programmed_while_rate_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         "tests.controllers.providers.cloudflare.harness.RATE_LIMIT", RateLimitPolicy(10_000, 10_000, max_wait_s=0.1)
@@ -172,7 +163,6 @@ async def test_resources_stay_programmed_while_rate_limited(tmp_path: Path, monk
         assert statuses <= {"True/Programmed"}
 
 
-@pytest.mark.slow
 async def test_rejected_record_set_does_not_block_others(env: Harness) -> None:
     env.cloudflare.state.plan = "free"  # the free plan does not support tags
     await env.ready_zone()
@@ -199,7 +189,6 @@ def posts(env: Harness, name: str) -> list[list[dict[str, Any]]]:
     return [body for body in bodies if any(name in each["name"] for each in body)]
 
 
-@pytest.mark.slow
 async def test_rejected_change_is_retried_in_own_batch_after_backoff(tmp_path: Path) -> None:
     async with Harness(tmp_path, intervals=replace(INTERVALS, rejection_retry_s=600.0)) as env:
         env.cloudflare.state.plan = "free"
@@ -221,7 +210,6 @@ async def test_rejected_change_is_retried_in_own_batch_after_backoff(tmp_path: P
         assert all(len(each) == 1 for each in posts(env, "wrong")), "the retry must be in its own batch"
 
 
-@pytest.mark.slow
 async def test_record_normalized_by_cloudflare_is_not_rewritten_repeatedly(tmp_path: Path) -> None:
     async with Harness(tmp_path, intervals=replace(INTERVALS, rejection_retry_s=600.0)) as env:
         env.cloudflare.state.alter = lambda record: record.update(comment=(record["comment"] or "").strip())
@@ -235,7 +223,6 @@ async def test_record_normalized_by_cloudflare_is_not_rewritten_repeatedly(tmp_p
         assert sum(bool(body.get("patches")) for body in sent) <= 1
 
 
-@pytest.mark.slow
 async def test_records_are_created_up_to_zone_quota(env: Harness) -> None:
     env.cloudflare.state.plan = "free"
     env.cloudflare.state.quotas["free"] = 6
@@ -254,7 +241,6 @@ async def test_records_are_created_up_to_zone_quota(env: Harness) -> None:
     await env.wait_until(lambda: sum(env.is_programmed(name) for name in names if name != gone) == 6)
 
 
-@pytest.mark.slow
 async def test_record_set_over_batch_limit_is_rejected(env: Harness) -> None:
     env.cloudflare.state.plan = "free"
     env.cloudflare.state.quotas["free"] = 1000
@@ -266,7 +252,6 @@ async def test_record_set_over_batch_limit_is_rejected(env: Harness) -> None:
     assert {each["name"] for each in env.records()} == {f"largest.{DOMAIN}"}
 
 
-@pytest.mark.slow
 async def test_read_only_token_reports_access_denied(env: Harness) -> None:
     zone_id = await env.ready_zone()
     for token in env.cloudflare.state.tokens.values():
@@ -279,7 +264,6 @@ async def test_read_only_token_reports_access_denied(env: Harness) -> None:
     assert len(env.records(zone_id)) == 1
 
 
-@pytest.mark.slow
 async def test_crash_before_status_write_does_not_leak_records(env: Harness) -> None:
     await env.ready_zone()
     fault = env.cloudflare.fail(FaultKind.AFTER_HANG_UP, is_batch, times=1000)
@@ -294,7 +278,6 @@ async def test_crash_before_status_write_does_not_leak_records(env: Harness) -> 
     assert env.records() == []
 
 
-@pytest.mark.slow
 async def test_deletion_removes_record_missing_from_listing(env: Harness) -> None:
     await env.ready_zone()
     await env.publish(a("www"))
@@ -303,7 +286,6 @@ async def test_deletion_removes_record_missing_from_listing(env: Harness) -> Non
     assert env.records() == []
 
 
-@pytest.mark.slow
 async def test_lookups_of_unlisted_records_are_limited_per_reconcile(env: Harness) -> None:
     zone_id = await env.ready_zone()
     names = [f"h{number}" for number in range(4)]
@@ -332,7 +314,6 @@ async def test_lookups_of_unlisted_records_are_limited_per_reconcile(env: Harnes
     assert sum("/dns_records/" in path for path in paths[:first]) == 30, "only one RecordSet fits the lookup limit"
 
 
-@pytest.mark.slow
 async def test_record_stays_owned_when_temporarily_unlisted(env: Harness) -> None:
     await env.ready_zone()
     await env.publish(a("www", "192.0.2.1"))
@@ -353,7 +334,6 @@ async def _true(value: bool) -> bool:
     ["core.zoneunit.parts.MAX_PART_ITEMS", "providers.cloudflare.backend.MAX_CHANGES_PER_REQUEST"],
     ids=["several parts", "several batches"],
 )
-@pytest.mark.slow
 async def test_created_records_stay_owned_if_saving_their_ids_fails(
     env: Harness, monkeypatch: pytest.MonkeyPatch, limit: str
 ) -> None:

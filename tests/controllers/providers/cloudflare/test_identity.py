@@ -32,6 +32,8 @@ from tests.controllers.providers.cloudflare.harness import (
 )
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 Mutation = Callable[[FakeCloudflare], object]
 
 
@@ -142,7 +144,6 @@ async def test_identity_tracks_secret_changes(env: Harness) -> None:
     assert found.status.account is None
 
 
-@pytest.mark.slow
 async def test_zone_uses_rotated_token_and_pauses_without_one(env: Harness) -> None:
     await env.ready_zone()
     env.cloudflare.state.add_token("second-token", env.account)
@@ -160,7 +161,6 @@ async def test_zone_uses_rotated_token_and_pauses_without_one(env: Harness) -> N
     assert env.records() == []
 
 
-@pytest.mark.slow
 async def test_token_is_rechecked_after_api_rejects_it(env: Harness) -> None:
     await env.ready_zone()
     del env.cloudflare.state.tokens[TOKEN]
@@ -169,7 +169,6 @@ async def test_token_is_rechecked_after_api_rejects_it(env: Harness) -> None:
     await env.wait_until(lambda: env.record_has_reason("www", "False", "ProviderIdentityNotReady"))
 
 
-@pytest.mark.slow
 async def test_token_rechecks_are_rate_limited(
     tmp_path: Path,
 ) -> None:
@@ -184,7 +183,6 @@ async def test_token_rechecks_are_rate_limited(
         await env.wait_until(lambda: env.is_programmed("www"))
 
 
-@pytest.mark.slow
 async def test_identity_stays_ready_during_outage(env: Harness) -> None:
     await env.ready_zone()
     await env.publish(a("www"))
@@ -223,7 +221,6 @@ async def test_admission_reports_all_identity_errors(env: Harness) -> None:
     assert "reason" in rejection.value.message
 
 
-@pytest.mark.slow
 async def test_token_does_not_leak_to_objects_or_logs(
     env: Harness, caplog: pytest.LogCaptureFixture, capfd: pytest.CaptureFixture[str]
 ) -> None:

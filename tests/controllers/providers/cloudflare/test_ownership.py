@@ -38,6 +38,8 @@ from tests.controllers.providers.cloudflare.harness import (
 from tests.ownership.contract import BackendContract, mail_entry, write_standard_snapshot
 from zonemodel.name import Fqdn
 
+pytestmark = pytest.mark.slow
+
 PARAMETERS = {"ownership": {"mode": "Snapshot", "ownerID": "team"}}
 ME, OTHER = OwnerID("team"), OwnerID("elsewhere")
 WWW = Fqdn(f"www.{DOMAIN}")
@@ -92,7 +94,6 @@ async def test_ownership_is_published_before_write_and_removed_after_delete(env:
     assert await owner_kind_of(env) is OwnerKind.UNOWNED
 
 
-@pytest.mark.slow
 async def test_existing_snapshot_is_split_without_an_entry_change(env: Harness) -> None:
     await env.ready_zone(parameters=PARAMETERS)
     backend, client = await backend_of(env)
@@ -105,7 +106,6 @@ async def test_existing_snapshot_is_split_without_an_entry_change(env: Harness) 
     assert (state.needs_split(ME), len(state.claims)) == (False, 2)
 
 
-@pytest.mark.slow
 async def test_owned_records_are_recovered_after_status_loss(env: Harness) -> None:
     await env.ready_zone(parameters=PARAMETERS)
     await env.publish(a("www", "192.0.2.1"))
@@ -119,7 +119,6 @@ async def test_owned_records_are_recovered_after_status_loss(env: Harness) -> No
     await env.wait_until(lambda: env.is_programmed("www") and env.record_ids("www") == ids)
 
 
-@pytest.mark.slow
 async def test_new_cluster_recovers_only_its_own_records(env: Harness, tmp_path: Path) -> None:
     own = (a("www", "192.0.2.1", "192.0.2.2"), txt("text", "one", "x" * 300), cname("alias", "web.example.net"))
     zone_id = await env.ready_zone(parameters=PARAMETERS)
@@ -154,7 +153,6 @@ async def test_new_cluster_recovers_only_its_own_records(env: Harness, tmp_path:
         assert left == {f"theirs.{DOMAIN}", f"unowned.{DOMAIN}"}
 
 
-@pytest.mark.slow
 async def test_shared_ownership_blocks_replacement_and_zone_deletion(env: Harness) -> None:
     await env.ready_zone(parameters={**PARAMETERS, "zoneDeletionPolicy": "Delete"})
     await env.publish(a("www", "198.51.100.1"))
@@ -178,7 +176,6 @@ async def test_shared_ownership_blocks_replacement_and_zone_deletion(env: Harnes
     await env.wait_for_deletion(ZONES, ZONE)
 
 
-@pytest.mark.slow
 async def test_corrupt_ownership_manifest_blocks_only_deletions(env: Harness) -> None:
     zone_id = await env.ready_zone(parameters=PARAMETERS)
     await env.publish(a("www", "192.0.2.1"))
@@ -195,7 +192,6 @@ async def test_corrupt_ownership_manifest_blocks_only_deletions(env: Harness) ->
     assert addresses(env) == {"192.0.2.9"}
 
 
-@pytest.mark.slow
 async def test_ownership_publication_recovers_from_api_faults(env: Harness) -> None:
     await env.ready_zone(parameters=PARAMETERS)
     for kind in (FaultKind.SERVER_ERROR, FaultKind.AFTER_HANG_UP, FaultKind.TOO_MANY, FaultKind.AFTER_SERVER_ERROR):
@@ -205,7 +201,6 @@ async def test_ownership_publication_recovers_from_api_faults(env: Harness) -> N
     assert await owner_kind_of(env) is OwnerKind.SELF
 
 
-@pytest.mark.slow
 @pytest.mark.real_process
 async def test_ownership_show_command_reads_cloudflare_zone(env: Harness) -> None:
     zone_id = await env.ready_zone(parameters=PARAMETERS)
@@ -218,7 +213,6 @@ async def test_ownership_show_command_reads_cloudflare_zone(env: Harness) -> Non
     assert "CLOUDFLARE_API_TOKEN" in await asyncio.to_thread(partial(no_token.fails, *args, code=2))
 
 
-@pytest.mark.slow
 @pytest.mark.real_process
 async def test_import_adopts_everything_but_ownership_records(env: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     zone_id = await env.ready_zone(parameters=PARAMETERS)

@@ -12,7 +12,7 @@ from tests.controllers.probe.reference_servers import run_reference_server, zone
 from tests.controllers.providers.external.harness import DOMAIN, Harness
 from tools.ports import free_port
 
-pytestmark = pytest.mark.real_process  # Probes third-party name servers.
+pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 PARENT, FIRST, SECOND = "127.0.2.1", "127.0.2.2", "127.0.2.3"
 

@@ -14,12 +14,12 @@ from tests.controllers.probe.reference_servers import run_reference_server, zone
 from tests.controllers.providers.external.harness import DOMAIN, NAMESPACE, Harness
 from tools.polling import wait_until
 
-pytestmark = pytest.mark.real_process  # Probes third-party name servers.
+pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 BODY = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\n* IN A 192.0.2.1\n"
 
 
-@pytest.mark.parametrize("limit", [8, pytest.param(MAX_WITHDRAWALS, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("limit", [8, MAX_WITHDRAWALS])
 async def test_exceeding_limit_rejects_all_withdrawals_but_keeps_their_entries(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: int
 ) -> None:

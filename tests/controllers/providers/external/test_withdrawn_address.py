@@ -14,7 +14,7 @@ from tests.controllers.probe.reference_servers import blackhole_server, run_refe
 from tests.controllers.providers.external.harness import DOMAIN, NAMESPACE, Harness
 from tools.polling import wait_until
 
-pytestmark = pytest.mark.real_process  # Probes third-party name servers.
+pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 ADDRESS = "192.0.2.1"
 BASE = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\n"
@@ -80,7 +80,6 @@ async def test_verification_requires_two_clean_probes_one_ttl_apart(tmp_path: Pa
         await until("False", "NotWithdrawn", "Ready")
 
 
-@pytest.mark.slow
 async def test_restart_resets_only_incomplete_verification(tmp_path: Path) -> None:
     async with (
         run_reference_server("knot", tmp_path / "knot", {DOMAIN: zone_text(DOMAIN, WITH_ADDRESS)}) as one,
@@ -110,7 +109,6 @@ async def test_restart_resets_only_incomplete_verification(tmp_path: Path) -> No
         await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
 
 
-@pytest.mark.slow
 async def test_wall_clock_jumps_do_not_affect_verification(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, WITHOUT_ADDRESS)}) as one,
@@ -134,7 +132,6 @@ async def test_wall_clock_jumps_do_not_affect_verification(tmp_path: Path) -> No
         await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
 
 
-@pytest.mark.slow
 async def test_waiver_releases_address_until_waiver_is_deleted(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, WITH_ADDRESS)}) as one,
@@ -177,7 +174,6 @@ async def test_waiver_releases_address_until_waiver_is_deleted(tmp_path: Path) -
         await env.wait_for_reason(RECORD_WITHDRAWAL_WAIVERS, "release", "False", "InvalidWaiver", "Accepted")
 
 
-@pytest.mark.slow
 async def test_withdrawal_handles_wildcards_cnames_and_unreachable_servers(tmp_path: Path) -> None:
     body = BASE + f"*.app IN A {ADDRESS}\nloop IN CNAME loop2\nloop2 IN CNAME loop\nout IN CNAME www.elsewhere.test.\n"
     async with (
@@ -221,7 +217,6 @@ async def test_withdrawal_is_rejected_when_provider_lacks_support(tmp_path: Path
         await env.wait_for_reason(RECORD_WITHDRAWALS, "old", "False", "NotAccepted", "Ready")
 
 
-@pytest.mark.slow
 async def test_ttl_of_deleted_record_set_survives_restart(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, WITHOUT_ADDRESS)}) as one,

@@ -18,6 +18,8 @@ from kube.objects import ObjectKey
 from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, Harness, item, keys
 from zonemodel.records import RecordType
 
+pytestmark = pytest.mark.slow
+
 RESOLVER = Address("127.0.0.1", 5300)
 
 

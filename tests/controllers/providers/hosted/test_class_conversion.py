@@ -17,6 +17,8 @@ from tests.controllers.core.providercontract.conversion.fake_webhook import Conv
 from tests.controllers.providers.hosted.harness import TEAM, Harness, item
 from tools.certificates import CertificateAuthority
 
+pytestmark = pytest.mark.slow
+
 SERVERS = {"servers": ["ns1.dns.test", "ns2.dns.test"]}
 TO_STORAGE = "{'parameters': {'nameServers': self.parameters.servers.map(s, {'name': s})}}"
 OLDER: dict[str, Any] = {"provider": {"name": "hosted.dns.appthrust.io", "version": "v1alpha0"}, "parameters": SERVERS}

@@ -13,6 +13,8 @@ from tests.controllers.providers.hosted.builders import colliding_texts
 from tests.controllers.providers.hosted.harness import TEAM, Harness, item, keys
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 ZONE = ObjectKey(TEAM, "zone")
 FILLER = "word " * 110
 
@@ -73,7 +75,6 @@ async def test_old_page_is_kept_while_a_server_lags(env: Harness) -> None:
     await wait_until(old_pages_deleted)
 
 
-@pytest.mark.slow
 async def test_deleted_page_is_recreated(env: Harness) -> None:
     await published(env, [text(number) for number in range(50)])
     pages = await env.pages()
@@ -170,7 +171,6 @@ async def test_zone_deletion_finalizes_all_parts(env: Harness) -> None:
     assert not await env.pages()
 
 
-@pytest.mark.slow
 async def test_names_that_share_a_page_do_not_stop_the_zone(env: Harness) -> None:
     large = colliding_texts(30)
     await env.start_servers("ns-a")

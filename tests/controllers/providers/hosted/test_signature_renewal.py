@@ -21,6 +21,8 @@ from kube.errors import Conflict, KubeError, TooLarge, Unavailable
 from tests.controllers.providers.hosted.harness import PARAMETERS, SYSTEM, TEAM, Harness, item
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def env(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Harness]:

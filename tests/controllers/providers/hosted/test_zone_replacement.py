@@ -14,6 +14,8 @@ from tests.controllers.providers.hosted.builders import text_item
 from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, Harness, item, keys
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 HIGH_SERIAL = 2_500_000_000
 
 

@@ -12,6 +12,8 @@ from tests.controllers.providers.hosted.fake_name_server import FakeNameServer
 from tests.controllers.providers.hosted.harness import INTERVALS, TEAM, Harness, item, keys
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.slow
+
 ZONE = ObjectKey(TEAM, "zone")
 
 
@@ -94,7 +96,6 @@ async def test_record_is_pending_until_every_live_server_serves_it(env: Harness)
     await env.wait_until(lambda: env.has_reason(env.zone_condition("zone"), "True", "Programmed"))
 
 
-@pytest.mark.slow
 async def test_zone_stays_programmed_while_rollout_advances(env: Harness) -> None:
     """Keep one server lagging at all times while both make progress."""
     await served_zone(env, "www")

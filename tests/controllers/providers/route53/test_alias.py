@@ -8,6 +8,8 @@ from controllers.api.group import RECORD_SETS
 from tests.controllers.providers.route53.harness import DOMAIN, Harness, a, alias, api_record_set, cname, record
 from tests.support.objects import Object
 
+pytestmark = pytest.mark.slow
+
 OWNERSHIP = {"ownership": {"mode": "Snapshot", "ownerID": "team"}}
 WEB_AAAA = record("web6", "web", "AAAA", {"addresses": ["2001:db8::1"]})
 
@@ -34,7 +36,7 @@ def rejections(env: Harness) -> int:
     return sum(call.code == "InvalidChangeBatch" for call in env.aws.calls)
 
 
-@pytest.mark.parametrize("parameters", [{}, pytest.param(OWNERSHIP, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("parameters", [{}, OWNERSHIP])
 async def test_pair_replaces_a_cname_and_follows_the_types_of_its_target(env: Harness, parameters: Object) -> None:
     await env.set_up(a("web"), a("old"), cname("app", "old.example.net"), parameters=parameters)
     await env.apply(*pair(env, "app", "web"))
@@ -55,7 +57,6 @@ async def test_pair_replaces_a_cname_and_follows_the_types_of_its_target(env: Ha
     assert (types_at(env, "app"), rejections(env)) == (set(), 0)
 
 
-@pytest.mark.slow
 async def test_chain_is_created_from_its_end(env: Harness) -> None:
     await env.set_up()
     await env.stop_manager()
@@ -66,7 +67,6 @@ async def test_chain_is_created_from_its_end(env: Harness) -> None:
     assert (types_at(env, "first"), rejections(env)) == ({"AAAA"}, 0)
 
 
-@pytest.mark.slow
 async def test_alias_follows_an_update_of_its_target_in_the_same_batch(env: Harness) -> None:
     await env.set_up(a("web"))
     await env.stop_manager()
@@ -77,7 +77,6 @@ async def test_alias_follows_an_update_of_its_target_in_the_same_batch(env: Harn
     assert (env.aws.count("ChangeResourceRecordSets"), rejections(env)) == (2, 0)
 
 
-@pytest.mark.slow
 async def test_missing_target_is_named_and_keeps_the_old_records(env: Harness) -> None:
     await env.set_up(cname("app", "old.example.net"))
     await env.apply(*pair(env, "app", "web"))
@@ -93,7 +92,6 @@ async def test_missing_target_is_named_and_keeps_the_old_records(env: Harness) -
     assert (types_at(env, "app"), rejections(env)) == ({"A"}, 0)
 
 
-@pytest.mark.slow
 async def test_single_alias_waits_for_its_own_type(env: Harness) -> None:
     await env.set_up(a("web"))
     _, ipv6 = pair(env, "app", "web")
@@ -105,7 +103,6 @@ async def test_single_alias_waits_for_its_own_type(env: Harness) -> None:
     await env.wait_for_condition(RECORD_SETS, "app-aaaa", "Programmed", "False", "ProviderChangeDeferred")
 
 
-@pytest.mark.slow
 async def test_alias_outlives_its_target(env: Harness) -> None:
     await env.set_up(a("web"), WEB_AAAA)
     await publish(env, *pair(env, "app", "web"))
@@ -115,7 +112,6 @@ async def test_alias_outlives_its_target(env: Harness) -> None:
     assert types_at(env, "app") == {"A", "AAAA"}
 
 
-@pytest.mark.slow
 async def test_routing_members_exist_only_for_the_types_of_their_targets(env: Harness) -> None:
     await env.set_up(a("web"), WEB_AAAA, a("old"))
     members = [

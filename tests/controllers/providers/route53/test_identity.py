@@ -30,6 +30,8 @@ from tests.controllers.providers.route53.harness import (
     zone_class,
 )
 
+pytestmark = pytest.mark.slow
+
 ROLE = f"arn:aws:iam::{OTHER_ACCOUNT}:role/dns-api-route53"
 HOP = f"arn:aws:iam::{ACCOUNT}:role/hop"
 
@@ -91,8 +93,8 @@ async def test_assume_role_failure_names_chain_index(env: Harness) -> None:
     ("fault_kind", "reason"),
     [
         (FaultKind.UNAVAILABLE, "ProviderUnavailable"),
-        pytest.param(FaultKind.THROTTLING, "ProviderUnavailable", marks=pytest.mark.slow),
-        pytest.param(FaultKind.CUT_BEFORE, "ProviderUnavailable", marks=pytest.mark.slow),
+        (FaultKind.THROTTLING, "ProviderUnavailable"),
+        (FaultKind.CUT_BEFORE, "ProviderUnavailable"),
         (FaultKind.NO_XML, "ProviderUnavailable"),
         (FaultKind.DENIED, "ProviderAccessDenied"),
     ],
@@ -106,7 +108,6 @@ async def test_sts_failure_is_reported_and_recovers(env: Harness, fault_kind: Fa
     await ready(env, "True", "Ready")
 
 
-@pytest.mark.slow
 async def test_ready_identity_tolerates_two_failed_checks(tmp_path: Path, aws: FakeAws) -> None:
     config = replace(CONFIG, intervals=replace(CONFIG.intervals, credential_check_s=0.2))
     async with Harness(tmp_path, aws, config) as env:
@@ -137,7 +138,6 @@ def test_session_is_cached_and_renewed_before_expiry(aws: FakeAws) -> None:
     }
 
 
-@pytest.mark.slow
 async def test_hosted_zones_are_created_in_identity_account(env: Harness) -> None:
     env.aws.identities.add_role(ROLE)
     elsewhere = identity("elsewhere", accountID=OTHER_ACCOUNT, assumeRoleChain=[{"roleARN": ROLE}])
@@ -151,7 +151,6 @@ async def test_hosted_zones_are_created_in_identity_account(env: Harness) -> Non
     }
 
 
-@pytest.mark.slow
 async def test_unexpected_sdk_exception_reports_reconcile_error(env: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     await env.set_up()
     with monkeypatch.context() as patch:

@@ -46,6 +46,8 @@ from tests.support.objects import Object
 from tools.polling import wait_until
 from zonemodel.name import Fqdn
 
+pytestmark = pytest.mark.slow
+
 SNAPSHOT: Object = {"ownership": {"mode": "Snapshot", "ownerID": "team"}}
 ME, OTHER = OwnerID("team"), OwnerID("elsewhere")
 WWW = f"www.{DOMAIN}."
@@ -116,7 +118,6 @@ async def test_no_ownership_records_are_written_when_disabled(env: Harness) -> N
     assert list(env.records()) == [(WWW, "A")]
 
 
-@pytest.mark.slow
 async def test_new_cluster_recovers_only_its_own_record_sets(tmp_path: Path, aws: FakeAws) -> None:
     async with Harness(tmp_path / "one", aws) as env:
         await env.set_up(*RECORDS, parameters=SNAPSHOT)
@@ -145,7 +146,6 @@ async def test_new_cluster_recovers_only_its_own_record_sets(tmp_path: Path, aws
     assert await owned_names(aws) == set()
 
 
-@pytest.mark.slow
 async def test_existing_snapshot_is_split_without_an_entry_change(env: Harness, aws: FakeAws) -> None:
     await env.set_up(parameters=SNAPSHOT)
     async with backend_of(aws) as backend:
@@ -176,7 +176,6 @@ async def test_ownership_entries_track_create_update_and_delete(env: Harness, aw
     assert await owned_names(aws) == set()
 
 
-@pytest.mark.slow
 async def test_record_set_is_never_written_before_its_ownership_entry(env: Harness, aws: FakeAws) -> None:
     await env.set_up(parameters=SNAPSHOT)
     fault_kinds = (
@@ -199,7 +198,6 @@ async def test_record_set_is_never_written_before_its_ownership_entry(env: Harne
     assert await owned_names(aws) == {f"A www.{DOMAIN}"}
 
 
-@pytest.mark.slow
 async def test_denied_ownership_write_blocks_record_set(env: Harness, aws: FakeAws) -> None:
     await env.set_up(parameters=SNAPSHOT)
     aws.faults.inject(Fault(FaultKind.DENIED, CHANGE))
@@ -210,7 +208,6 @@ async def test_denied_ownership_write_blocks_record_set(env: Harness, aws: FakeA
     await env.wait_until_programmed(RECORD_SETS, "www")
 
 
-@pytest.mark.slow
 async def test_ownership_can_be_enabled_later_and_adds_no_idle_requests(env: Harness, aws: FakeAws) -> None:
     await env.set_up(*RECORDS[:2])
     await env.apply(zone_class(**SNAPSHOT))
@@ -225,7 +222,6 @@ async def test_ownership_can_be_enabled_later_and_adds_no_idle_requests(env: Har
     assert [call.operation for call in aws.calls[before:]].count("ListResourceRecordSets") == 1
 
 
-@pytest.mark.slow
 async def test_shared_values_outlast_a_change_and_a_deletion(env: Harness, aws: FakeAws) -> None:
     await env.set_up(a("www", "198.51.100.1", "192.0.2.1"), parameters=SNAPSHOT)
     await claim_as_other(aws)
@@ -239,7 +235,6 @@ async def test_shared_values_outlast_a_change_and_a_deletion(env: Harness, aws: 
     assert [each["Value"] for each in user_records(env)[WWW, "A"]["ResourceRecords"]] == ["198.51.100.1"]
 
 
-@pytest.mark.slow
 async def test_corrupt_ownership_manifest_blocks_only_deletions(env: Harness) -> None:
     await env.set_up(a("www", "192.0.2.1"), parameters=SNAPSHOT)
     garbage = api_record_set(f"{owner_state_name(Fqdn(DOMAIN), OTHER)}.", "TXT", '"dnsweaver-state=v1:garbage"')
@@ -257,7 +252,6 @@ async def test_corrupt_ownership_manifest_blocks_only_deletions(env: Harness) ->
     assert list(user_records(env)) == [(f"more.{DOMAIN}.", "A")]
 
 
-@pytest.mark.slow
 async def test_ownership_show_command_reads_hosted_zone(
     env: Harness, aws: FakeAws, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -271,7 +265,6 @@ async def test_ownership_show_command_reads_hosted_zone(
     assert await asyncio.to_thread(Cli({}).fails, *absent)
 
 
-@pytest.mark.slow
 async def test_import_adopts_everything_but_ownership_records(
     env: Harness, aws: FakeAws, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -24,6 +24,8 @@ from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID,
 from tests.ownership.contract import BackendContract
 from zonemodel.name import Fqdn
 
+pytestmark = pytest.mark.slow
+
 NAME = Fqdn(f"_own.{DOMAIN}")
 CHANGE, LIST = "ChangeResourceRecordSets", "ListResourceRecordSets"
 

@@ -18,6 +18,8 @@ from moto.server import ThreadedMotoServer
 
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 
+pytestmark = pytest.mark.slow
+
 KEY_ID, SECRET = "AKIACONTRACT00000001", "secret"
 ACCOUNT, OTHER = "123456789012", "222222222222"
 ROLE = f"arn:aws:iam::{OTHER}:role/dns-api"
@@ -327,7 +329,6 @@ def test_deleting_missing_record_set_is_rejected(zone: Zone) -> None:
     assert error_code(lambda: zone.change(("DELETE", wire))) == "InvalidChangeBatch"
 
 
-@pytest.mark.slow
 def test_batch_is_limited_to_1000_values(zone: Zone) -> None:
     wires = [values(zone.name(f"n{number}"), "A", "192.0.2.1") for number in range(1001)]
     assert error_code(lambda: zone.change(*(("CREATE", wire) for wire in wires))) == "InvalidChangeBatch"
