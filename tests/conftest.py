@@ -112,6 +112,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if not config.getoption("loadgroup", default=False):
         return
     for item in items:
+        if item.get_closest_marker("xdist_group"):
+            continue
         module_path = item.nodeid.partition("::")[0]
         if shares_installation(item) or not module_path.startswith("tests/simulation/"):
             item.add_marker(pytest.mark.xdist_group(module_path))

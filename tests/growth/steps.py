@@ -18,6 +18,11 @@ from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, Final
 
+import pytest
+
+ON_ONE_WORKER: Final = pytest.mark.xdist_group("growth")
+"""The marker for modules that count steps. Each process that does so first spends seconds on recompiling the product."""
+
 Send = Callable[[int], Awaitable[int]]
 """Sends a request of the given size, and returns the length of the response."""
 

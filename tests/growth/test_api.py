@@ -15,11 +15,13 @@ from standalone.openapi.builtin import OBJECT_META
 from standalone.resource import Resource
 from tests.effort import effort, vary_seed
 from tests.growth.documents import Grow, build_sample, list_growths
-from tests.growth.steps import StepCounter
+from tests.growth.steps import ON_ONE_WORKER, StepCounter
 from tests.standalone import test_roles
 from tests.standalone.apiserver.test_robustness import PARAMETERS
 from tests.standalone.rest_client import JSON_PATCH, STRATEGIC_PATCH, Response, RestClient
 from tests.standalone.test_roles import OWN, Installation, build_object, path_of
+
+pytestmark = ON_ONE_WORKER
 
 up = test_roles.up
 CONFIG_MAPS: Final = "/api/v1/namespaces/team/configmaps"

@@ -14,9 +14,9 @@ from controllers.apps.update.dyndns import BadRequestError, parse_request
 from controllers.apps.update.message import RejectedError
 from controllers.apps.update.powerdns_patch import order_update, parse_patch
 from tests.growth.documents import Grow, list_growths
-from tests.growth.steps import StepCounter
+from tests.growth.steps import ON_ONE_WORKER, StepCounter
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, ON_ONE_WORKER]
 
 
 @pytest.mark.parametrize(("kind", "content"), [("A", "10.0.0.1"), ("PTR", "a.example.com."), ("TXT", '"a"')])

@@ -11,8 +11,9 @@ from pathlib import Path
 import dns.message
 import dns.query
 import pytest
+import pytest_asyncio
 from axe_playwright_python.base import AXE_SCRIPT
-from playwright.async_api import Page, async_playwright, expect
+from playwright.async_api import Browser, Page, async_playwright, expect
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from tests.cli.command import Cli, spawn
@@ -20,7 +21,7 @@ from tests.product.product import Product, Up
 from tests.support.objects import manifest, record_set, to_yaml, zone_class
 from tools.polling import poll_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_process]
+pytestmark = [pytest.mark.slow, pytest.mark.real_process, pytest.mark.asyncio(loop_scope="module")]
 
 TIMEOUT_MS = 90_000
 AXE_RUN = """async () => (await axe.run({resultTypes: ["violations"], preload: false})).violations
@@ -77,8 +78,8 @@ async def recorded(cli: Cli, value: str, count: int) -> None:
     await asyncio.to_thread(poll_until, lambda: cli.ok("zone", "history", "zone").count(value) >= count, "the history")
 
 
-@pytest.fixture
-async def page() -> AsyncIterator[Page]:
+@pytest_asyncio.fixture(scope="module", loop_scope="module")
+async def browser() -> AsyncIterator[Browser]:
     if (chromium := shutil.which("chromium")) is None:
         pytest.skip("chromium is not on PATH")
     arguments = ["--disable-gpu", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
@@ -86,14 +87,21 @@ async def page() -> AsyncIterator[Page]:
         async_playwright() as playwright,
         await playwright.chromium.launch(executable_path=chromium, args=arguments) as browser,
     ):
-        page, errors = await browser.new_page(), list[Exception]()
+        yield browser
+
+
+@pytest_asyncio.fixture(loop_scope="module")
+async def page(browser: Browser) -> AsyncIterator[Page]:
+    """A page with its own cookies and storage."""
+    errors: list[Exception] = []
+    async with await browser.new_page() as page:
         page.set_default_timeout(TIMEOUT_MS)
         page.on("pageerror", lambda error: errors.append(error))
         yield page
         assert errors == []
 
 
-@pytest.fixture
+@pytest_asyncio.fixture(loop_scope="module")
 async def user(served_zone: str, page: Page, url: str, up: Up, namespace: str) -> User:
     await page.goto(url)
     await page.goto(f"{page.url}zones/{namespace}/zone")

@@ -16,11 +16,13 @@ from standalone.apiserver.roles import RULES
 from tests.cli.console import test_roles
 from tests.cli.console.test_roles import TABLE, Site
 from tests.growth.documents import Grow, build_sample, list_growths
-from tests.growth.steps import StepCounter
+from tests.growth.steps import ON_ONE_WORKER, StepCounter
 from tests.product.product import Up
 from tests.product.run import SharedProducts
 from tests.support.objects import manifest, record_set, zone
 from zonemodel.records import RecordBodies
+
+pytestmark = ON_ONE_WORKER
 
 site = test_roles.site
 CRDS: Final = ResourceRef("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", False)
