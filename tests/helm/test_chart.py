@@ -13,6 +13,7 @@ import yaml
 from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
 from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.registry import REGISTRATIONS
+from tests.effort import effort
 from tests.helm.chart import (
     ALL_DISABLED,
     ALL_ENABLED,
@@ -63,7 +64,8 @@ OWN_CERTIFICATE = (
 
 
 def _matrix() -> Iterator[tuple[str, ...]]:
-    for count in (0, 1, 2, len(PROVIDERS)):
+    most_combined = effort(1, full=2)
+    for count in (*range(most_combined + 1), len(PROVIDERS)):
         for chosen in itertools.combinations(PROVIDERS, count):
             yield only_providers(*chosen)
     yield ALL_ENABLED

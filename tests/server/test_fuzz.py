@@ -62,13 +62,6 @@ def queries(draw: st.DrawFn) -> bytes:
     return bytes(packet[: draw(st.integers(0, len(packet)))]) if draw(st.booleans()) else bytes(packet)
 
 
-@given(packet=st.one_of(queries(), st.binary(max_size=600)), over_tcp=st.booleans())
-@settings(max_examples=effort(150, full=1000))
-@pytest.mark.slow
-def test_matcher_handles_arbitrary_packets(matcher: Matcher, packet: bytes, over_tcp: bool) -> None:
-    assert_valid_response(matcher, packet, over_tcp)
-
-
 @pytest.mark.slow
 @given(packet=st.one_of(queries(), st.binary(max_size=600)), over_tcp=st.booleans())
 @settings(max_examples=effort(4_000, full=50_000))

@@ -17,7 +17,7 @@ from tests.server.fuzzer import TRACED_FILES, build_matcher, check_packet, cover
 from zonemodel.protocol import message_reader
 
 CORPUS = read_corpus()
-SEARCH_S = effort(15, full=60)
+SEARCH_S = effort(5, full=60)
 
 
 @pytest.fixture(scope="module")

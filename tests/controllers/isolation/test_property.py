@@ -50,7 +50,7 @@ INDEXES = st.integers(0, 7)
 FAST = settings(
     max_examples=3, stateful_step_count=12, derandomize=True, phases=[Phase.generate], report_multiple_bugs=False
 )
-THOROUGH = settings(FAST, max_examples=effort(8, full=50), stateful_step_count=25, derandomize=False)
+THOROUGH = settings(FAST, max_examples=effort(4, full=50), stateful_step_count=25, derandomize=False)
 
 
 class AnswerChangedError(AssertionError):

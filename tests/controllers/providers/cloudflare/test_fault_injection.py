@@ -232,13 +232,6 @@ SETTINGS: dict[str, Any] = {
 }
 
 
-@settings(max_examples=5, derandomize=True, **SETTINGS)
-@given(steps=SCHEDULES)
-@pytest.mark.slow
-def test_random_fault_schedules_converge(steps: list[Step]) -> None:
-    asyncio.run(play(steps))
-
-
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
 @settings(max_examples=effort(20, full=300), **SETTINGS)

@@ -203,19 +203,10 @@ DRIFT_CHECK_FAILS = Schedule(
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(900)
 @given(schedules)
 @example(DELETION_FAILS_TWICE)
 @example(DRIFT_CHECK_FAILS)
-@settings(
-    max_examples=15, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
-)
-def test_random_fault_schedules_converge(service: FakeAws, schedule: Schedule) -> None:
-    check(service, schedule)
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(900)
-@given(schedules)
 @settings(
     max_examples=effort(30, full=300),
     deadline=None,
