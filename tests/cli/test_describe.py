@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+import pytest
+
 from tests.cli.api import EVENTS, ApiClient
 from tests.cli.command import Cli
 from tests.support.objects import config_map, record_set, to_yaml, zone
