@@ -1,4 +1,4 @@
-"""The table of promises and paths. Every cell is a test, unless it has a reason here why it does not apply."""
+"""The table of promises and paths. Every cell is a test, unless it has a reason here why it does not apply or adds nothing."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from typing import Final
 
 from tests.simulation.backends import BACKENDS
 from tests.simulation.paths import PATHS, SOURCES
+from tests.simulation.promises import PROMISES
 
 Cell = tuple[str, str]
 """The names of a promise and of a path."""
@@ -155,6 +156,85 @@ NOT_APPLICABLE: Final[dict[Cell, str]] = {
         "The script asks a built-in name server, and the path's parent is not on one.",
     ),
 }
+
+_DEPEND_ON_THE_KIND: Final = (
+    "edit_leaves_no_gap",  # Publication and edit.
+    "source_shows_its_state",  # The tenant of an object, and the Events about conflicts, revoked grants and evictions.
+    "rejected_object_has_no_effect",  # The metadata that a source reads.
+    "delegation_hides_nothing",  # Types other than addresses.
+    "everything_converges",  # Deletion, and a restart while the kind's informers are still loading.
+    "generated_record_goes_with_its_namespace",
+)
+_CONCERN_STORED_RECORD_SETS: Final = (
+    "audit_follows_what_is_published",
+    "eviction_is_not_delayed",
+    "programmed_is_true",
+)
+_CONCERN_THE_MANAGERS: Final = ("deposed_leader_writes_nothing", "signed_zone_validates")
+_CONCERN_THE_SERVERS: Final = (
+    "isolated_server_blocks_nothing",
+    "private_data_stays_in_its_view",
+    "records_move_with_their_zone",
+)
+
+REPEATED: Final[dict[Cell, str]] = {
+    **_cells(
+        (each for each in PROMISES if each not in _DEPEND_ON_THE_KIND),
+        (each for each in _SOURCES if each not in ("ingress", "endpointrecordset")),
+        "All kinds share one controller and one writer of EndpointRecordSets, so Ingress stands for them.",
+    ),
+    **_cells(
+        (*_CONCERN_STORED_RECORD_SETS, *_CONCERN_THE_MANAGERS, *_CONCERN_THE_SERVERS),
+        ("dyndns", "powerdns"),
+        "The gateway turns the request into a dynamic update, and then writes and waits as it does for `update`.",
+    ),
+    **_cells(
+        (
+            *_CONCERN_STORED_RECORD_SETS,
+            *_CONCERN_THE_MANAGERS,
+            *_CONCERN_THE_SERVERS,
+            "disabled_record_is_not_served",
+            "edit_leaves_no_gap",
+        ),
+        "token",
+        "A token only authorizes the request. The stored RecordSet is that of `recordset`.",
+    ),
+    **_cells(
+        _CONCERN_STORED_RECORD_SETS,
+        ("import", "rollback", "restore"),
+        "The command leaves an ordinary RecordSet, as on `recordset`.",
+    ),
+    **_cells(
+        _CONCERN_THE_MANAGERS,
+        ("import", "rollback"),
+        "Unlike a restore, the command touches neither the managers' Lease nor the DNSSEC keys.",
+    ),
+    **_cells(
+        (
+            "rejected_object_has_no_effect",
+            "grants_apply",
+            "budgets_apply",
+            "private_data_stays_in_its_view",
+            "audit_follows_what_is_published",
+        ),
+        (each for each in _PROVIDERS if each != "rfc2136"),
+        "The core decides this, and the provider never sees the record. One provider stands for all.",
+    ),
+}
+"""Cells that run the same product code as a cell of another path. Only `make test-endurance` runs them."""
+
+FAST: Final = {
+    (promise, "recordset")
+    for promise in (
+        *_TENANT_RULES,
+        "rejected_object_has_no_effect",
+        "private_data_stays_in_its_view",
+        "programmed_is_true",
+        "edit_leaves_no_gap",
+        "acknowledged_write_survives",
+    )
+}
+"""The cells that `make test` runs. The others are slow tests."""
 
 WRITERS: Final = {
     "cli/console/pages.py": "recordset",

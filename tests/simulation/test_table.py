@@ -14,14 +14,16 @@ from tests.effort import SEED
 from tests.rules.source import ROOT, sources
 from tests.simulation.paths import PATHS
 from tests.simulation.promises import PROMISES
-from tests.simulation.table import EXPECTED_FAILURES, NOT_APPLICABLE, WRITERS
+from tests.simulation.table import EXPECTED_FAILURES, FAST, NOT_APPLICABLE, REPEATED, WRITERS
 
 
 def cells() -> Iterator[object]:
     for cell in product(PROMISES, PATHS):
         if cell in NOT_APPLICABLE:
             continue
-        marks = [] if cell[1] == "recordset" else [pytest.mark.slow]
+        marks = [] if cell in FAST else [pytest.mark.slow]
+        if cell in REPEATED:
+            marks.append(pytest.mark.endurance)
         if cell in EXPECTED_FAILURES:
             marks.append(pytest.mark.xfail(reason=EXPECTED_FAILURES[cell], raises=AssertionError, strict=True))
         yield pytest.param(*cell, marks=marks, id="-".join(cell))
@@ -48,7 +50,14 @@ def test_every_writer_of_record_sets_has_a_path() -> None:
     assert set(WRITERS.values()) <= PATHS.keys()
 
 
+def test_every_promise_runs_without_an_endurance_run() -> None:
+    cells_in_ci = set(product(PROMISES, PATHS)) - NOT_APPLICABLE.keys() - REPEATED.keys()
+    assert {promise for promise, _ in cells_in_ci} == PROMISES.keys()
+
+
 def test_exceptions_name_cells_of_the_table() -> None:
     table = set(product(PROMISES, PATHS))
     assert NOT_APPLICABLE.keys() <= table
+    assert REPEATED.keys() <= table
+    assert table - NOT_APPLICABLE.keys() >= FAST
     assert EXPECTED_FAILURES.keys() <= table - NOT_APPLICABLE.keys()
