@@ -1,6 +1,6 @@
 """An installation like that of the Helm chart, as simulated processes.
 
-It has an API server, two managers, an update gateway, two public name servers and an internal one. The `kubelet`
+It has an API server, managers, update gateways, two public name servers and an internal one. The `kubelet`
 process restarts those that end, and lists the ready name servers in EndpointSlices.
 """
 
@@ -57,6 +57,7 @@ from standalone.up.install import install
 from standalone.up.kubeconfig import write_kubeconfig
 from tests.cli.command import Cli
 from tests.conformance.drivers import SharedZoneDriver
+from tests.effort import effort
 from tests.simulation.backends import BACKENDS, ExternalBackend
 from tests.simulation.primary import FakePrimary
 from tests.simulation.world import LOOPBACK, Process, World, simulate
@@ -94,14 +95,22 @@ class Features:
 
     `providers` are keys of BACKENDS, and `sources` are names of endpoint sources. Without `conversion_apis`, the managers
     convert endpoints in their own process.
+
+    A test that kills or pauses the leader needs `second_manager`. Otherwise, the same manager restarts and nobody takes
+    over. An endurance run always has both managers.
     """
 
     providers: Collection[str] = ()
     sources: frozenset[str] = frozenset({"service"})
+    second_manager: bool = False
     gateway: bool = False
     second_gateway: bool = False
     conversion_apis: bool = True
     follow_cnames: bool = False
+
+    @property
+    def managers(self) -> Sequence[str]:
+        return MANAGERS[: 2 if self.second_manager else effort(1, full=2)]
 
     @property
     def gateways(self) -> list[str]:
@@ -239,7 +248,7 @@ class Cluster:
         assert self._api is not None
         write_kubeconfig(self.folder / "kubeconfig", self._api.url, ca_pem=self._api.security.ca_pem, token=self._token)
         world.network.services[GATEWAY_SERVICE] = [ADDRESSES[name] for name in self.features.gateways]
-        for name in (*MANAGERS, *NAME_SERVERS, *self.features.gateways):
+        for name in (*self.features.managers, *NAME_SERVERS, *self.features.gateways):
             self._start(name)
         world.spawn("kubelet", self._run_kubelet())
         self.wait_until_healthy()
@@ -273,11 +282,11 @@ class Cluster:
     def remove_managers(self) -> None:
         """Remove the managers and their webhooks, as `helm uninstall` does."""
         self._has_webhooks = False
-        for name in MANAGERS:
+        for name in self.features.managers:
             self.processes.pop(name).kill()
 
     def restore_managers(self) -> None:
-        for name in MANAGERS:
+        for name in self.features.managers:
             self._start(name)
         self.world.poll_until(lambda: any(each.is_ready() for each in self._managers.values()), "a ready manager")
         self._has_webhooks = True

@@ -80,7 +80,10 @@ class Network:
             for receiver in held:
                 receiver.flush()
 
-    def is_blocked(self, packet: Packet) -> bool:
+    def is_blocked(self, source: Process, destination: Process, request: bytes = b"") -> bool:
+        if not self._filters:
+            return False
+        packet = Packet(source, destination, request)
         return any(matches(packet) for matches in self._filters)
 
     def hold(self, receiver: VirtualSocket) -> None:
@@ -117,7 +120,7 @@ class Network:
         return self._in_flight[0][0] if self._in_flight else float("inf")
 
     def deliver_due_packets(self) -> None:
-        while self.next_arrival() <= self._world.now:
+        while self._in_flight and self._in_flight[0][0] <= self._world.now:
             heapq.heappop(self._in_flight)[2]()
 
 
@@ -161,7 +164,7 @@ class VirtualSocket:
     def _probe_peer(self, timeout_s: float, was_blocked: bool) -> None:
         if not self._is_open or self._peer is None:
             return
-        is_blocked = self._network.is_blocked(Packet(self.process, self._peer.process, b""))
+        is_blocked = self._network.is_blocked(self.process, self._peer.process)
         if is_blocked and was_blocked:
             self._receive(_os_error(errno.ETIMEDOUT))
         else:
@@ -202,7 +205,7 @@ class VirtualSocket:
         if listener is None or not listener._is_listening or self.process.is_dead:
             done(_os_error(errno.ECONNREFUSED))
             return
-        if self._network.is_blocked(Packet(self.process, listener.process, b"")):
+        if self._network.is_blocked(self.process, listener.process):
             self.process.loop.call_later(1.0, self._handshake, done)  # The client repeats its SYN.
             return
         accepted = VirtualSocket(listener.process, self.family, self.type)
@@ -285,7 +288,7 @@ class VirtualSocket:
             if self._remote is not None:  # Only a connected socket learns of an ICMP error.
                 self._receive(_os_error(errno.ECONNREFUSED))
             return
-        if self._network.is_blocked(Packet(self.process, receiver.process, data)):
+        if self._network.is_blocked(self.process, receiver.process, data):
             return
         host, port = self.getsockname()
         receiver._receive((data, (self.process.source_address(destination[0]) if host in WILDCARDS else host, port)))
@@ -306,7 +309,7 @@ class VirtualSocket:
     def flush(self) -> None:
         """Pass the data that has arrived to the process, in order, unless a filter holds it back."""
         assert self._peer is not None
-        if self._network.is_blocked(Packet(self._peer.process, self.process, self._request or self._peer._request)):
+        if self._network.is_blocked(self._peer.process, self.process, self._request or self._peer._request):
             self._network.hold(self)
             return
         while self._arrived:

@@ -96,16 +96,19 @@ class Trial:
 
 @dataclass(frozen=True, slots=True)
 class Promise:
-    """A script, the options of its Site, and the providers that it needs besides the path's."""
+    """A script, the options of its Site, and what it needs in addition to the path's features."""
 
     check: Callable[[Trial], None]
     site_options: dict[str, bool] = field(default_factory=dict)
     providers: tuple[str, ...] = ()
+    second_manager: bool = False
 
     @contextmanager
     def trial(self, path: Path, seed: int = 0) -> Iterator[Trial]:
         providers = tuple(dict.fromkeys((*path.features.providers, *self.providers)))
-        with run_cluster(replace(path.features, providers=providers), seed) as cluster:
+        second_manager = path.features.second_manager or self.second_manager
+        features = replace(path.features, providers=providers, second_manager=second_manager)
+        with run_cluster(features, seed) as cluster:
             create_namespaces(cluster)
             options = {"internal": path.needs_internal_view, **self.site_options}
             site, monitors = Site(cluster, "example", path.provider, **options), Monitors(cluster)
@@ -120,9 +123,11 @@ class Promise:
 PROMISES: Final[dict[str, Promise]] = {}
 
 
-def promise(providers: tuple[str, ...] = (), **site_options: bool) -> Callable[[Callable[[Trial], None]], None]:
+def promise(
+    providers: tuple[str, ...] = (), *, second_manager: bool = False, **site_options: bool
+) -> Callable[[Callable[[Trial], None]], None]:
     def register(check: Callable[[Trial], None]) -> None:
-        PROMISES[check.__name__] = Promise(check, site_options, providers)
+        PROMISES[check.__name__] = Promise(check, site_options, providers, second_manager)
 
     return register
 
@@ -130,7 +135,7 @@ def promise(providers: tuple[str, ...] = (), **site_options: bool) -> Callable[[
 # Tenant rules
 
 
-@promise()
+@promise(second_manager=True)
 def rejected_object_has_no_effect(trial: Trial) -> None:
     """A namespace without a grant changes nothing, whatever metadata it gives its objects."""
     cluster, site, path = trial.cluster, trial.site, trial.path
@@ -469,7 +474,7 @@ def later_parent_changes_nothing(trial: Trial) -> None:
     assert _accepted_reason(cluster, ds) == "RecordSetConflict"
 
 
-@promise(signed=True)
+@promise(signed=True, second_manager=True)
 def signed_zone_validates(trial: Trial) -> None:
     """New records validate, also during a ZSK rollover and after their first signatures have expired."""
     validator, world = Validator(trial.site.public, "www"), trial.cluster.world
@@ -642,7 +647,7 @@ def disabled_record_is_not_served(trial: Trial) -> None:
     trial.view.wait_for("www", change.value)
 
 
-@promise()
+@promise(second_manager=True)
 def deposed_leader_writes_nothing(trial: Trial) -> None:
     """A leader that is paused with a change in progress writes nothing after another has taken over."""
     trial.publish(trial.author, "www")
@@ -705,7 +710,7 @@ def _pause_after_next_change(trial: Trial, stack: ExitStack, delay_s: float) -> 
     cluster.listeners.append(on_write)
 
 
-@promise()
+@promise(second_manager=True)
 def acknowledged_write_survives(trial: Trial) -> None:
     """A change is served even if every process is killed right after it was acknowledged."""
     change = trial.site.change(trial.author, "www")
@@ -815,7 +820,7 @@ def copy_follows_its_primary(trial: Trial) -> None:
     assert view.answers("www") == only("192.0.2.77")
 
 
-@promise()
+@promise(second_manager=True)
 def blind_checker_changes_nothing(trial: Trial) -> None:
     """Answers stay while the managers cannot reach the checked servers, also if the leader changes meanwhile."""
     cluster, view, world = trial.cluster, trial.view, trial.cluster.world
@@ -850,7 +855,7 @@ def blind_checker_changes_nothing(trial: Trial) -> None:
     view.wait_for("www", BLUE)
 
 
-@promise()
+@promise(second_manager=True)
 def adjusted_ttl_is_accepted(trial: Trial) -> None:
     """A record whose TTL the provider raises is Programmed with a note. Not even a new leader writes it again."""
     cluster, provider, world = trial.cluster, trial.path.provider, trial.cluster.world
@@ -882,7 +887,7 @@ def keyed_view_is_programmed(trial: Trial) -> None:
     wait_until_programmed(trial.cluster, trial.view.record_set(trial.publish(trial.author, "www")))
 
 
-@promise()
+@promise(second_manager=True)
 def everything_converges(trial: Trial) -> None:
     """After crashes and lost requests, the last change is served, and every deletion ends."""
     cluster, site, path = trial.cluster, trial.site, trial.path
@@ -902,7 +907,7 @@ def everything_converges(trial: Trial) -> None:
     delete_all_zones(cluster)
 
 
-@promise()
+@promise(second_manager=True)
 def two_owners_share_a_name(trial: Trial) -> None:
     """A name that two installations declare resolves while either wants it, and goes when neither does."""
     cluster, provider = trial.cluster, trial.path.provider

@@ -42,8 +42,10 @@ pytestmark = pytest.mark.slow
 
 
 @contextmanager
-def run_site(*providers: str, parent: str = HOSTED, internal: bool = False) -> Iterator[Site]:
-    with run_cluster(Features(providers=providers)) as cluster:
+def run_site(
+    *providers: str, parent: str = HOSTED, internal: bool = False, second_manager: bool = False
+) -> Iterator[Site]:
+    with run_cluster(Features(providers=providers, second_manager=second_manager)) as cluster:
         create_namespaces(cluster)
         site = Site(cluster, "example", parent, internal=internal)
         site.create()
@@ -134,7 +136,7 @@ def kill_at_every_write(cluster: Cluster, victim: str) -> Iterator[list[str]]:
 def test_no_parent_delegates_to_a_missing_zone_with_a_kill_at_every_write(
     parent: str, provider: str, victim: str
 ) -> None:
-    with run_site(*{parent, provider} - {HOSTED}, parent=parent) as site:
+    with run_site(*{parent, provider} - {HOSTED}, parent=parent, second_manager=True) as site:
         cluster, child = site.cluster, child_of(site, provider=provider)
         resolver = Resolver(site.public, child)
         cluster.apply(child.zone_class())

@@ -81,8 +81,9 @@ class MovingZone:
 
 
 @contextmanager
-def run_site(provider: str, *others: str) -> Iterator[tuple[Site, MovingZone]]:
-    with run_cluster(Features(providers=tuple(sorted({provider, *others} - {HOSTED})))) as cluster:
+def run_site(provider: str, *others: str, second_manager: bool = False) -> Iterator[tuple[Site, MovingZone]]:
+    providers = sorted({provider, *others} - {HOSTED})
+    with run_cluster(Features(providers, second_manager=second_manager)) as cluster:
         create_namespaces(cluster)
         site = Site(cluster, "example", provider)
         site.create()
@@ -229,7 +230,7 @@ def test_a_zone_of_several_parts_moves_while_edits_never_pause() -> None:
 
 
 def test_the_old_place_outlasts_its_delegation_with_a_kill_at_every_write() -> None:
-    with run_site("rfc2136", "route53") as (site, _):
+    with run_site("rfc2136", "route53", second_manager=True) as (site, _):
         cluster, child = site.cluster, child_of(site)
         zone = MovingZone(child, child.zone(delegation={"ttl": TTL}))
         change = site.change(SHOP, "www")
@@ -255,7 +256,7 @@ def test_the_old_place_outlasts_its_delegation_with_a_kill_at_every_write() -> N
 
 
 def test_a_move_finishes_although_each_leader_makes_only_one_write() -> None:
-    with run_cluster(Features()) as cluster:
+    with run_cluster(Features(second_manager=True)) as cluster:
         create_namespaces(cluster)
         site = Site(cluster, "example")
         site.create()

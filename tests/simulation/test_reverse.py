@@ -5,6 +5,7 @@ from __future__ import annotations
 from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 
 import dns.tsig
 import pytest
@@ -51,7 +52,7 @@ def annotated(obj: Object, choice: str) -> Object:
 
 
 def test_tenant_keeps_its_address_and_internal_names_stay_inside() -> None:
-    with run_site(PATHS["ingress"].features, internal=True) as site:
+    with run_site(replace(PATHS["ingress"].features, second_manager=True), internal=True) as site:
         cluster, public, internal = site.cluster, site.public, site.internal
         assert internal is not None
         reverse = View(cluster, "reverse", DOMAIN)

@@ -12,7 +12,7 @@ from tests.simulation.test_moves import publish, run_site
 
 @pytest.mark.slow
 def test_a_late_watch_does_not_undo_an_edit() -> None:
-    with run_site(HOSTED) as (site, _):
+    with run_site(HOSTED, second_manager=True) as (site, _):
         cluster = site.cluster
         leader, standby = sorted(MANAGERS, key=lambda name: name != cluster.leader)
         publish(site, SHOP, "shop")

@@ -329,7 +329,7 @@ class World(system.System):
         awake = [each for each in self.processes if not each.is_paused and not each.is_running]
         busy = [each for each in awake if each.loop.has_work()]
         if not busy:
-            due = min(deadline, self.network.next_arrival(), *(each.loop.next_timer() for each in awake), inf)
+            due = min(deadline, self.network.next_arrival(), *[each.loop.next_timer() for each in awake])
             assert due < inf, "deadlock: no process has work or a timer"
             self.now = max(self.now, due)
             return

@@ -77,7 +77,7 @@ def draw_installation(dice: Dice) -> Installation:
     main.tenancy.replaces_in_one_step = main.provider != "webhook"
     main.tenancy.grants = draw_grants(dice)
     providers = () if main.provider == HOSTED else (main.provider,)
-    features = Features(providers, frozenset(SOURCE_KINDS), gateway="keys" in options)
+    features = Features(providers, frozenset(SOURCE_KINDS), second_manager=True, gateway="keys" in options)
     return Installation(model, features, _draw_names(dice, main), options)
 
 

@@ -94,7 +94,8 @@ class _Drawing:
         # A gateway on standby polls its Lease often, and only the records of keys can show that it takes over.
         has_keys = any("keys" in each.features for each in self._model.zones)
         destination = dice.pick("destination of moves", sorted(BACKENDS.keys() - {"external"}))
-        features = Features(sorted({*self._providers, destination}), sources, gateway=True, second_gateway=has_keys)
+        providers = sorted({*self._providers, destination})
+        features = Features(providers, sources, second_manager=True, gateway=True, second_gateway=has_keys)
         return Installation(features, self._model, tuple(self._later), dice)
 
     def _writable_places(self) -> list[Place]:
