@@ -13,7 +13,10 @@ from tests.simulation.generated import coverage
 from tests.simulation.generated.generator import reduce_steps
 from tests.simulation.generated.run import STEPS
 
-FIRST_SEED = SEED or 1
+SIGNED_SEED = 10
+"""Its second part has a signed zone with a view, a child, a reverse zone, aliases and health checks."""
+PROVIDER_SEED = 1
+"""The second parts of this seed and of the next are at other providers."""
 
 
 def simulate(seed: int, *options: str) -> list[str]:
@@ -28,10 +31,16 @@ def digests(lines: list[str]) -> list[str]:
 
 
 @pytest.mark.slow
-def test_runs_keep_all_promises_and_repeat_exactly() -> None:
-    count = effort(2, full=30)
-    lines = simulate(FIRST_SEED, "--count", str(count))
-    assert digests(simulate(FIRST_SEED + count - 1)) == digests(lines)[-1:]
+def test_runs_keep_all_promises() -> None:
+    simulate(SEED or SIGNED_SEED, "--count", str(effort(1, full=30)))
+
+
+@pytest.mark.slow
+def test_run_repeats_exactly_whatever_ran_before_it() -> None:
+    seed = SEED or PROVIDER_SEED
+    steps = f"--steps=1-{effort(3, full=40)},101-{effort(110, full=200)}"
+    lines = simulate(seed, "--count", "2", steps)
+    assert digests(simulate(seed + 1, steps)) == digests(lines)[-1:]
     assert any(line.startswith("Changing commands that never succeeded") for line in lines)
     assert any(line.startswith("Pairs of features that never met") for line in lines)
 

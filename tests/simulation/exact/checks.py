@@ -38,7 +38,7 @@ SERVERS: Final = {"": "ns-0", "internal": "ns-internal"}
 EVENLY_SPLIT: Final = "either"
 """The name of a record set whose answers are random. They are validated, but not compared."""
 _OWNERSHIP_LABELS: Final = ("_dnsweaver", "_dns-api", "_dw-p.", "_da-p.")
-_SIGNER_TYPES: Final = frozenset({"RRSIG", "NSEC", "NSEC3PARAM", "DNSKEY", "CDS", "CDNSKEY"})
+SIGNER_TYPES: Final = frozenset({"RRSIG", "NSEC", "NSEC3PARAM", "DNSKEY", "CDS", "CDNSKEY"})
 
 
 class Observations:
@@ -69,6 +69,9 @@ class Observations:
         content = self.listing(zone)
         return {key: look_up(content, *key) for key in self.asked(zone)}
 
+    def serial(self, zone: Zone) -> int:
+        return int(self._cluster.query(SERVERS[zone.group], zone.domain, "SOA").answer[0][0].serial)
+
     def listing(self, zone: Zone) -> Content:
         """Return the records at a provider, except for its own and those for ownership tracking."""
         content: Content = {}
@@ -78,7 +81,7 @@ class Observations:
                 continue
             known = content.get(key, RRset(ttl_s, frozenset()))
             # The records of a set must agree on the TTL.
-            content[key] = RRset(ttl_s if known.ttl_s == ttl_s else -1, known.values | {_parse_value(rdtype, text)})
+            content[key] = RRset(ttl_s if known.ttl_s == ttl_s else -1, known.values | {parse_value(rdtype, text)})
         return content
 
     # The choices of the product, for the model
@@ -148,26 +151,31 @@ class Observations:
                 yield f"{claim} in {zone} ({is_current=}, {has_failed=}) reports {reported}"
 
     def _wrong_proofs(self, zone: Zone) -> Iterator[str]:
-        """Compare each NSEC or NSEC3 record in the replies with the chain that the content needs."""
         rrsets = {each.name: each for reply in self.messages(zone).values() for each in _denials(reply)}
-        if not rrsets:
-            return
-        is_hashed = any(each.rdtype == RdataType.NSEC3 for each in rrsets.values())
-        unasked = [(APEX, "SOA"), (APEX, "NS"), *((name, "A") for name in zone.tenancy.name_servers)]
-        content = zone.content | dict.fromkeys(unasked, RRset(0, frozenset()))
-        types = proven_types(content, has_empty_names=is_hashed)
-        names = {_chain_owner(zone.absolute(each), zone.domain, is_hashed): each for each in types}
-        owners = sorted(names)
-        for owner, rrset in rrsets.items():
-            words = rrset[0].to_text().split()
-            following = dns.name.from_text(f"{words[4]}.{zone.domain}" if is_hashed else words[0])
-            listed = set(words[5:] if is_hashed else words[1:]) - _SIGNER_TYPES
-            if owner not in names:
-                yield f"{rrset} proves a name that {zone} does not have"
-            elif following != (wanted := owners[(owners.index(owner) + 1) % len(owners)]):
-                yield f"{rrset} for {names[owner]} does not lead to {names[wanted]}"
-            elif listed != types[names[owner]]:
-                yield f"{rrset} for {names[owner]} does not list {sorted(types[names[owner]])}"
+        if rrsets:
+            yield from wrong_links(zone, rrsets.values())
+
+
+def wrong_links(zone: Zone, rrsets: Collection[dns.rrset.RRset], *, is_whole_chain: bool = False) -> Iterator[str]:
+    """Compare NSEC or NSEC3 records with the chain that the content needs."""
+    is_hashed = any(each.rdtype == RdataType.NSEC3 for each in rrsets)
+    unasked = [(APEX, "SOA"), (APEX, "NS"), *((name, "A") for name in zone.tenancy.name_servers)]
+    content = zone.content | dict.fromkeys(unasked, RRset(0, frozenset()))
+    types = proven_types(content, has_empty_names=is_hashed)
+    names = {_chain_owner(zone.absolute(each), zone.domain, is_hashed): each for each in types}
+    owners = sorted(names)
+    if is_whole_chain and len(rrsets) < len(owners):
+        yield f"the chain of {zone} has {len(rrsets)} links, and not {len(owners)}"
+    for rrset in rrsets:
+        owner, words = rrset.name, rrset[0].to_text().split()
+        following = dns.name.from_text(f"{words[4]}.{zone.domain}" if is_hashed else words[0])
+        listed = set(words[5:] if is_hashed else words[1:]) - SIGNER_TYPES
+        if owner not in names:
+            yield f"{rrset} proves a name that {zone} does not have"
+        elif following != (wanted := owners[(owners.index(owner) + 1) % len(owners)]):
+            yield f"{rrset} for {names[owner]} does not lead to {names[wanted]}"
+        elif listed != types[names[owner]]:
+            yield f"{rrset} for {names[owner]} does not list {sorted(types[names[owner]])}"
 
 
 def gaps(zone: Zone, before: Content, seen: list[dict[Key, Reply]], touched: Collection[Key] = ()) -> Iterator[str]:
@@ -221,7 +229,7 @@ def _reply_of(message: dns.message.Message) -> Reply:
 
 
 @lru_cache(maxsize=1024)
-def _parse_value(rdtype: str, text: str) -> str:
+def parse_value(rdtype: str, text: str) -> str:
     return _value_of(dns.rdata.from_text("IN", rdtype, text, origin=dns.name.root, relativize=False))
 
 

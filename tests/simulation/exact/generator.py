@@ -17,6 +17,7 @@ from tests.simulation.exact.run import STEPS, Run
 from tests.simulation.exact.steps import derived, providers, records, signing
 from tests.simulation.generated.dice import Dice, NoCandidateError
 from tests.simulation.site import create_namespaces, wait_until_programmed
+from tests.simulation.world import LOOPBACK
 
 FAULT_CHANCE: Final = 0.08
 
@@ -53,6 +54,8 @@ def _create_zone(run: Run, zone: Zone) -> None:
     zone_class, manifest = view.zone_class(), view.zone()
     zone_class["spec"]["ttl"] = {"default": zone.default_ttl_s}
     manifest["spec"]["allowedRecordSets"] = [manifests.grant(each) for each in zone.tenancy.grants]
+    if zone.provider == HOSTED:
+        zone_class["spec"]["parameters"]["transfer"] = {"allow": [LOOPBACK]}
     if zone is run.main:
         if run.registry is not None:
             zone_class["spec"]["parameters"] |= run.registry.parameters

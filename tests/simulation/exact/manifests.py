@@ -7,7 +7,7 @@ from typing import Final
 from controllers.apps.source.ingress import INGRESSES
 from tests.simulation.cluster import Cluster, Object
 from tests.simulation.exact.model import CHILD, Delegation, Source, Zone
-from tests.simulation.exact.tenancy import Claim, Eviction, Grant
+from tests.simulation.exact.tenancy import OWNER, Claim, Eviction, Grant
 from tests.simulation.paths import PATHS, TARGET
 from tests.simulation.site import Change, Site, View
 from tests.simulation.web_servers import BACKUP, CHECK
@@ -44,6 +44,8 @@ def record_set(cluster: Cluster, zone: Zone, claim: Claim) -> Object:
     manifest = view_of(cluster, zone).record_set(Change(claim.author, claim.name, "", claim.type))
     declared, spec, values = claim.spec, manifest["spec"], sorted(claim.spec.values)
     manifest["metadata"]["name"] = claim.object_name
+    if claim.author == OWNER:  # The reference is immutable, so it must be spelled as the commands spell it.
+        del spec["zoneRef"]["namespace"]
     if declared.pointer != "auto":
         manifest["metadata"]["annotations"] = {"dns.appthrust.io/ptr": declared.pointer}
     spec["ttl"] = declared.ttl_s

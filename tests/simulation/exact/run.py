@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from copy import deepcopy
@@ -9,11 +10,12 @@ from dataclasses import dataclass
 from typing import Final
 
 from kube.errors import KubeError
+from tests.cli.command import Result
 from tests.simulation import faults
 from tests.simulation.cluster import Cluster, Object
 from tests.simulation.exact import manifests
 from tests.simulation.exact.checks import SERVERS, Observations, gaps
-from tests.simulation.exact.content import APEX, Key, Reply, ancestors
+from tests.simulation.exact.content import APEX, Content, Key, Reply, ancestors
 from tests.simulation.exact.installation import Installation
 from tests.simulation.exact.model import ADDRESS_PREFIX, HOSTED, Zone
 from tests.simulation.exact.registry import Registry
@@ -59,6 +61,7 @@ class Run:
         self._is_disturbed = False
         self._bogus: list[str] = []
         self._replies: dict[Zone, list[dict[Key, Reply]]] = {}
+        self._serials: dict[Zone, int] = {}
 
     def begin_step(self, number: int, name: str) -> None:
         self._number = number
@@ -121,6 +124,14 @@ class Run:
             self.world.sleep(faults.TAKEOVER_S)
             request(manifest)
 
+    def command(self, *arguments: str, stdin: str | None = None, code: int = 0) -> Result:
+        """Run a command. Raises BrokenPromiseError unless it exits with `code`."""
+        self.note(f"  dns-api {shlex.join(arguments)}")
+        result = self.cluster.cli.run(*arguments, stdin=stdin)
+        if result.code != code:
+            raise BrokenPromiseError(f"command_does_what_it_says: the exit code is not {code}: {result}")
+        return result
+
     # Faults
 
     @contextmanager
@@ -171,6 +182,7 @@ class Run:
         for zone, seen in replies.items():
             if not allows_gaps and (gap := next(gaps(zone, before[zone], seen, touched), None)):
                 raise BrokenPromiseError(f"name_has_old_or_new_value: {gap}")
+        self._check_serials(before)
         if self.registry is not None:
             self.registry.validate()
         if self._bogus:
@@ -179,6 +191,16 @@ class Run:
             raise BrokenPromiseError(f"{each.promise}: {each.message}")
         if errors := self.world.logged_errors():
             raise BrokenPromiseError(f"nothing_crashes: {errors}")
+
+    def _check_serials(self, before: dict[Zone, Content]) -> None:
+        """A secondary transfers a zone only if its serial has advanced (RFC 1982)."""
+        last_serials = self._serials
+        self._serials = {each: self.seen.serial(each) for each in self.model.zones if each.provider == HOSTED}
+        for zone, last in last_serials.items():
+            advance = (self._serials[zone] - last) % 2**32
+            is_missed_change = advance == 0 and zone.content != before[zone]
+            if advance >= 2**31 or is_missed_change:
+                raise BrokenPromiseError(f"serial_advances: that of {zone} went from {last} to {self._serials[zone]}")
 
     def _first_difference(self) -> str | None:
         # The model adopts choices of the product, so it must not advance while that is still at work.

@@ -1,5 +1,5 @@
 """The steps. Importing this package registers them all."""
 
-from tests.simulation.exact.steps import derived, policy, providers, records, signing, sources
+from tests.simulation.exact.steps import commands, copies, derived, policy, providers, records, signing, sources
 
-__all__ = ["derived", "policy", "providers", "records", "signing", "sources"]
+__all__ = ["commands", "copies", "derived", "policy", "providers", "records", "signing", "sources"]
