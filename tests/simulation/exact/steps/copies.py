@@ -120,16 +120,16 @@ def can_import(run: Run) -> bool:
 def import_own_export(run: Run, dice: Dice) -> None:
     """Importing an export changes no object."""
     require(can_import(run), dice)
-    text, before = export(run, dice), _generations(run)
+    text, before = export(run, dice), _declarations(run)
     result = import_text(run, text, "--prune", "--strict")
-    if _generations(run) != before:
+    if _declarations(run) != before:
         raise BrokenPromiseError(f"copy_equals_the_zone: importing the export has changed objects: {result}")
     run.check()
 
 
-def _generations(run: Run) -> dict[str, int]:
+def _declarations(run: Run) -> dict[str, object]:
     stored = (each["metadata"] for ref in (RECORD_SETS, ZONES, ZONE_CLASSES) for each in run.cluster.list(ref))
-    return {each["uid"]: each["generation"] for each in stored}
+    return {each["uid"]: (each["generation"], each.get("annotations")) for each in stored}
 
 
 # Lists
