@@ -284,7 +284,7 @@ async def test_transfer_decompresses_old_types_and_is_bounded(tmp_path: Path, mo
     async with run_primary("knot", tmp_path, f"{ZONE_TEXT}x MINFO a b\n") as primary:  # dnspython cannot decompress it.
         axfr = ("--axfr", f"{HOST}:{primary.port}", "--origin", ZONE, "--tsig-keys", keys)
         result = await asyncio.to_thread(run, *axfr)
-        monkeypatch.setattr("operations.read.dns_client.MAX_TRANSFER_BYTES", 500)
+        monkeypatch.setattr("operations.read.zone_transfer.MAX_TRANSFER_BYTES", 500)
         too_large = await asyncio.to_thread(run, *axfr)
     assert (result.code, len(documents(result))) == (0, 5)
     assert (too_large.code, "would exceed" in too_large.stderr) == (1, True)
