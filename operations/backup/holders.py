@@ -7,6 +7,7 @@ writes them back while the controllers are paused. It thus needs no adoption, an
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
@@ -28,7 +29,7 @@ from zonemodel.hostname import hostnames_of
 from zonemodel.name import APEX, is_at_or_below
 
 
-def without_outrun(backup: Objects, live: Objects) -> Objects:
+def without_superseded_requests(backup: Objects, live: Objects) -> Objects:
     """Omit the items that never had records, if another tenant has published their name since. They ask again.
 
     Suppose that `shop` asked in vain for the hand-made `www`, which the Zone's owner adopted after the backup. The restored
@@ -60,32 +61,58 @@ def select_returning(backup: Objects, live: Objects, zone: ObjectKey) -> set[Obj
     Hand-written RecordSets always return. The sources and the other zones are not restored, so a generated RecordSet
     returns only to keep a name for its tenant. Its controller then brings the records up to date.
     """
-    saved_items, live_items = _items_by_zone(backup).get(zone, []), _items_by_zone(live).get(zone)
-    established = _items_by_zone(live, established=True).get(zone, [])
-    still_held = {(tenant_of(each), each["name"]) for each in established if not is_being_deleted(each)}
-    live_owners = set(map(owner_of, live_items or ()))
-    requested = _requested_names(live, backup[ZONES][zone]["spec"]["domainName"])
-    live_uids = {each["metadata"]["uid"] for each in live[ZONE_UNITS].values()}
+    present = _PresentZone.read(live, zone, backup[ZONES][zone]["spec"]["domainName"])
     returning = set()
-    for item in saved_items:
-        key, name = owner_of(item), (tenant_of(item), item["name"])
+    for item in _items_by_zone(backup).get(zone, ()):
+        key = owner_of(item)
         # The backup of a deleted zone lacks the RecordSets that the deleting user could not read.
         record_set = backup[RECORD_SETS].get(key) or live[RECORD_SETS].get(key)
-        if record_set is not None and not is_generated(record_set):
-            returns = True
-        elif is_being_deleted(item) or name in still_held:
-            returns = False
-        elif record_set is not None and derivation_in(record_set) is not None:
-            # While the zone exists, it has items for the derived records that are current.
-            is_wanted = live_items is None or key in live_owners
-            # A delegation goes with the child's ZoneUnit.
-            owners = {each["uid"] for each in record_set["metadata"].get("ownerReferences", ())}
-            returns = is_wanted and owners <= live_uids
-        else:
-            returns = name in requested
-        if returns:
+        if _returns(item, record_set, present):
             returning.add(key)
     return returning
+
+
+@dataclass(frozen=True, slots=True)
+class _PresentZone:
+    """What the live objects say about a zone. A name is a pair of a tenant and a relative name.
+
+    Attributes:
+        owners: The RecordSets that have an item, or None if the zone has no ZoneUnits.
+        published: The names that have records.
+        requested: The names that sources ask for.
+        unit_uids: The UIDs of the ZoneUnits of all zones.
+    """
+
+    owners: set[ObjectKey] | None
+    published: set[tuple[str, str]]
+    requested: set[tuple[str, str]]
+    unit_uids: set[str]
+
+    @classmethod
+    def read(cls, live: Objects, zone: ObjectKey, domain: str) -> _PresentZone:
+        items = _items_by_zone(live).get(zone)
+        established = _items_by_zone(live, established=True).get(zone, ())
+        return cls(
+            owners=None if items is None else set(map(owner_of, items)),
+            published={(tenant_of(each), each["name"]) for each in established if not is_being_deleted(each)},
+            requested=_requested_names(live, domain),
+            unit_uids={each["metadata"]["uid"] for each in live[ZONE_UNITS].values()},
+        )
+
+
+def _returns(item: Object, record_set: Object | None, present: _PresentZone) -> bool:
+    if record_set is not None and not is_generated(record_set):
+        return True
+    name = tenant_of(item), item["name"]
+    if is_being_deleted(item) or name in present.published:
+        return False
+    if record_set is None or derivation_in(record_set) is None:
+        return name in present.requested
+    # While the zone exists, it has items for the derived records that are current.
+    if present.owners is not None and owner_of(item) not in present.owners:
+        return False
+    # A delegation goes with the child's ZoneUnit.
+    return all(each["uid"] in present.unit_uids for each in record_set["metadata"].get("ownerReferences", ()))
 
 
 def _requested_names(live: Objects, domain: str) -> set[tuple[str, str]]:

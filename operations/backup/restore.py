@@ -34,7 +34,7 @@ from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey, ResourceRef
 from operations.backup.archive import IDENTITIES, RESOURCES, SOURCES, Backup, Object, Objects, read_objects
-from operations.backup.holders import find_displaced, find_domain_conflicts, without_outrun
+from operations.backup.holders import find_displaced, find_domain_conflicts, without_superseded_requests
 from operations.backup.items import (
     is_being_deleted,
     is_generated,
@@ -139,7 +139,7 @@ async def _patch_leases(client: Client, leases: Iterable[ObjectKey], spec: Objec
 async def check_restore(client: Client, request: RestoreRequest) -> Scope:
     """Return the saved and the live objects, or raise CommandError with everything that prevents the restore."""
     live = await read_objects(client)
-    scope = Scope(without_outrun(request.backup.objects, live), live)
+    scope = Scope(without_superseded_requests(request.backup.objects, live), live)
     if request.zone:
         scope = select_zone(scope.backup, live, request.zone)
     problems = list(find_domain_conflicts(scope.backup, live, request.backup))
@@ -297,10 +297,20 @@ async def _write_all(client: Client, scope: Scope) -> RestoreResult:
     pruned = _record_sets_to_delete(backup, live)
     removed = pruned | find_displaced(backup, live)
     backup = backup | {ZONE_UNITS: dict(_merge_units(backup, live, removed))}
+    failures = await _write_objects(client, backup, live)
+    for key in sorted(pruned):
+        with suppress(NotFound):
+            await client.delete(RECORD_SETS, namespace=key.namespace, name=key.name)
+    _warn_about_keys_and_additions(backup, live)
+    return RestoreResult(sum(map(len, backup.values())), sorted(pruned), [*scope.failures, *failures])
+
+
+async def _write_objects(client: Client, backup: Objects, live: Objects) -> list[str]:
+    """Return a message for each rejected object of a tenant. Raises CommandError if any other is rejected."""
     # A restored delegation keeps its owner, the child's ZoneUnit, if that still exists.
     uids = {each["metadata"]["uid"]: each["metadata"]["uid"] for each in live[ZONE_UNITS].values()}
     tenants_objects = _find_tenants_objects(backup)
-    errors, failures = list[str](), list(scope.failures)
+    errors, failures = list[str](), list[str]()
     for ref in RESOURCES:
         oldest_first = sorted(backup[ref].items(), key=lambda item: item[1]["metadata"]["creationTimestamp"])
         for number, (key, saved) in enumerate(oldest_first, 1):
@@ -312,12 +322,14 @@ async def _write_all(client: Client, scope: Scope) -> RestoreResult:
                 raise
             except KubeError as error:
                 # The item of a tenant's RecordSet keeps its name until the restore is repeated.
-                (failures if (ref, key) in tenants_objects else errors).append(f"{ref.kind} {key}: {error.message}")
+                messages = failures if (ref, key) in tenants_objects else errors
+                messages.append(f"{ref.kind} {key}: {error.message}")
     if errors:
         raise CommandError("\n  ".join(["the API server rejected these objects:", *errors]))
-    for key in sorted(pruned):
-        with suppress(NotFound):
-            await client.delete(RECORD_SETS, namespace=key.namespace, name=key.name)
+    return failures
+
+
+def _warn_about_keys_and_additions(backup: Objects, live: Objects) -> None:
     for key in sorted(backup[UPDATE_KEYS].keys() - live[UPDATE_KEYS].keys()):
         warn(f"UpdateKey {key} is valid again; delete it if it was revoked")
     for key, zone in sorted(backup[ZONES].items()):
@@ -329,7 +341,6 @@ async def _write_all(client: Client, scope: Scope) -> RestoreResult:
     for ref in (ZONES, ENDPOINT_RECORD_SETS):
         for key in sorted(live[ref].keys() - backup[ref].keys()):
             warn(f"{ref.kind} {key} is not in the backup and was kept")
-    return RestoreResult(sum(map(len, backup.values())), sorted(pruned), failures)
 
 
 async def _write_with_retry(client: Client, ref: ResourceRef, saved: Object, uids: dict[str, str]) -> None:

@@ -11,7 +11,12 @@ from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import ZONE_UNITS
 from kube.objects import ObjectKey
 from operations.backup.archive import Backup, HeldDomain
-from operations.backup.holders import find_displaced, find_domain_conflicts, select_returning, without_outrun
+from operations.backup.holders import (
+    find_displaced,
+    find_domain_conflicts,
+    select_returning,
+    without_superseded_requests,
+)
 from operations.backup.items import items_of
 from tests.operations.test_restore_scope import KEY, objects
 from tests.support.objects import manifest, zone
@@ -58,7 +63,7 @@ def with_result(zone_unit: Object, status: str = "True", state: Object | None = 
     ],
 )
 def test_item_without_records_does_not_displace_a_later_holder(saved: Object, live: Object, is_restored: bool) -> None:
-    assert bool(items_of(without_outrun(objects(saved), objects(live))[ZONE_UNITS][KEY])) is is_restored
+    assert bool(items_of(without_superseded_requests(objects(saved), objects(live))[ZONE_UNITS][KEY])) is is_restored
 
 
 @pytest.mark.parametrize("is_readable", [True, False])
