@@ -331,7 +331,7 @@ async def _true(value: bool) -> bool:
 
 @pytest.mark.parametrize(
     "limit",
-    ["core.zoneunit.parts.MAX_PART_ITEMS", "providers.cloudflare.backend.MAX_CHANGES_PER_REQUEST"],
+    ["core.state.parts.MAX_PART_ITEMS", "providers.cloudflare.backend.MAX_CHANGES_PER_REQUEST"],
     ids=["several parts", "several batches"],
 )
 async def test_created_records_stay_owned_if_saving_their_ids_fails(
