@@ -561,6 +561,8 @@ def refused_record_delays_no_other(trial: Trial) -> None:
 def refused_zone_delays_no_other(trial: Trial) -> None:
     """Whatever the operation and the error, a zone that the provider refuses holds up no other of the account."""
     cluster, site, provider = trial.cluster, trial.site, trial.path.provider
+    # Route 53 gets a zone's next change only when the one from the set-up is in sync.
+    wait_until_programmed(cluster, site.public.record_set(Change(PLATFORM, ANCHOR, ANCHOR_ADDRESS)))
     cases = product(refusals.ZONE_OPERATIONS[provider], refusals.ZONE_ERRORS[provider])
     for number, (operation, error) in enumerate(each for each in cases if refusals.is_possible(*each)):
         view = replace(site.public, name=f"zone-{number}", domain=f"refused-{number}.test")
