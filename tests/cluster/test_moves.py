@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,7 @@ from tests.cluster.harness import ClusterHarness, run_cluster
 from tests.cluster.site import Api, ApiError, Site, grant, new_object, object_path
 from tests.controllers.providers.route53 import harness as route53
 from tests.product import claim
+from tools.polling import poll_until
 
 pytestmark = pytest.mark.real_process
 
@@ -77,8 +79,11 @@ def test_deleted_zone_is_restored_with_its_history(site: Site, cli: Cli) -> None
     cli.ok("zone", "create", "f.test", "-n", namespace, "--provider", "hosted", "--name-server", "ns.example.net")
     for address in ("192.0.2.1", "192.0.2.2"):
         cli.ok("record", "set", "www.f.test", "A", address, "-n", namespace)
+    history = partial(cli.ok, "zone", "history", "f.test", "-n", namespace)
+    poll_until(lambda: "192.0.2.2" in history(), "the history, which collects changes for a while")
+    before = history()
 
     cli.ok(*printed_restore(cli.ok("zone", "delete", "f.test", "-n", namespace, "--yes")))
 
     site.wait_for_answer("www.f.test", ["192.0.2.2"], 30)
-    assert "192.0.2.1" in cli.ok("zone", "history", "f.test", "-n", namespace)
+    assert set(before.splitlines()) <= set(history().splitlines())

@@ -39,7 +39,7 @@ from tests.support.objects import zone
 from tools.polling import poll_until
 from tools.ports import free_port
 
-pytestmark = pytest.mark.real_process
+pytestmark = [pytest.mark.real_process, pytest.mark.slow]
 
 WWW, MAIL, LATER = claim("www", "A", "192.0.2.1"), claim("mail", "A", "192.0.2.2"), claim("later", "A", "192.0.2.3")
 LOSER = claim("www", "A", "192.0.2.66").manifest(name="a-loser")
@@ -130,7 +130,6 @@ async def test_restore_command_reverts_changes(scenario: Scenario, tmp_path: Pat
     assert owners == ["Apply"], "a later server-side apply must not conflict with the restore"
 
 
-@pytest.mark.slow
 async def test_restore_into_new_installation_keeps_owners_and_generated_records(
     scenario: Scenario, tmp_path: Path
 ) -> None:
@@ -166,7 +165,6 @@ async def test_restore_into_new_installation_keeps_owners_and_generated_records(
             assert (await read_history(client, ObjectKey(owner.namespace, ZONE))).revisions == history
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("keep_cache", [True, False], ids=["cache kept", "cache lost"])
 async def test_database_restore_reaches_the_secondary(scenario: Scenario, tmp_path: Path, keep_cache: bool) -> None:
     """On etcd, the manager and name server keep running if the cache is kept."""
@@ -205,7 +203,6 @@ async def test_status_computed_before_a_database_restore_is_a_conflict(harness: 
         await send_patch(harness.client, Patch(ZONE_UNITS, ObjectKey(harness.namespace, ZONE), operations, "status"))
 
 
-@pytest.mark.slow
 async def test_applying_an_export_keeps_the_owner_of_a_contested_name(
     product: Up, harness: Harness, tmp_path: Path
 ) -> None:

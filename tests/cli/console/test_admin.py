@@ -33,7 +33,7 @@ from tests.support.objects import record_set, to_yaml, zone, zone_class
 from tools.polling import poll_until
 from zonemodel.name import Fqdn
 
-pytestmark = pytest.mark.real_process
+pytestmark = [pytest.mark.real_process, pytest.mark.slow]
 
 
 async def confirm(session: Session, path: str, form: dict[str, str]) -> str:
@@ -42,7 +42,6 @@ async def confirm(session: Session, path: str, form: dict[str, str]) -> str:
     return (await session.send(path, form | {"confirm": form_value(plan, "confirm")}))[1]
 
 
-@pytest.mark.slow
 async def test_child_zone_is_delegated_when_that_is_turned_on(url: str, up: Up, cli: Cli, served_zone: str) -> None:
     path = f"/zones/{cli.namespace}/child"
     await asyncio.to_thread(cli.ok, "apply", "-f", "-", stdin=to_yaml(zone(f"child.{served_zone}", "child")))
@@ -57,7 +56,6 @@ async def test_child_zone_is_delegated_when_that_is_turned_on(url: str, up: Up, 
         )
 
 
-@pytest.mark.slow
 async def test_zone_is_opened_to_all_namespaces_and_closed(url: str, up: Up, cli: Cli, served_zone: str) -> None:
     path = f"/zones/{cli.namespace}/zone/sharing"
 
@@ -71,7 +69,6 @@ async def test_zone_is_opened_to_all_namespaces_and_closed(url: str, up: Up, cli
         assert await grants() is None
 
 
-@pytest.mark.slow
 async def test_settings_change_only_the_edited_fields(url: str, up: Up, cli: Cli, served_zone: str) -> None:
     path, other = f"/zones/{cli.namespace}/zone/settings", f"other-{served_zone}"
     await asyncio.to_thread(cli.ok, "apply", "-f", "-", stdin=to_yaml(zone(other, "other")))
@@ -97,7 +94,6 @@ async def test_settings_change_only_the_edited_fields(url: str, up: Up, cli: Cli
         )
 
 
-@pytest.mark.slow
 async def test_sign_export_and_update_keys(url: str, up: Up, cli: Cli, served_zone: str) -> None:
     offline, path = zone_class(), f"/zones/{cli.namespace}/zone"
     offline["spec"]["parameters"]["resolvers"] = [f"{up.dns.host}:{up.dns.port}"]
@@ -174,7 +170,6 @@ async def test_undelete_and_delete(
         await asyncio.to_thread(poll_until, lambda: resolve(up, name, "A") == ["300 192.0.2.1"], "the zone to return")
 
 
-@pytest.mark.slow
 async def test_find_replace_and_disable(url: str, up: Up, cli: Cli, served_zone: str) -> None:
     name, path = f"www.{served_zone}", f"/zones/{cli.namespace}/zone"
     await asyncio.to_thread(cli.ok, "record", "add", name, "A", "10.93.0.1")
@@ -198,7 +193,6 @@ async def test_reverse_zones_are_offered(url: str, up: Up, namespace: str) -> No
         await asyncio.to_thread(poll_until, lambda: resolve(up, "1.79.10.in-addr.arpa", "SOA"), "the second zone")
 
 
-@pytest.mark.slow
 async def test_derived_records_show_their_origin(url: str, up: Up, cli: Cli, served_zone: str) -> None:
     reverse, origin = "0.80.10.in-addr.arpa", f"an address in Zone {cli.namespace}/zone"
     await asyncio.to_thread(cli.ok, "zone", "create", "10.80.0.0/24")
@@ -234,7 +228,6 @@ def test_deletion_policies_belong_to_cloud_zones() -> None:
         edit_spec(spec, {"zone-deletion-policy": ["Delete"]})
 
 
-@pytest.mark.slow
 async def test_secondary_zone_is_created_and_converted(
     url: str, namespace: str, domain: str, up: Up, tmp_path: Path
 ) -> None:
@@ -262,7 +255,6 @@ def is_listening(port: int) -> bool:
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
-@pytest.mark.slow
 async def test_finding_is_listed_dismissed_and_restored(url: str, cli: Cli, served_zone: str) -> None:
     dangling = claim("www", "CNAME", f"gone.{served_zone}")
     await asyncio.to_thread(cli.ok, "apply", "-f", "-", stdin=to_yaml(dangling.manifest()))
