@@ -19,6 +19,7 @@ from pydantic import Field
 from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.move import place_name
+from controllers.api.ownership import OwnershipStatus
 from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
 from controllers.api.server_group import group_of_class
@@ -112,6 +113,12 @@ class UnitZone(Model):
             "whatever the deletion policies are."
         ),
     ] = None
+    remove_orphans: Annotated[
+        str | None,
+        Field(
+            description="If this equals status.zone.ownership.removalToken, the provider deletes the listed orphans."
+        ),
+    ] = None
     place: Annotated[
         int | None,
         Field(ge=1, description="Set after a Zone's first place. ZoneUnits of different places are separate zones."),
@@ -173,6 +180,10 @@ class UnitRecordSet(RecordBodies):
     adoption: Annotated[
         dict[str, Any] | None,
         Field(description="Existing records to adopt, in the Provider's storage version."),
+    ] = None
+    may_adopt: Annotated[
+        bool | None,
+        Field(description="Whether a grant lists this name and type for the tenant. The Zone's namespace needs none."),
     ] = None
     allowed: Annotated[
         bool,
@@ -266,6 +277,7 @@ class UnitZoneStatus(Model):
         ),
     ] = ()
     provider: Annotated[PrivateProviderData | None, Field(description="Provider-specific status of the zone.")] = None
+    ownership: Annotated[OwnershipStatus | None, Field(description="Set if the zone tracks ownership.")] = None
 
 
 class UnitRecordSetStatus(CompactModel):

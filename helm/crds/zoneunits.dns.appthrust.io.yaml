@@ -212,6 +212,9 @@ spec:
                     type: boolean
                     description: Set on part 0 just before it is deleted, if the zone and its records must stay at the provider
                       whatever the deletion policies are.
+                  removeOrphans:
+                    type: string
+                    description: If this equals status.zone.ownership.removalToken, the provider deletes the listed orphans.
                   place:
                     type: integer
                     description: Set after a Zone's first place. ZoneUnits of different places are separate zones.
@@ -686,6 +689,9 @@ spec:
                       type: object
                       description: Existing records to adopt, in the Provider's storage version.
                       x-kubernetes-preserve-unknown-fields: true
+                    mayAdopt:
+                      type: boolean
+                      description: Whether a grant lists this name and type for the tenant. The Zone's namespace needs none.
                     allowed:
                       type: boolean
                       description: Whether policy still allows the RecordSet. If false, the provider leaves the records unchanged.
@@ -909,6 +915,68 @@ spec:
                         type: object
                         description: Internal state of the provider's controller.
                         x-kubernetes-preserve-unknown-fields: true
+                  ownership:
+                    type: object
+                    description: Set if the zone tracks ownership.
+                    required:
+                    - ownerID
+                    properties:
+                      ownerID:
+                        type: string
+                        description: Owner ID under which the records are tracked.
+                      problem:
+                        type: object
+                        description: Set while tracking does not work.
+                        required:
+                        - reason
+                        - message
+                        properties:
+                          reason:
+                            type: string
+                            description: Kind of problem.
+                            enum:
+                            - WriteRefused
+                            - NotStored
+                            - SnapshotFull
+                            - Unreadable
+                            - CompetingHistories
+                            - DuplicateOwner
+                          message:
+                            type: string
+                            description: The problem, what it blocks, and the fix.
+                      orphanCount:
+                        type: integer
+                        description: Number of orphaned record sets, if there are any.
+                        minimum: 1
+                      orphans:
+                        type: array
+                        description: The first 100 orphaned record sets. Retained ones come last.
+                        x-kubernetes-list-type: atomic
+                        items:
+                          type: object
+                          description: Records with one name and type that the owner's snapshot lists, but that nothing declares.
+                          required:
+                          - name
+                          - type
+                          properties:
+                            name:
+                              type: string
+                              description: Absolute name of the records.
+                            type:
+                              type: string
+                              description: Record type.
+                            values:
+                              type: array
+                              description: The first values, shortened for display.
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: string
+                            retained:
+                              type: boolean
+                              description: Whether recordDeletionPolicy Retain kept the records. A removal skips them.
+                      removalToken:
+                        type: string
+                        description: Value that confirms the removal of exactly the listed orphans that are not retained.
               recordSets:
                 type: array
                 description: Results for the record sets of this part.

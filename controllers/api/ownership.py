@@ -1,0 +1,70 @@
+"""What a provider reports about ownership tracking in a zone. See docs/reference/ownership.md."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Annotated, Final
+
+from pydantic import Field
+
+from zonemodel.model import Model
+
+MAX_LISTED_ORPHANS: Final = 100
+MAX_ORPHAN_VALUES: Final = 5
+MAX_ORPHAN_VALUE_CHARS: Final = 100
+
+
+class TrackingFault(StrEnum):
+    """Why ownership tracking does not work."""
+
+    WRITE_REFUSED = "WriteRefused"
+    NOT_STORED = "NotStored"
+    SNAPSHOT_FULL = "SnapshotFull"
+    UNREADABLE = "Unreadable"
+    COMPETING_HISTORIES = "CompetingHistories"
+    DUPLICATE_OWNER = "DuplicateOwner"
+
+
+class TrackingProblem(Model):
+    """A reason why the zone's ownership records cannot be relied on."""
+
+    reason: Annotated[TrackingFault, Field(description="Kind of problem.")]
+    message: Annotated[str, Field(description="The problem, what it blocks, and the fix.")]
+
+
+class OrphanedRecords(Model):
+    """Records with one name and type that the owner's snapshot lists, but that nothing declares."""
+
+    name: Annotated[str, Field(description="Absolute name of the records.")]
+    type: Annotated[str, Field(description="Record type.")]
+    values: Annotated[
+        tuple[str, ...],
+        Field(
+            description="The first values, shortened for display.",
+            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+        ),
+    ] = ()
+    retained: Annotated[
+        bool | None, Field(description="Whether recordDeletionPolicy Retain kept the records. A removal skips them.")
+    ] = None
+
+
+class OwnershipStatus(Model):
+    """The state of ownership tracking in a zone."""
+
+    owner_id: Annotated[str, Field(alias="ownerID", description="Owner ID under which the records are tracked.")]
+    problem: Annotated[TrackingProblem | None, Field(description="Set while tracking does not work.")] = None
+    orphan_count: Annotated[
+        int | None, Field(ge=1, description="Number of orphaned record sets, if there are any.")
+    ] = None
+    orphans: Annotated[
+        tuple[OrphanedRecords, ...],
+        Field(
+            description="The first 100 orphaned record sets. Retained ones come last.",
+            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+        ),
+    ] = ()
+    removal_token: Annotated[
+        str | None,
+        Field(description="Value that confirms the removal of exactly the listed orphans that are not retained."),
+    ] = None
