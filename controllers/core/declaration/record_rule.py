@@ -17,12 +17,12 @@ from controllers.api.condition import (
     condition_false,
     condition_unknown,
 )
-from controllers.api.derived import CHILD_DS, DELEGATION, derivation_of
+from controllers.api.derived import CHILD_DS, DELEGATION, INCLUDED, derivation_of
 from controllers.api.record_set import RecordSet
 from controllers.api.transfer_limit import find_transfer_problem
 from controllers.api.translation import translate_exactly
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import PART_NAME
+from controllers.api.zone_unit import PART_NAME, UnitRecordSet
 from controllers.core.declaration.eviction import EVICTED, is_claim_evicted
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_record_set, evaluate_record_set_payload
 from controllers.core.providercontract.field import format_errors, validate_reference
@@ -60,6 +60,29 @@ def _find_adoption(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> dict[str
     if adoption is None or may_adopt(claim, zone, inputs.labels_of(claim.meta.namespace)):
         return adoption
     return adoption if _is_granted_delegation(claim, [zone], inputs) else None
+
+
+def with_adoption_right(item: UnitRecordSet, claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> UnitRecordSet:
+    """Return an item with its current `mayAdopt`. It is the same object if that has not changed."""
+    right = (item.allowed and _tenant_may_adopt(claim, zone, inputs)) or None
+    return item if item.may_adopt == right else item.model_copy(update={"may_adopt": right})
+
+
+def _tenant_may_adopt(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> bool:
+    """Return whether a grant lets a RecordSet's tenant adopt its records. The Zone's namespace needs none."""
+    tenant = inputs.tenant_of(claim)
+    labels = inputs.labels_of(tenant)
+    if tenant == zone.meta.namespace or labels is None:
+        return False
+    if _is_granted_delegation(claim, [zone], inputs):
+        return True
+    # A generated RecordSet needs the right twice, so that its tenant cannot borrow that of a shared namespace.
+    if not may_adopt(claim, zone, inputs.labels_of(claim.meta.namespace)):
+        return False
+    zones = [zone]
+    if inputs.included_zone is not None and derivation_of(claim) is INCLUDED:
+        zones.append(inputs.included_zone)
+    return any(evaluate_grants(each, labels, claim.spec.name, claim.spec.type, adopts=True).accepted for each in zones)
 
 
 def in_terms_of(zone: Zone, claim: RecordSet) -> RecordSet:

@@ -86,7 +86,7 @@ class Translator:
         """Return the copy of an item that is in the terms of `provider`. The Zone must be accepted at `place`."""
         known = self._results.get(item.key)
         if known is None or known[0] is not item:
-            known = self._results[item.key] = (item, _copy(self._as_claim(item, provider), item.tenant, place))
+            known = self._results[item.key] = (item, _copy(self._as_claim(item, provider), item, place))
         return known[1]
 
     def _as_claim(self, item: UnitRecordSet, provider: ProviderRef) -> RecordSet:
@@ -102,18 +102,21 @@ class Translator:
         return ApiObject(replace(meta, generation=item.observed_generation), spec, RecordSetStatus())
 
 
-def _copy(claim: RecordSet, tenant: str, place: ZoneInputs) -> ClaimResult:
+def _copy(claim: RecordSet, original: UnitRecordSet, place: ZoneInputs) -> ClaimResult:
     """Build the item. It is allowed even if its grant was revoked, because those records stay published too."""
     zone = place.zone
     assert zone is not None, "only a Zone has places"
-    if not (result := evaluate_at_place(claim, tenant, place)).accepted:
+    if not (result := evaluate_at_place(claim, original.tenant, place)).accepted:
         return _explain_refusal(result, claim, zone.spec.provider)
     claim = in_terms_of(zone, claim)
     served, storage = contracts_of(place)
     converted = resolve_conversion(convert_record_set(claim, zone, place, served, storage), {}, storage)
     if isinstance(converted, ConditionResult):
         return converted
-    return with_minimum_ttl(build_item(claim, converted.payloads, tenant), minimum_ttl_s(place.zone_class))
+    item = build_item(claim, converted.payloads, original.tenant)
+    if original.may_adopt:
+        item = item.model_copy(update={"may_adopt": True})
+    return with_minimum_ttl(item, minimum_ttl_s(place.zone_class))
 
 
 def without_contested(copies: Copies, active: MergedZoneUnit, stored: MergedZoneUnit, *, can_wait: bool) -> Copies:

@@ -616,6 +616,8 @@ def _composed_items(composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
 
 
 _IDENTITY_FIELDS: Final = frozenset({"recordSetNamespace", "recordSetName", "observedGeneration", "name", "type"})
+_HIDDEN_FIELDS: Final = _IDENTITY_FIELDS | {"mayAdopt"}
+"""A changed grant is shown on its Zone. It would otherwise look like a change to every record set that it covers."""
 _DEFAULTS: Final = {"allowed": True, "deletionRequested": False}
 
 
@@ -632,9 +634,9 @@ def _compare(old: UnitRecordSet | None, new: UnitRecordSet | None) -> tuple[Plan
 
 
 def _displayed_fields(item: UnitRecordSet | None) -> dict[str, Any]:
-    return (
-        {name: value for name, value in item.dump().items() if name not in _IDENTITY_FIELDS} if item is not None else {}
-    )
+    if item is None:
+        return {}
+    return {name: value for name, value in item.dump().items() if name not in _HIDDEN_FIELDS}
 
 
 def _without_defaults(item: Mapping[str, Any]) -> dict[str, Any]:

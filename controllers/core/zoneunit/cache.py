@@ -19,7 +19,7 @@ from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.declaration.owner import PairRules, PairValidator, validate_cname_exclusivity
 from controllers.core.declaration.payload_rule import AcceptanceResult, resolve_conversion
-from controllers.core.declaration.record_rule import evaluate_record_set, in_terms_of
+from controllers.core.declaration.record_rule import evaluate_record_set, in_terms_of, with_adoption_right
 from controllers.core.declaration.zone_rule import evaluate_and_convert_payload
 from controllers.core.providercontract.conversion import ConversionOutcome, ConversionRequest, Converted
 from controllers.core.state.inputs import ZoneInputs, contracts_of, place_revision
@@ -31,6 +31,7 @@ from zonemodel.name import ancestors
 from zonemodel.records import RecordType
 
 CacheKey = tuple[object, ...]
+_Labels = Mapping[str, str] | None
 
 
 @dataclass(slots=True)
@@ -38,7 +39,8 @@ class _CacheEntry:
     """The inputs and results of evaluating one RecordSet."""
 
     claim: RecordSet
-    labels: Mapping[str, str] | None
+    labels: _Labels
+    tenant_labels: _Labels
     acceptance: AcceptanceResult
     conversion_result: ConversionOutcome | None = None
     result: ClaimResult | None = None
@@ -112,7 +114,7 @@ class CompositionCache:
         if relabeled := {
             name for name in self.namespaces if inputs.labels_of(name) != self._namespace_labels.get(name)
         }:
-            self.mark_pending(key for key in self.converged if key.namespace in relabeled)
+            self.mark_pending(key for key, claim in self.converged.items() if relabeled & possible_tenants(claim))
         self._namespace_labels = inputs.namespace_labels
         return self._merged
 
@@ -155,6 +157,7 @@ class CompositionCache:
             resolved = resolve_conversion(entry.acceptance, inputs.conversion_results, contracts_of(inputs)[1])
             if isinstance(resolved, Converted):
                 item = build_item(in_terms_of(zone, claim), resolved.payloads, inputs.tenant_of(claim))
+                item = with_adoption_right(item, claim, zone, inputs)
                 entry.result = with_minimum_ttl(item, minimum_ttl_s(inputs.zone_class))
             else:
                 entry.result = resolved
@@ -219,10 +222,12 @@ class CompositionCache:
     def _get_entry(self, claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> _CacheEntry:
         entry = self._entries.get(claim.key)
         labels = inputs.labels_of(claim.meta.namespace)
-        if entry is not None and _is_entry_valid(entry, claim, labels):
-            entry.claim, entry.labels = claim, labels
+        tenant_labels = inputs.labels_of(inputs.tenant_of(claim))
+        if entry is not None and _is_entry_valid(entry, claim, labels, tenant_labels):
+            entry.claim, entry.labels, entry.tenant_labels = claim, labels, tenant_labels
             return entry
-        entry = self._entries[claim.key] = _CacheEntry(claim, labels, evaluate_record_set(claim, zone, inputs))
+        acceptance = evaluate_record_set(claim, zone, inputs)
+        entry = self._entries[claim.key] = _CacheEntry(claim, labels, tenant_labels, acceptance)
         return entry
 
     def _validate_pair(self, first: UnitRecordSet, other: UnitRecordSet) -> str | None:
@@ -253,9 +258,9 @@ def _affected_by_delegations(
             yield key
 
 
-def _is_entry_valid(entry: _CacheEntry, claim: RecordSet, labels: Mapping[str, str] | None) -> bool:
+def _is_entry_valid(entry: _CacheEntry, claim: RecordSet, labels: _Labels, tenant_labels: _Labels) -> bool:
     same = entry.claim is claim or _same_spec_and_labels(entry.claim, claim)
-    return same and (entry.labels is labels or entry.labels == labels)
+    return same and (entry.labels, entry.tenant_labels) == (labels, tenant_labels)
 
 
 def _same_spec_and_labels(first: Zone | RecordSet, other: Zone | RecordSet) -> bool:

@@ -28,7 +28,7 @@ from controllers.core.declaration.eviction import EVICTED, evict_items, is_claim
 from controllers.core.declaration.hostname import HostnameIndex
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
 from controllers.core.declaration.payload_rule import resolve_conversion
-from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result
+from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result, with_adoption_right
 from controllers.core.declaration.zone_rule import (
     check_zone_unit_binding,
     describe_finalizers,
@@ -619,7 +619,8 @@ class _ZoneComposer:
         if isinstance(evaluated, ConditionResult):
             self.draft.results[claim.key] = evaluated
             if evaluated.reason is Reason.NOT_ALLOWED_BY_ZONE:
-                self.draft.items[claim.key] = item.model_copy(update={"allowed": False})
+                item = item.model_copy(update={"allowed": False})
+            self.draft.items[claim.key] = with_adoption_right(item, claim, self.zone, self.draft.inputs)
             return
         self.draft.results[claim.key] = ACCEPTED
         if self.cache.reuse_if_equal(item, evaluated) is not item:
@@ -736,8 +737,9 @@ class _ZoneComposer:
             stored = self.current.items[key]
             if not is_applied or stored.observed_generation != item.observed_generation:
                 continue
-            # The tenant comes from labels, which change without a new generation. It does not affect the provider.
-            if stored.model_copy(update={"tenant_namespace": item.tenant_namespace}) != item:
+            # The tenant and its rights come from labels and grants, which change without a new generation.
+            from_policy = {"tenant_namespace": item.tenant_namespace, "may_adopt": item.may_adopt}
+            if stored.model_copy(update=from_policy) != item:
                 self.cache.progress.mark_result_stale(key, self.current.part_of[key], self.draft.inputs.units)
 
     def _build_parts(self, pending: Iterable[ObjectKey], additions: Iterable[RecordSet]) -> dict[int, ZoneUnitSpec]:

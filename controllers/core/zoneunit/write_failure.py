@@ -164,13 +164,14 @@ def _revert_items(
 
 
 def _with_control_fields(old: UnitRecordSet | None, new: UnitRecordSet) -> UnitRecordSet | None:
-    """Return the old item with the new item's `allowed` and `deletion_requested` flags."""
+    """Return the old item with the flags of the new item."""
     if old is None:
         return None
     if new.deletion_requested and not old.deletion_requested:
         # The request may need a generation of its own; see `with_deletion_request`.
         old = old.model_copy(update={"observed_generation": new.observed_generation})
-    return old.model_copy(update={"allowed": new.allowed, "deletion_requested": new.deletion_requested})
+    flags = {"allowed": new.allowed, "may_adopt": new.may_adopt, "deletion_requested": new.deletion_requested}
+    return old.model_copy(update=flags)
 
 
 def _growth_bytes(old: UnitRecordSet | None, new: UnitRecordSet) -> int:
