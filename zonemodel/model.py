@@ -57,7 +57,7 @@ class CompactModel(Model):
     pydantic gives each instance a set of the fields that were given, and a dict with its own table of field names.
     Here, instances share both. That is safe because they are frozen, and `model_copy` copies both first.
 
-    CPython shares at most 29 keys, including those of cached properties. With more, the dict is five times as large.
+    CPython shares at most 30 keys, including those of cached properties. With more, the dict is five times as large.
     """
 
     def model_post_init(self, _context: Any, /) -> None:
@@ -71,7 +71,8 @@ class CompactModel(Model):
 @cache
 def _shared_keys(model: type[Model]) -> dict[str, Any]:
     """Return a dict of a model's fields whose copies share their keys. Only the dicts of objects do that (PEP 412)."""
-    holder = type("Fields", (), {})()
+    # A direct subclass of `object` would give up one of the keys for the values that its instances store inline.
+    holder = type("Fields", (list,), {})()
     for name in model.model_fields:
         setattr(holder, name, None)
     fields: dict[str, Any] = vars(holder)
