@@ -92,6 +92,12 @@ def is_condition_true(conditions: Iterable[Condition], condition_type: str) -> b
     return condition is not None and condition.status is ConditionStatus.TRUE
 
 
+def find_refusal(conditions: Iterable[Condition]) -> Condition | None:
+    """Return the Programmed condition if it says that the provider has someone else's records in the way."""
+    programmed = find_condition(conditions, ConditionType.PROGRAMMED)
+    return programmed if programmed is not None and programmed.reason == Reason.PROVIDER_CONFLICT else None
+
+
 def merge_conditions(current: Iterable[Condition], desired: Iterable[Condition], now: str) -> tuple[Condition, ...]:
     """Merge `desired` into `current` by type and return the result sorted by type.
 

@@ -16,13 +16,15 @@ from typing import Annotated, Any, Final, Protocol, TypeVar
 
 from pydantic import Field
 
-from controllers.api.condition import Conditions
+from controllers.api.condition import Conditions, ConditionType, find_refusal, is_condition_true
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.move import place_name
 from controllers.api.ownership import OwnershipStatus
 from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
+from controllers.api.routing import HEALTH
 from controllers.api.server_group import group_of_class
+from controllers.api.ttl import TTL_ADJUSTMENT
 from controllers.api.zone import Secondary
 from controllers.api.zone_class import ZoneClass
 from kube.objects import ObjectKey
@@ -300,6 +302,22 @@ class UnitRecordSetStatus(CompactModel):
     @cached_property
     def key(self) -> ObjectKey:
         return ObjectKey(self.record_set_namespace, self.record_set_name)
+
+    @property
+    def has_records(self) -> bool:
+        """Whether the provider has published records for the item, or may have. It keeps their state if a change fails."""
+        if is_condition_true(self.conditions, ConditionType.PROGRAMMED):
+            return True
+        if self.provider is None:
+            return False
+        # These describe the request, so a tenant can get them without having any records.
+        about_records = (self.provider.data or {}).keys() - {HEALTH, TTL_ADJUSTMENT}
+        return bool(self.provider.state or about_records)
+
+    @property
+    def is_refusal(self) -> bool:
+        """Whether the item has no records, because the provider has someone else's."""
+        return find_refusal(self.conditions) is not None and not self.has_records
 
     def describes(self, item: UnitRecordSet) -> bool:
         """Return whether this is the result of `item`, and not of an earlier generation or a deleted predecessor."""

@@ -5,7 +5,7 @@ to whoever controls `_acme-challenge`. A tenant that adds one of them to another
 
 A hostname belongs to the tenant with the oldest such record in the ZoneUnit, and the names of the zone's name servers
 belong to the Zone's namespace. That namespace can add records to any hostname. Records that were published before they
-violated the rule stay, with a warning.
+violated the rule stay, with a warning. For items that have no records, see `refusal`.
 """
 
 from __future__ import annotations
@@ -51,6 +51,7 @@ class HostnameIndex:
         items: All of the zone's items.
         claim_of: Returns the RecordSet of an item, or None if it is missing.
         reserved: The terminating items that keep their hostname, because they stay until their tenant replaces them.
+        is_refused: Returns whether the provider has refused an item.
     """
 
     def __init__(
@@ -60,19 +61,27 @@ class HostnameIndex:
         items: Mapping[ObjectKey, UnitRecordSet],
         claim_of: Callable[[ObjectKey], RecordSet | None],
         reserved: Collection[ObjectKey],
+        is_refused: Callable[[ObjectKey], bool],
     ) -> None:
+        self._is_refused = is_refused
         self._reserved = reserved
         self._zone = zone
         self._inputs = inputs
         self._claim_of = claim_of
         self._name_servers = name_server_names(zone, inputs.zone_class)
         self._holders: dict[str, list[_Holder]] = defaultdict(list)
-        # The Zone's namespace is never refused, so a zone with one tenant needs no scan.
-        foreign = (claim for claim in inputs.record_sets if inputs.tenant_of(claim) != zone.meta.namespace)
-        self._hostnames = {name for claim in foreign for name in hostnames_of(claim.spec.name, claim.spec.type)}
+        claims = (claim for claim in inputs.record_sets if self._needs_holders(claim, items))
+        self._hostnames = {name for claim in claims for name in hostnames_of(claim.spec.name, claim.spec.type)}
         for item in items.values() if self._hostnames else ():
             if item.name in self._hostnames or item.name.startswith("_"):
                 self.add(item)
+
+    def _needs_holders(self, claim: RecordSet, items: Collection[ObjectKey]) -> bool:
+        """The Zone's namespace is never refused, so it needs a scan only to take a hostname from a refused tenant."""
+        if self._inputs.tenant_of(claim) != self._zone.meta.namespace:
+            return True
+        has_tenants = len(self._inputs.namespace_labels) > 1
+        return has_tenants and claim.key not in items
 
     def add(self, item: UnitRecordSet) -> None:
         """Add an admitted record set."""
@@ -89,6 +98,16 @@ class HostnameIndex:
         for hostname in self._hostnames.intersection(self._claimed_hostnames(item)):
             self._holders[hostname].append(holder)
 
+    def find_rivals(self, item: UnitRecordSet) -> list[ObjectKey]:
+        """Return the items that other tenants have for the hostnames of a new one."""
+        holders = (holder for hostname in self._claimed_hostnames(item) for holder in self._current_holders(hostname))
+        return [holder.key for holder in holders if holder.tenant != item.tenant]
+
+    def remove(self, item: UnitRecordSet) -> None:
+        """Remove a record set that has given way."""
+        for hostname in self._hostnames.intersection(self._claimed_hostnames(item)):
+            self._holders[hostname] = [holder for holder in self._holders[hostname] if holder.key != item.key]
+
     def is_newcomer(self, item: UnitRecordSet) -> bool:
         """Return whether a hostname of a new RecordSet has records of other tenants only, even terminating ones.
 
@@ -97,7 +116,7 @@ class HostnameIndex:
         """
         # A challenge has two hostnames. Holding one of them gives no precedence for the other.
         for hostname in self._claimed_hostnames(item):
-            tenants = {holder.tenant for holder in self._holders.get(hostname, ())}
+            tenants = {holder.tenant for holder in self._holders.get(hostname, ()) if not self._is_refused(holder.key)}
             if tenants and item.tenant not in tenants:
                 return True
         return False

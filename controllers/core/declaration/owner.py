@@ -1,7 +1,7 @@
 """Conflict resolution between the RecordSets of one zone.
 
 - Each (name, type) has one owner. A RecordSet in the ZoneUnit is never displaced; among new ones, the oldest wins.
-  The exception is a derived record that gives way, such as an automatic PTR record.
+  The exceptions are a derived record that gives way, such as an automatic PTR record, and a refused item (see `refusal`).
 - A CNAME excludes other types at its name (RFC 1034 section 3.6.2), unless the Provider disables that rule.
 - A new record must not hide, or be hidden by, another namespace's records through a zone cut (RFC 1034 section
   4.2.1) or an empty non-terminal that masks a wildcard (RFC 4592 section 2.2.2).

@@ -11,6 +11,7 @@ from controllers.api.condition import (
     Reason,
     build_condition,
     condition_false,
+    find_refusal,
     is_condition_true,
 )
 from controllers.api.zone import Zone
@@ -43,8 +44,7 @@ def zone_conditions_at(place: MergedZoneUnit, zone: Zone) -> list[Condition]:
 
 
 def is_in_conflict(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
-    failure = find_failure(conditions_at(active, item))
-    return failure is not None and failure.reason == Reason.PROVIDER_CONFLICT
+    return find_refusal(conditions_at(active, item)) is not None
 
 
 def live_items(place: MergedZoneUnit) -> Iterator[UnitRecordSet]:

@@ -190,6 +190,7 @@ class CompositionCache:
 
     def retain(self, claims: set[ObjectKey]) -> None:
         """Drop the entries of all RecordSets except `claims` and the converged ones."""
+        self.progress.gave_way &= claims
         for key in self._up_to_date.keys() - claims:
             del self._up_to_date[key]
         if len(self._entries) == len(self.converged) + sum(

@@ -29,6 +29,7 @@ from controllers.core.declaration.hostname import HostnameIndex
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
 from controllers.core.declaration.payload_rule import resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result, with_adoption_right
+from controllers.core.declaration.refusal import Refusals
 from controllers.core.declaration.zone_rule import (
     check_zone_unit_binding,
     describe_finalizers,
@@ -547,7 +548,9 @@ class _ZoneComposer:
         change_set, blocked = _apply_guard(self.draft, self.cache)
         additions = self._additions()
         reserved = find_reserved(self.draft, additions)
-        hostnames = HostnameIndex(self.zone, self.draft.inputs, self.draft.items, self._find_claim, reserved)
+        hostnames = HostnameIndex(
+            self.zone, self.draft.inputs, self.draft.items, self._find_claim, reserved, self._refusals.is_refused
+        )
         pending += self._admit(additions, hostnames, capacity)
         held = hold_in_accepted_zone(self.draft, additions)
         zone_result = self._add_warnings(hostnames)
@@ -582,6 +585,13 @@ class _ZoneComposer:
             needs_finalizer=self.draft.owners,
         )
 
+    @property
+    def _refusals(self) -> Refusals:
+        cache = self.cache
+        return Refusals(
+            self.zone.meta.namespace, self.current, cache.standby, self._find_claim, cache.progress.gave_way
+        )
+
     def _pending_keys(self) -> list[ObjectKey]:
         """Return the keys of the existing items that are not converged."""
         items, converged = self.current.items, self.cache.converged
@@ -605,7 +615,7 @@ class _ZoneComposer:
             return
         # The name and type are immutable, so they differ only if the RecordSet was re-created.
         is_other_record = (claim.spec.name, claim.spec.type) != (item.name, item.type)
-        if is_other_record or may_be_replaced(draft, item):
+        if is_other_record or may_be_replaced(draft, item) or self._refusals.is_giving_way(claim, item):
             draft.request_deletion(key)
             message = f"Waiting for the previous {item.type} record set at {item.name} to be deleted."
             waiting = condition_unknown(Reason.RECONCILING, message)
@@ -667,7 +677,8 @@ class _ZoneComposer:
                 self.draft.results[claim.key] = taken
             else:
                 valid.append((claim, evaluated))
-        return sorted(valid, key=lambda pair: (gives_way(pair[0]), hostnames.is_newcomer(pair[1])))
+        rank = self._refusals.rank
+        return sorted(valid, key=lambda pair: (gives_way(pair[0]), hostnames.is_newcomer(pair[1]), rank(*pair)))
 
     def _admit(
         self, additions: Sequence[RecordSet], hostnames: HostnameIndex, capacity: UnitCapacity
@@ -683,14 +694,24 @@ class _ZoneComposer:
         usage = GrantUsage(
             self.zone, draft.inputs.labels_of, draft.items.values(), children, draft.inputs.included_zone
         )
+        refusals = self._refusals
         all_displaced = []
         for claim, evaluated in self._order_valid(additions, hostnames):
             conflicting = [] if gives_way(claim) else owners.find_conflicting(evaluated)
-            displaced = [key for key in conflicting if gives_way(self._find_claim(key))]
+            derived = [key for key in conflicting if gives_way(self._find_claim(key))]
+            refused = refusals.select_outranked(claim, evaluated, [*conflicting, *hostnames.find_rivals(evaluated)])
+            displaced = [*derived, *refused]
+            for key in refused:
+                hostnames.remove(draft.items[key])
             result = owners.admit(evaluated, occlusion, hostnames, usage, capacity, displaced=displaced)
             draft.results[claim.key] = result
             if not result.accepted:
+                for key in refused:  # They give way only to a request that takes their place.
+                    hostnames.add(draft.items[key])
                 continue
+            for key in refused:
+                draft.items[key] = refusals.withdraw(draft.items[key])
+                self.cache.progress.gave_way.add(key)
             for key in displaced:
                 draft.request_deletion(key)
             all_displaced += displaced

@@ -76,6 +76,7 @@ class WriteProgress:
         sent_statuses: The final statuses that the latest reconcile has written, until their events arrive.
         sent_specs: Likewise, the parts that need no further step.
         bulk_namespaces: The namespaces with a bulk load whose statuses are not all written yet.
+        gave_way: The RecordSets whose refused item was displaced. If it is lost, some of them get another turn.
     """
 
     confirmed: frozenset[GuardedChange] = frozenset()
@@ -85,6 +86,7 @@ class WriteProgress:
     sent_statuses: dict[ObjectKey, RecordSetStatus] = field(default_factory=dict)
     sent_specs: dict[int, ZoneUnitSpec] = field(default_factory=dict)
     bulk_namespaces: frozenset[str] = frozenset()
+    gave_way: set[ObjectKey] = field(default_factory=set)
     _is_recovered: bool = False
 
     @classmethod

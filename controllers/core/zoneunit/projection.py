@@ -20,6 +20,7 @@ from controllers.api.condition import (
     build_condition,
     condition_unknown,
     find_condition,
+    find_refusal,
     merge_conditions,
     with_health,
 )
@@ -104,6 +105,8 @@ def _record_set_conditions(
     generation = claim.meta.generation
     provider_conditions = _current_record_conditions(claim, acceptance, in_unit) if in_unit is not None else ()
     accepted = _accepted_condition(acceptance, provider_conditions, generation)
+    if not provider_conditions and (refusal := _find_lasting_refusal(claim, acceptance, in_unit)) is not None:
+        return accepted, refusal
     if in_unit is None and not acceptance.accepted:
         return accepted, None
     if in_unit is None and claim.spec.disabled:  # No provider will see it, so the core controller's result is final.
@@ -113,6 +116,21 @@ def _record_set_conditions(
         return accepted, _programmed_while_blocked(claim, in_unit)
     pending = _pending_result(claim, acceptance, in_unit.item if in_unit is not None else None)
     return accepted, _project_condition(provider_conditions, ConditionType.PROGRAMMED, generation, pending)
+
+
+def _find_lasting_refusal(
+    claim: RecordSet, acceptance: ConditionResult, in_unit: _StoredRecords | None
+) -> Condition | None:
+    """Return the provider's last refusal of a RecordSet that has given way to another. See `declaration.refusal`."""
+    refusal = find_refusal(claim.status.conditions)
+    if refusal is None or not is_active(claim):
+        return None
+    has_live_item = in_unit is not None and not in_unit.item.deletion_requested
+    if not has_live_item and not acceptance.accepted:
+        return refusal
+    # It has its turn again. The provider is expected to give the same answer, unless the request has changed.
+    is_same_request = acceptance.accepted and refusal.observed_generation == claim.meta.generation
+    return refusal if is_same_request else None
 
 
 def _is_on_its_way(claim: RecordSet, accepted: Condition, programmed: Condition | None) -> bool:

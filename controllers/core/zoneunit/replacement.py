@@ -30,9 +30,9 @@ from zonemodel.records import RecordType
 
 _OTHER_ADDRESS_TYPE: Final = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}
 AWAITING_DISPLACED: Final = condition_unknown(
-    Reason.RECONCILING, "Waiting for the automatic record at this name to be deleted."
+    Reason.RECONCILING, "Waiting for the automatic record or refused request at this name to be removed."
 )
-"""The result of a RecordSet that displaces a derived record, if the provider cannot swap them in one step."""
+"""The result of a RecordSet that displaces a derived record or a refused item, if the provider cannot swap them in one step."""
 AWAITING_COPY: Final = condition_unknown(
     Reason.RECONCILING, "The records stay until the included records that they override have been copied."
 )

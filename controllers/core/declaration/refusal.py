@@ -1,0 +1,112 @@
+"""The refusal rule: a request that the provider has refused reserves nothing.
+
+Only the provider knows who may have a name that already has records. Suppose that `blog` asks for `sso` in a rebuilt
+cluster, and is refused because the records are those of `shop`. When `shop` asks, the item of `blog` gives way.
+
+A refused item gives way only to another tenant's request with a better `Rank`. So every request is sent to the provider
+once, and if it refuses them all, the best one keeps the name until the records that are in the way have gone.
+A RecordSet that has given way remembers its refusal in its Programmed condition.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container, Iterable
+from dataclasses import dataclass
+from enum import IntEnum
+from typing import NamedTuple
+
+from controllers.api.condition import ConditionType, find_refusal, is_condition_true
+from controllers.api.derived import gives_way
+from controllers.api.record_set import RecordSet
+from controllers.api.zone_unit import UnitRecordSet, with_deletion_request
+from controllers.core.state.parts import MergedZoneUnit
+from kube.objects import ObjectKey
+
+
+class Refusal(IntEnum):
+    """Which generation of a RecordSet the provider has refused last."""
+
+    NONE = 0
+    EARLIER_GENERATION = 1
+    THIS_GENERATION = 2
+
+
+class Rank(NamedTuple):
+    """The precedence of a request. The lowest is the best."""
+
+    refusal: Refusal
+    is_refused_without_right: bool
+    """Of the refused requests, one that may adopt the records comes first. Otherwise, a grant gives no precedence."""
+    created: str
+    key: ObjectKey
+
+
+@dataclass(frozen=True, slots=True)
+class Refusals:
+    """The refused items of a zone.
+
+    Attributes:
+        standby: The other place of a moving zone, if resolvers may be sent there.
+        claim_of: Returns the RecordSet of an item, or None if it is missing.
+        gave_way: The RecordSets that are known to have given way. Rapid edits can keep that out of their status.
+    """
+
+    zone_namespace: str
+    active: MergedZoneUnit
+    standby: MergedZoneUnit
+    claim_of: Callable[[ObjectKey], RecordSet | None]
+    gave_way: Container[ObjectKey]
+
+    def is_refused(self, key: ObjectKey) -> bool:
+        """Return whether the provider has refused an item, which has no records at any place."""
+        result, copied = self.active.results.get(key), self.standby.results.get(key)
+        if key not in self.active.items or result is None or not result.is_refusal:
+            return False
+        return copied is None or not copied.has_records
+
+    def is_giving_way(self, claim: RecordSet, item: UnitRecordSet) -> bool:
+        """Return whether an item is being deleted after a refusal. Its name may have a new holder, so it cannot return."""
+        if not item.deletion_requested:
+            return False
+        return self.is_refused(item.key) or find_refusal(claim.status.conditions) is not None
+
+    def rank(self, claim: RecordSet, item: UnitRecordSet) -> Rank:
+        """Return the precedence of a RecordSet, whose stored or proposed item is `item`."""
+        conditions = self.active.results[item.key].conditions if self.is_refused(item.key) else claim.status.conditions
+        condition = find_refusal(conditions)
+        if condition is None and claim.key not in self.gave_way:
+            return Rank(Refusal.NONE, False, claim.meta.creation_timestamp, claim.key)
+        is_current = condition is not None and condition.observed_generation == claim.meta.generation
+        refusal = Refusal.THIS_GENERATION if is_current else Refusal.EARLIER_GENERATION
+        may_adopt = item.may_adopt or item.tenant == self.zone_namespace
+        return Rank(refusal, not may_adopt, claim.meta.creation_timestamp, claim.key)
+
+    def select_outranked(
+        self, claim: RecordSet, item: UnitRecordSet, obstacles: Iterable[ObjectKey]
+    ) -> list[ObjectKey]:
+        """Return those of the items in the way of a new one that give way to it."""
+        if gives_way(claim) or not self._is_zone_working():
+            return []
+        refused = (self.active.items[key] for key in sorted(set(obstacles)) if self.is_refused(key))
+        return [other.key for other in refused if self._is_outranked(other, claim, item)]
+
+    def withdraw(self, item: UnitRecordSet) -> UnitRecordSet:
+        """Return a refused item with the request to delete it."""
+        # The deletion must not reach the records that the item has asked to adopt. Like an eviction, it is not `allowed`,
+        # so its tenant cannot delay it.
+        powerless = item.model_copy(update={"adoption": None, "may_adopt": None, "allowed": False})
+        return with_deletion_request(powerless, self.active.results.get(item.key))
+
+    def _is_outranked(self, refused: UnitRecordSet, claim: RecordSet, item: UnitRecordSet) -> bool:
+        # The provider would give the same answer to the same tenant, whose many requests would delay those of others.
+        if refused.tenant == item.tenant:
+            return False
+        holder = self.claim_of(refused.key)
+        return holder is None or self.rank(claim, item) < self.rank(holder, refused)
+
+    def _is_zone_working(self) -> bool:
+        """While the whole zone has a problem, the provider refuses rightful requests too."""
+        status = self.active.units[0].status.zone if self.active.units else None
+        if status is None or not is_condition_true(status.conditions, ConditionType.PROGRAMMED):
+            return False
+        return status.ownership is None or status.ownership.problem is None

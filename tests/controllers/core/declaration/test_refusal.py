@@ -1,0 +1,236 @@
+"""A request that the provider has refused reserves nothing."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controllers.api.condition import Reason, find_refusal
+from controllers.api.record_set import RecordSetStatus
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus, items_of
+from controllers.core.move.progress import live_items
+from controllers.core.zoneunit.cache import CompositionCache
+from controllers.core.zoneunit.compose import Composition, compose
+from controllers.core.zoneunit.projection import project_record_set
+from controllers.core.zoneunit.writer import _is_still_valid
+from kube.objects import ObjectKey
+from tests.controllers.core import build
+from tests.controllers.core.declaration.tenants import LABELS, PROVIDERS, SharedZone, grant
+
+EVERYONE = {"namespaces": {"from": "All"}}
+ROUNDS = 12
+
+
+class ContestedZone(SharedZone):
+    """A zone whose provider publishes only the records of the `rightful` tenant.
+
+    Attributes:
+        turns: The tenant of each item that was added, in order.
+        cache: Unless this is set, every reconcile is that of a new leader.
+        refused_with: More fields of a refused item's result.
+    """
+
+    def __init__(self, rightful: str | None, *grants: dict[str, Any], atomic: bool = True) -> None:
+        super().__init__(*grants, atomic=atomic)
+        self.rightful = rightful
+        self.atomic = atomic
+        self.cache: CompositionCache | None = None
+        self.turns: list[str] = []
+        self.refused_with: dict[str, Any] = {}
+        self.zone_status: dict[str, Any] = {"conditions": [build.condition("Programmed", "True", "Programmed")]}
+
+    def compose(self) -> Composition:
+        zone, provider = build.zone(**self.spec), PROVIDERS[self.atomic]
+        inputs = build.inputs(*self.claims.values(), zone=zone, provider=provider, units=self.units, labels=LABELS)
+        return compose(replace(inputs, **self.overrides), self.cache)
+
+    def reconcile(self) -> Composition:
+        composition = self.compose()
+        self._write_statuses(composition)
+        assert composition.parts is not None
+        self.units = [self._answer(spec) for spec in composition.parts.values()]
+        before = {item.key for item in live_items(composition.current)}
+        added = (item for item in items_of(self.units) if item.key not in before and not item.deletion_requested)
+        self.turns += [item.tenant for item in added]
+        return composition
+
+    def settle(self) -> set[str]:
+        for _ in range(ROUNDS):
+            self.reconcile()
+        return self.published()
+
+    def edit(self, text: str) -> None:
+        claim = self.claims[text]
+        self.claims[text] = replace(claim, meta=replace(claim.meta, generation=claim.meta.generation + 1))
+
+    def is_refused(self, text: str) -> bool:
+        return find_refusal(self.claims[text].status.conditions) is not None
+
+    def _write_statuses(self, composition: Composition) -> None:
+        for text, claim in self.claims.items():
+            item, result = composition.current.items.get(claim.key), composition.current.results.get(claim.key)
+            acceptance = composition.record_results[claim.key]
+            status = project_record_set(claim, build.ZONE, acceptance, item, result, build.NOW).status
+            assert isinstance(status, RecordSetStatus)
+            self.claims[text] = replace(claim, status=status)
+
+    def _answer(self, spec: ZoneUnitSpec) -> ZoneUnit:
+        status = {"zone": self.zone_status, "recordSets": [self._result(item) for item in spec.record_sets]}
+        return replace(build.unit(spec), status=ZoneUnitStatus.model_validate(status))
+
+    def _result(self, item: UnitRecordSet) -> dict[str, Any]:
+        generation = item.observed_generation
+        result: dict[str, Any] = {"recordSetNamespace": item.key.namespace, "recordSetName": item.key.name}
+        result["observedGeneration"] = generation
+        if item.deletion_requested:
+            return result | {"deletionCompleted": True}
+        if item.tenant == self.rightful:
+            return result | {"conditions": [build.condition("Programmed", "True", "Programmed", "", generation)]}
+        refusal = build.condition("Programmed", "False", "ProviderConflict", "", generation)
+        return {**result, "conditions": [refusal], **self.refused_with}
+
+
+@pytest.mark.parametrize("atomic", [True, False])
+@pytest.mark.parametrize("rightful", ["a", "team"])
+@pytest.mark.parametrize("squatted", ["sso A", "sso AAAA", "sso CNAME", "sso HTTPS", "_acme-challenge.sso TXT"])
+def test_rightful_tenant_gets_its_turn_after_several_squatters(squatted: str, rightful: str, atomic: bool) -> None:
+    zone = ContestedZone(rightful, atomic=atomic)
+    squatters = [f"b {squatted}", f"c {squatted}"]
+    for each in squatters:
+        zone.declare(each)
+    zone.settle()
+
+    zone.declare(f"{rightful} sso A")
+    for _ in range(ROUNDS):
+        zone.reconcile()
+        assert all(map(zone.is_refused, squatters))
+
+    assert zone.published() == {f"{rightful} sso A"}
+    assert {zone.result(each).reason for each in squatters} == {Reason.RECORD_SET_CONFLICT}
+    assert not zone.result(f"{rightful} sso A").message
+
+
+@pytest.mark.parametrize("atomic", [True, False])
+def test_oldest_keeps_the_name_after_everyone_was_refused(atomic: bool) -> None:
+    zone = ContestedZone(None, atomic=atomic)
+    for each in ("a sso A", "b sso AAAA", "c sso CNAME"):
+        zone.declare(each)
+
+    assert zone.settle() == {"a sso A"}
+    assert zone.turns == ["a", "b", "c", "a"]
+
+
+def test_refused_request_is_tried_again_after_an_edit_or_a_grant() -> None:
+    zone = ContestedZone(None, EVERYONE)
+    zone.declare("a sso A")
+    zone.declare("b sso A")
+    zone.settle()
+    zone.turns.clear()
+
+    zone.edit("b sso A")
+    zone.settle()
+    assert zone.turns == ["b", "a"]
+
+    zone.spec["allowedRecordSets"].append(grant("b"))
+    assert zone.settle() == {"b sso A"}
+
+
+def test_squatters_cannot_keep_the_name_by_editing() -> None:
+    zone = ContestedZone("a")
+    zone.cache = CompositionCache()
+    squatters = ["b sso A", "c sso A"]
+    for each in squatters:
+        zone.declare(each)
+    zone.reconcile()
+    zone.declare("a sso A")
+
+    for _ in range(ROUNDS):
+        for each in squatters:
+            zone.edit(each)
+        zone.reconcile()
+
+    assert zone.published() == {"a sso A"}
+
+
+def test_tenant_does_not_displace_its_own_refused_request() -> None:
+    zone = ContestedZone(None)
+    zone.declare("b sso A")
+    zone.declare("b sso CNAME")
+
+    assert zone.settle() == {"b sso A"}
+    assert zone.turns == ["b"]
+
+
+@pytest.mark.parametrize(
+    ("provider", "holder"),
+    [
+        ({"state": {"ids": ["1"]}}, "b"),
+        ({"data": {"recordIDs": ["1"]}}, "b"),
+        ({"data": {"health": [], "ttlAdjustment": {}}}, "a"),
+    ],
+)
+def test_item_with_records_keeps_its_name(provider: dict[str, Any], holder: str) -> None:
+    zone = ContestedZone("a")
+    zone.refused_with = {"provider": provider}
+    zone.declare("b sso A")
+    zone.declare("a sso A")
+
+    assert zone.settle() == {f"{holder} sso A"}
+
+
+def test_refused_item_stays_if_the_newcomer_has_another_obstacle() -> None:
+    zone = ContestedZone("a", grant("b c"), grant("a", maxRecordSets=0))
+    zone.declare("b sso A")
+    zone.settle()
+    zone.declare("a sso AAAA")
+    zone.declare("c sso TXT")
+
+    assert zone.settle() == {"b sso A", "c sso TXT"}
+    assert zone.turns == ["b", "c"]
+
+
+@pytest.mark.parametrize(
+    "trouble",
+    [
+        {"conditions": [build.condition("Programmed", "False", "ProviderConflict")]},
+        {"ownership": {"ownerID": "prod", "problem": {"reason": "Unreadable", "message": "Unreadable."}}},
+    ],
+)
+def test_nothing_gives_way_while_the_whole_zone_has_a_problem(trouble: dict[str, Any]) -> None:
+    zone = ContestedZone(None)
+    zone.zone_status |= trouble
+    zone.declare("a sso A")
+    zone.declare("b sso A")
+
+    zone.settle()
+
+    assert zone.turns == ["a"]
+
+
+def displace() -> tuple[ContestedZone, ZoneUnitSpec, ObjectKey]:
+    """Return a zone, the spec in which its refused item gives way, and the key of that item."""
+    zone = ContestedZone("a")
+    zone.declare("b sso A")
+    zone.settle()
+    zone.declare("a sso AAAA")
+    return zone, (zone.compose().parts or {})[0], zone.claims["b sso A"].key
+
+
+def test_item_that_gives_way_cannot_adopt_or_return() -> None:
+    zone, spec, key = displace()
+    zone.units = [replace(zone.units[0], spec=spec)]
+
+    (item,) = (each for each in (zone.compose().parts or {})[0].record_sets if each.key == key)
+
+    assert item.deletion_requested
+    assert not item.may_adopt
+
+
+def test_displacement_is_not_retried_if_the_provider_has_since_published_the_item() -> None:
+    zone, spec, _ = displace()
+    (refused,) = zone.units
+
+    assert _is_still_valid(spec, refused, refused)
+    assert not _is_still_valid(spec, refused, build.unit(refused.spec))
