@@ -12,6 +12,7 @@ import yaml
 from controllers.api.condition import (
     DELEGATED_REASONS,
     HEALTHY_REASONS,
+    OWNERSHIP_REASONS,
     RECORD_SET_REASONS,
     WARNING_REASONS,
     ZONE_CLASS_REASONS,
@@ -64,6 +65,7 @@ def _tables() -> Iterator[tuple[str, Table]]:
     yield "RecordSet", RECORD_SET_REASONS
     yield "RecordSet", HEALTHY_REASONS
     yield "Zone", DELEGATED_REASONS
+    yield "Zone", OWNERSHIP_REASONS
     yield "Zone", WARNING_REASONS
     yield "RecordSet", WARNING_REASONS
     yield "RecordWithdrawal", WITHDRAWAL_REASONS

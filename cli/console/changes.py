@@ -56,6 +56,7 @@ from operations.zones.approval import propose_approval
 from operations.zones.creation import CreateZone, describe_network
 from operations.zones.eviction import describe_eviction, evictions_of, parse_eviction, propose_eviction
 from operations.zones.history import format_content, propose_rollback
+from operations.zones.orphans import propose_orphan_removal
 from operations.zones.secondary import with_primaries
 from operations.zones.split import with_parents_records
 from zonemodel.hosted_zone import validate_server_group
@@ -403,6 +404,15 @@ async def approve(request: Request) -> Page | Redirect:
         return Redirect(zone_path(zone), "No change is waiting for approval.")
     done = Redirect("/" if zone.deleting else zone_path(zone), "Approved the change.")
     return await review_change(request, proposal, Dialog(done, zone, "Approve the blocked change", "Approve"))
+
+
+async def remove_orphans(request: Request) -> Page | Redirect:
+    zone = await request.cluster.zone(request.path)
+    proposal = propose_orphan_removal(zone)
+    if not proposal.steps:
+        return Redirect(zone_path(zone), "There are no orphaned records that can be removed.")
+    done = Redirect(zone_path(zone), "Confirmed the removal.")
+    return await review_change(request, proposal, Dialog(done, zone, "Remove the orphaned records", "Remove"))
 
 
 async def evictions(request: Request) -> Page | Redirect:

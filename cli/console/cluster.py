@@ -21,13 +21,14 @@ from kube.informer import Informer
 from kube.objects import ObjectKey
 from operations.diagnose.finding import Finding, Status
 from operations.diagnose.health import Health, read_health
-from operations.diagnose.runbook import explain_reason
+from operations.diagnose.runbook import explain_reason, load_runbook
 from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.conditions import find_condition
 from operations.read.hostnames import RequestedHostname, list_endpoints, requested_hostnames
 from operations.read.identity import Identity, read_identity
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
+from operations.read.orphans import tracked_places
 from operations.read.reader import Reader
 from operations.read.selection import ListRequest, in_zones
 from operations.read.store import DISABLED, LIVE, NEEDS_CONFIRMATION, Record, list_records, summarize_status
@@ -235,6 +236,13 @@ def _find_zone_problems(zone: StoredZone) -> Iterator[Problem]:
         if blocked.cause is BlockCause.HIDDEN_NAMES:
             fix = "The parent zone still answers. Add the records to this zone, or approve their loss."
         yield report(Status.WARNING, "Approval required", blocked.message, fix, f"{path}/approve")
+    for place in tracked_places(zone):
+        if place.ownership.problem is not None:
+            _, fix = load_runbook()[place.ownership.problem.reason]
+            yield report(Status.PROBLEM, "Ownership", place.problem, fix, path)
+        if place.orphans:
+            page = f"{path}/orphans" if place.ownership.removal_token else path
+            yield report(Status.WARNING, "Orphaned records", place.orphans, place.orphans_fix, page)
     if not zone.status.conditions and zone.is_readable:
         fix = "If this persists, check that the manager is running."
         yield report(Status.WARNING, "Pending", "The Zone has not been reconciled yet.", fix, "/doctor")

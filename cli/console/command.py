@@ -53,6 +53,7 @@ VIEWS: Final[dict[str, View]] = {
     f"{_ZONE}/import": changes.import_records,
     f"{_ZONE}/keys": keys.keys,
     f"{_ZONE}/move": move.move,
+    f"{_ZONE}/orphans": changes.remove_orphans,
     f"{_ZONE}/primaries": secondary.primaries,
     f"{_ZONE}/record": changes.edit_record,
     f"{_ZONE}/release": settings.release,

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
+import typer
+
 from cli.change import run_change
 from cli.write_flags import WriteFlags
 from cli.zone.arguments import YesOption, ZoneArgument
@@ -9,9 +13,19 @@ from operations.change.proposal import Proposal
 from operations.read.reader import Reader
 from operations.read.store import get_zone, list_records
 from operations.zones.approval import propose_approval
+from operations.zones.orphans import propose_orphan_removal
 
 
-def confirm_command(name: ZoneArgument, yes: YesOption = False, *, flags: WriteFlags) -> None:
+def confirm_command(
+    name: ZoneArgument,
+    remove_orphans: Annotated[
+        bool,
+        typer.Option("--remove-orphans", help="Instead, show the orphaned records and confirm their deletion."),
+    ] = False,
+    yes: YesOption = False,
+    *,
+    flags: WriteFlags,
+) -> None:
     """Show a change that the change guard or deletion protection blocks, and confirm it.
 
     To discard the change instead, use `zone rollback` or `zone undelete`.
@@ -20,8 +34,12 @@ def confirm_command(name: ZoneArgument, yes: YesOption = False, *, flags: WriteF
     async def propose(reader: Reader) -> Proposal:
         zone = await get_zone(reader.client, name, reader.namespace)
         flags.require_namespace(zone.manifest, f"zone {zone.domain}")
+        if remove_orphans:
+            return propose_orphan_removal(zone)
         return await propose_approval(reader.client, zone, await list_records(reader.client, [zone], reader.namespace))
 
-    plan = run_change(flags, propose, ask=None if yes else lambda _: "Confirm this change?")
+    question = "Delete these records?" if remove_orphans else "Confirm this change?"
+    plan = run_change(flags, propose, ask=None if yes else lambda _: question)
     if not flags.dry_run and not plan.is_empty:
-        flags.report(f"confirmed the change to {plan.proposal.effects[0].zone.domain}")
+        subject = "removal of the orphaned records of" if remove_orphans else "change to"
+        flags.report(f"confirmed the {subject} {plan.proposal.effects[0].zone.domain}")

@@ -35,6 +35,7 @@ from operations.read.apex import is_hosted
 from operations.read.classless import is_classless_zone, reverse_zones
 from operations.read.moves import describe_move, is_moving
 from operations.read.objects import StoredZone, parse_each
+from operations.read.orphans import tracked_places
 from operations.read.published import is_generated
 from operations.read.reader import CachingReader, Reader, fetch_zone
 from operations.read.selection import with_domain
@@ -235,6 +236,13 @@ def _report_served(zone: StoredZone, flags: WriteFlags) -> None:
         parent = domain.partition(".")[2]
         flags.report(f"lookups reach it only if {parent} has a CNAME for each address, from N to N.{domain}")
     _report_dnssec(zone, flags)
+    _warn_about_tracking(zone)
+
+
+def _warn_about_tracking(zone: StoredZone) -> None:
+    for place in tracked_places(zone):
+        if place.problem:
+            warn(place.problem)
 
 
 def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFlags) -> None:
@@ -259,6 +267,8 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
             [each.manifest for each in zones], table, "no zones found; create one with `dns-api zone create DOMAIN`"
         )
         warn_about_faults(health, records)
+        for zone in zones:
+            _warn_about_tracking(zone)
         for zone in filter(is_moving, zones):
             typer.echo(f"{describe_move(zone)} See `dns-api zone move {zone.key}`.", err=True)
         for zone in (each for each in zones if each.status.blocked_change):

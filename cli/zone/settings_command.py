@@ -26,6 +26,7 @@ from operations.read.apex import read_apex_records
 from operations.read.conditions import pending_reasons
 from operations.read.moves import describe_move, is_moving
 from operations.read.objects import StoredZone
+from operations.read.orphans import tracked_places
 from operations.read.reader import Reader, fetch_zone
 from operations.read.registrar import Delegation, build_delegation
 from operations.read.setting import (
@@ -89,6 +90,7 @@ def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
             **({"reverseFrom": format_forward_zones(zone)} if zone.spec.reverse is not None else {}),
             **({"allowAllNamespaces": True} if allows_all_namespaces(zone) else {}),
             **({"move": zone.status.move.dump()} if zone.status.move else {}),
+            **({"ownership": zone.status.ownership.dump()} if zone.status.ownership else {}),
             **_describe_source(zone),
         }
         if flags.output is OutputFormat.TABLE:
@@ -149,6 +151,8 @@ def _format_summary(summary: dict[str, Any], zone: StoredZone) -> list[str]:
         ("Zone", domain if name == domain else f"{domain} ({name})"),
         ("Status", summary["status"]),
         ("Problem", guard_message(zone.manifest) or next(iter(pending_reasons(zone.manifest, plain=True)), "")),
+        *(("Problem", each.problem) for each in tracked_places(zone)),
+        *(("Orphans", f"{each.orphans} {each.orphans_fix}") for each in tracked_places(zone) if each.orphans),
         ("Provider", summary["provider"].partition(".")[0]),
         ("ZoneClass", class_name + shared),
         ("Move", f"{describe_move(zone)} See `dns-api zone move {name}`." if is_moving(zone) else ""),

@@ -12,6 +12,7 @@ from typing import Annotated, Any, Final
 
 from pydantic import Field
 
+from controllers.api.ownership import TrackingFault
 from kube.objects import ObjectMeta
 from zonemodel.model import INTERNED, Model
 
@@ -45,6 +46,7 @@ class AdvisoryType(StrEnum):
 
     DELEGATED = "Delegated"
     HEALTHY = "Healthy"
+    OWNERSHIP_TRACKED = "OwnershipTracked"
     WARNING = "Warning"
 
 
@@ -204,6 +206,13 @@ class Reason(StrEnum):
     NOT_DELEGATED = "NotDelegated"
     DELEGATION_FAILED = "DelegationFailed"
     DELEGATION_PENDING = "DelegationPending"
+    TRACKED = "Tracked"
+    WRITE_REFUSED = "WriteRefused"
+    NOT_STORED = "NotStored"
+    SNAPSHOT_FULL = "SnapshotFull"
+    UNREADABLE = "Unreadable"
+    COMPETING_HISTORIES = "CompetingHistories"
+    DUPLICATE_OWNER = "DuplicateOwner"
 
 
 _A, _P = ConditionType.ACCEPTED, ConditionType.PROGRAMMED
@@ -314,6 +323,12 @@ DELEGATED_REASONS: Final = {
     (AdvisoryType.DELEGATED, _U): frozenset({R.DELEGATION_PENDING}),
 }
 """The additional condition of a Zone that has a parent Zone, or asks for a delegation."""
+
+OWNERSHIP_REASONS: Final = {
+    (AdvisoryType.OWNERSHIP_TRACKED, _T): frozenset({R.TRACKED}),
+    (AdvisoryType.OWNERSHIP_TRACKED, _F): frozenset(map(R, TrackingFault)),
+}
+"""The additional condition of a Zone that tracks ownership."""
 
 WARNING_REASONS: Final = {
     (AdvisoryType.WARNING, _T): frozenset(

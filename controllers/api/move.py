@@ -9,6 +9,7 @@ from typing import Annotated, Any, Final
 from pydantic import Field
 
 from controllers.api.meta import FullRef, NamespacedRef, ProviderRef
+from controllers.api.ownership import OwnershipStatus
 from kube.objects import ObjectKey
 from zonemodel.model import Model
 
@@ -74,6 +75,9 @@ class StandbyStatus(Model):
     place: Annotated[int, Field(ge=0, description="Number in the names of its ZoneUnits.")]
     zone_class_ref: Annotated[FullRef, Field(description="Its ZoneClass.")]
     name_servers: Annotated[tuple[str, ...], Field(description="Its name servers.", json_schema_extra=_ATOMIC)] = ()
+    ownership: Annotated[
+        OwnershipStatus | None, Field(description="Set before the switch, if the destination tracks ownership.")
+    ] = None
 
 
 class MoveStatus(Model):

@@ -12,6 +12,7 @@ from zonemodel.model import Model
 MAX_LISTED_ORPHANS: Final = 100
 MAX_ORPHAN_VALUES: Final = 5
 MAX_ORPHAN_VALUE_CHARS: Final = 100
+MAX_ORPHANS_IN_MESSAGE: Final = 10
 
 
 class TrackingFault(StrEnum):
@@ -68,3 +69,11 @@ class OwnershipStatus(Model):
         str | None,
         Field(description="Value that confirms the removal of exactly the listed orphans that are not retained."),
     ] = None
+
+
+def format_orphans(ownership: OwnershipStatus) -> str:
+    """Return the names and types of the first orphans, for a message."""
+    names = [f"{each.name} {each.type}" + (" (retained)" if each.retained else "") for each in ownership.orphans]
+    shown = names[:MAX_ORPHANS_IN_MESSAGE]
+    more = (ownership.orphan_count or 0) - len(shown)
+    return ", ".join(shown) + (f" and {more:,} more" if more > 0 else "")

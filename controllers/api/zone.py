@@ -14,6 +14,7 @@ from controllers.api.condition import Conditions
 from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser, selector_matches
 from controllers.api.move import Move, MoveStatus, MoveStep, Place, place_name
+from controllers.api.ownership import OwnershipStatus
 from controllers.api.zone_sources import ZoneSources
 from kube.objects import ObjectKey
 from zonemodel.hostname import hostnames_of
@@ -400,6 +401,7 @@ class ZoneStatus(Model):
         BlockedChange | None, Field(description="Change that is held back until it is confirmed.")
     ] = None
     move: Annotated[MoveStatus | None, Field(description="State of the latest entry of spec.moves.")] = None
+    ownership: Annotated[OwnershipStatus | None, Field(description="Set if the zone tracks ownership.")] = None
 
 
 Zone = ApiObject[ZoneSpec, ZoneStatus]

@@ -403,6 +403,12 @@ def find_missing_part(units: Sequence[ZoneUnit]) -> int | None:
     return min(desired - existing, default=None)
 
 
+def ownership_of(units: Sequence[ZoneUnit]) -> OwnershipStatus | None:
+    """Return what a place reports about ownership tracking. `units` must be sorted by part number."""
+    reported = units[0].status.zone if units else None
+    return reported.ownership if reported is not None else None
+
+
 def is_pruned(unit: ZoneUnit) -> bool:
     """Return whether a part is terminating only because its last item has gone."""
     return unit.deleting and unit.spec.part != 0 and not unit.spec.record_sets

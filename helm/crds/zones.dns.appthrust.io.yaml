@@ -576,9 +576,123 @@ spec:
                         x-kubernetes-list-type: atomic
                         items:
                           type: string
+                      ownership:
+                        type: object
+                        description: Set before the switch, if the destination tracks ownership.
+                        required: &id001
+                        - ownerID
+                        properties:
+                          ownerID:
+                            type: string
+                            description: Owner ID under which the records are tracked.
+                          problem:
+                            type: object
+                            description: Set while tracking does not work.
+                            required: &id002
+                            - reason
+                            - message
+                            properties:
+                              reason:
+                                type: string
+                                description: Kind of problem.
+                                enum: &id003
+                                - WriteRefused
+                                - NotStored
+                                - SnapshotFull
+                                - Unreadable
+                                - CompetingHistories
+                                - DuplicateOwner
+                              message:
+                                type: string
+                                description: The problem, what it blocks, and the fix.
+                          orphanCount:
+                            type: integer
+                            description: Number of orphaned record sets, if there are any.
+                            minimum: 1
+                          orphans:
+                            type: array
+                            description: The first 100 orphaned record sets. Retained ones come last.
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: object
+                              description: Records with one name and type that the owner's snapshot lists, but that nothing
+                                declares.
+                              required: &id004
+                              - name
+                              - type
+                              properties:
+                                name:
+                                  type: string
+                                  description: Absolute name of the records.
+                                type:
+                                  type: string
+                                  description: Record type.
+                                values:
+                                  type: array
+                                  description: The first values, shortened for display.
+                                  x-kubernetes-list-type: atomic
+                                  items:
+                                    type: string
+                                retained:
+                                  type: boolean
+                                  description: Whether recordDeletionPolicy Retain kept the records. A removal skips them.
+                          removalToken:
+                            type: string
+                            description: Value that confirms the removal of exactly the listed orphans that are not retained.
                   drainUntil:
                     type: string
                     description: When the delegation to the old place leaves the last cache (RFC 3339).
+              ownership:
+                type: object
+                description: Set if the zone tracks ownership.
+                required: *id001
+                properties:
+                  ownerID:
+                    type: string
+                    description: Owner ID under which the records are tracked.
+                  problem:
+                    type: object
+                    description: Set while tracking does not work.
+                    required: *id002
+                    properties:
+                      reason:
+                        type: string
+                        description: Kind of problem.
+                        enum: *id003
+                      message:
+                        type: string
+                        description: The problem, what it blocks, and the fix.
+                  orphanCount:
+                    type: integer
+                    description: Number of orphaned record sets, if there are any.
+                    minimum: 1
+                  orphans:
+                    type: array
+                    description: The first 100 orphaned record sets. Retained ones come last.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: Records with one name and type that the owner's snapshot lists, but that nothing declares.
+                      required: *id004
+                      properties:
+                        name:
+                          type: string
+                          description: Absolute name of the records.
+                        type:
+                          type: string
+                          description: Record type.
+                        values:
+                          type: array
+                          description: The first values, shortened for display.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                        retained:
+                          type: boolean
+                          description: Whether recordDeletionPolicy Retain kept the records. A removal skips them.
+                  removalToken:
+                    type: string
+                    description: Value that confirms the removal of exactly the listed orphans that are not retained.
             default:
               observedGeneration: 0
     additionalPrinterColumns:

@@ -30,6 +30,9 @@ CloudflareAccountAmbiguous:
 CloudflareAccountNotFound:
   meaning: The API token has no access to any Cloudflare account.
   action: Grant the token a permission on the account.
+CompetingHistories:
+  meaning: The zone's ownership records have revisions that do not follow from each other, so no record is changed.
+  action: Stop any other writer that has this owner ID, and inspect the revisions with `dns-api ownership verify`.
 CredentialUnavailable:
   meaning: The manager found no AWS credentials.
   action: Attach an IAM role to the `dns-api-manager` ServiceAccount with `manager.serviceAccount.annotations`, or supply
@@ -54,6 +57,9 @@ DeniedByPolicy:
   meaning: A ZoneClass or platform policy denies the object, or the Zone overlaps another namespace's Zone or records,
     or the zone is full.
   action: Contact the owner of the policy named in the message. In a full zone, delete other RecordSets. Retrying does not help.
+DuplicateOwner:
+  meaning: Another cluster writes ownership records with this owner ID.
+  action: Give one of the clusters another owner ID. Until then, do not remove orphans, which may be the other's records.
 EndpointProviderCapabilityConflict:
   meaning: More than one EndpointProviderCapability refers to the same Provider version.
   action: Run `dns-api get endpointprovidercapabilities` and delete the one that is not part of the installation.
@@ -192,6 +198,9 @@ NotAllowedByZoneClass:
 NotDelegated:
   meaning: The parent Zone has no NS records that point to the zone, so resolvers may not find it.
   action: Run `dns-api zone set DOMAIN --delegate`, or correct the NS records that the message names.
+NotStored:
+  meaning: The DNS service accepts the TXT records that track ownership, but does not store them.
+  action: Enable TXT records at the service, or turn ownership tracking off.
 NotWithdrawn:
   meaning: DNS may still return the address.
   action: Do not release the address. The Withdrawn condition identifies the name server.
@@ -274,6 +283,9 @@ SecretNotFound:
 SharedHostname:
   meaning: Several namespaces have records for one hostname. They stay published, but only the hostname's owner can re-create them.
   action: Ask the other namespace to delete its records, or ask the Zone's owner to evict them.
+SnapshotFull:
+  meaning: The ownership snapshot has no room for more entries.
+  action: Delete records that are no longer needed, or move some to a zone of their own.
 StillPublished:
   meaning: A name server still returns the address.
   action: Query the server named in the message with `dig @SERVER NAME`. Secondaries can lag by the SOA refresh interval.
@@ -301,10 +313,16 @@ TargetConflict:
 TooManyHostnames:
   meaning: The endpoint exceeds the hostname limit for one object.
   action: Split the hostnames across several Services or Gateways.
+Tracked:
+  meaning: Ownership tracking works in the zone.
+  action: None.
 TSIGKeyUnavailable:
   meaning: The manager lacks permission to read the Secret, or the referenced key is missing or is not a TSIG secret in base64.
   action: Compare `spec.tsig.secretRef.key` with the keys in `dns-api describe secret NAME`. Store only the value of `secret`
     from the key file, without quotes.
+Unreadable:
+  meaning: The zone's ownership records cannot be read.
+  action: Check that the credentials may read TXT records, and inspect them with `dns-api ownership verify`.
 UnsupportedAnnotation:
   meaning: The source has an external-dns annotation that dns-api cannot honor, so its records are frozen.
   action: Correct or remove the annotation that the message names.
@@ -320,6 +338,10 @@ WaiverMismatch:
 Withdrawn:
   meaning: The zone's name servers no longer return the address.
   action: None.
+WriteRefused:
+  meaning: The provider refuses the TXT records that track ownership, so no new record is published.
+  action: Let the credentials write the names in the message, make room if the zone is at its quota, or turn ownership
+    tracking off.
 ZoneClassNotAccepted:
   meaning: The ZoneClass was rejected.
   action: Check the ZoneClass's Accepted condition.

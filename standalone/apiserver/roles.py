@@ -19,6 +19,7 @@ from controllers.api.group import (
     DESCRIPTION,
     GROUP,
     RECONCILE_REQUEST,
+    REMOVE_ORPHANS,
     UNDELETE,
 )
 from controllers.api.reverse import PTR_ANNOTATION
@@ -125,6 +126,7 @@ _EDIT: Final = _READ | dict.fromkeys(WRITE_VERBS, Role.EDIT)
 _ADMIN: Final = _READ | dict.fromkeys(WRITE_VERBS, Role.ADMIN)
 _REVIEW: Final = Rule({"create": Role.VIEW})
 _NOTES: Final = frozenset({DESCRIPTION, RECONCILE_REQUEST, f"{GROUP}/dismiss-findings"})
+_CONFIRMATIONS: Final = frozenset({CONFIRM_CHANGE, REMOVE_ORPHANS})
 _NAMESPACES: Final = ("", "namespaces")
 _ZONES: Final = (GROUP, "zones")
 _RECORD_SETS: Final = (GROUP, "recordsets")
@@ -135,7 +137,7 @@ RULES: Final[Mapping[tuple[str, str], Rule]] = {
     _RECORD_SETS: Rule(_EDIT, _refers_to, metadata=_NOTES | {PTR_ANNOTATION}),
     (ENDPOINT_GROUP, "endpointrecordsets"): Rule(_EDIT, metadata=_NOTES | {PTR_ANNOTATION}),
     # A new Zone could have any domain, so it would not be the zone that the scope was meant for.
-    _ZONES: Rule(_ADMIN, _is_zone, frozenset({"create", "delete", "deletecollection"}), _NOTES | {CONFIRM_CHANGE}),
+    _ZONES: Rule(_ADMIN, _is_zone, frozenset({"create", "delete", "deletecollection"}), _NOTES | _CONFIRMATIONS),
     (GROUP, "recordwithdrawals"): Rule(_ADMIN, _refers_to, metadata=_NOTES | {f"{GROUP}/address"}),
     (GROUP, "recordwithdrawalwaivers"): Rule(_READ, _is_waiver_of),
     # A key can name any Secret of its namespace, and it would outlive the token that created it.

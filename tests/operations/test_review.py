@@ -57,6 +57,7 @@ from tests.operations.zone.objects import (
     zone_class,
 )
 from tests.operations.zone.test_history import change, publish, revision
+from tests.operations.zone.test_orphans import ORPHANS
 from tests.operations.zone.test_secondary import HEAD, transfer
 from tools.process import ROOT
 
@@ -117,6 +118,7 @@ OPERATIONS = {
     ),
     "convert": Operation("add", "zone convert z", "/convert", {}, "secondary", [*UNPREDICTED, checks.broken_records]),
     "confirm": Operation("configure", "zone confirm z", "/approve", needs="blocked"),
+    "orphans": Operation("configure", "zone confirm z --remove-orphans", "/orphans", needs="orphans"),
     # A tool cannot undo an eviction.
     "evict": Operation(
         "remove",
@@ -266,6 +268,7 @@ class Site:
             "terminating": [zone(meta=DELETING), record_set(key, situation.new, held | DELETING)],
             "secondary": [zone(secondary=SECONDARY)],
             "blocked": [zone(state=blocked())],
+            "orphans": [zone(state=SERVED | {"ownership": ORPHANS})],
         }
         store(self.api, *variants.get(needs, [zone(provider=situation.provider)]))
 
@@ -365,7 +368,7 @@ async def test_console_applies_only_the_plan_that_was_shown(site: Site, name: st
     concerns = site.add_check(Concern("Shown"))
     (token,) = re.findall(r'name="confirm" value="(\w+)"', await site.post(operation))
     concerns.append(Concern("Not shown"))
-    has_own_scope = name in ("confirm", "evict")
+    has_own_scope = name in ("confirm", "orphans", "evict")
     assert "Nothing was saved" in await site.post(operation, confirm="another" if has_own_scope else token)
     assert requests(site.api) == []
     if not has_own_scope:

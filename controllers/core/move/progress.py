@@ -118,6 +118,11 @@ class Backlog:
     def record_sets(self) -> int:
         return len(self._items)
 
+    def has_unseen_items(self, active: MergedZoneUnit, standby: MergedZoneUnit) -> bool:
+        """Return whether the destination's provider has yet to report on an item that will be copied."""
+        unseen = (item for key, item in self._items.items() if key not in standby.results)
+        return any(not is_in_conflict(active, item) for item in unseen)
+
     def update(self, zone: Zone, active: MergedZoneUnit, standby: MergedZoneUnit) -> None:
         if self._generation != zone.meta.generation or not standby.units:
             self._generation = zone.meta.generation

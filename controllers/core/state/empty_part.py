@@ -1,8 +1,10 @@
-"""The fields that all ZoneUnit parts of a zone share, at its active place and at a standby place."""
+"""The fields that ZoneUnits copy from their Zone, at its active place and at a standby place."""
 
 from __future__ import annotations
 
+from controllers.api.group import REMOVE_ORPHANS
 from controllers.api.meta import FullRef, ProviderRef
+from controllers.api.ownership import OwnershipStatus
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import (
@@ -36,3 +38,12 @@ def build_empty_part(zone: Zone, inputs: ZoneInputs, payloads: Converted) -> Zon
     )
     provider = ProviderRef(name=zone.spec.provider.name, version=contracts_of(inputs)[1].version.name)
     return ZoneUnitSpec(provider=provider, zone=unit_zone)
+
+
+def with_orphan_removal(main: ZoneUnitSpec, zone: Zone, ownership: OwnershipStatus | None) -> ZoneUnitSpec:
+    """Return part 0 with the Zone's confirmation, if that is for the orphans that the place lists now."""
+    token = ownership.removal_token if ownership is not None else None
+    confirmed = token if token == zone.meta.annotations.get(REMOVE_ORPHANS) else None
+    if main.zone.remove_orphans == confirmed:
+        return main
+    return main.model_copy(update={"zone": main.zone.model_copy(update={"remove_orphans": confirmed})})

@@ -12,6 +12,7 @@ from typing import Any, Final
 from controllers.api.condition import (
     DELEGATED_REASONS,
     HEALTHY_REASONS,
+    OWNERSHIP_REASONS,
     RECORD_SET_REASONS,
     WARNING_REASONS,
     ZONE_CLASS_REASONS,
@@ -45,7 +46,7 @@ ReasonTable = Mapping[Any, frozenset[Any]]
 ITEM_REASONS: Final[ReasonTable] = {**RECORD_SET_REASONS, **HEALTHY_REASONS}
 """The reasons of a RecordSet's result in a ZoneUnit."""
 RECORD_SET_STATUS_REASONS: Final[ReasonTable] = {**ITEM_REASONS, **WARNING_REASONS}
-ZONE_STATUS_REASONS: Final[ReasonTable] = {**ZONE_REASONS, **DELEGATED_REASONS, **WARNING_REASONS}
+ZONE_STATUS_REASONS: Final[ReasonTable] = {**ZONE_REASONS, **DELEGATED_REASONS, **OWNERSHIP_REASONS, **WARNING_REASONS}
 ReasonPredicate = Callable[[str, str, str], bool]
 """A function that returns whether the Provider declares a (type, status, reason)."""
 

@@ -23,7 +23,7 @@ from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, UNDELETE
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, is_torn_down
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, is_torn_down, ownership_of
 from controllers.core.declaration.eviction import EVICTED, evict_items, is_claim_evicted
 from controllers.core.declaration.hostname import HostnameIndex
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
@@ -37,7 +37,7 @@ from controllers.core.declaration.zone_rule import (
     validate_references,
 )
 from controllers.core.providercontract.conversion import Converted
-from controllers.core.state.empty_part import build_empty_part
+from controllers.core.state.empty_part import build_empty_part, with_orphan_removal
 from controllers.core.state.grant import GrantUsage, evaluate_record_set_grant
 from controllers.core.state.inputs import ZoneInputs, contracts_of
 from controllers.core.state.parts import (
@@ -771,7 +771,8 @@ class _ZoneComposer:
         listed = tuple(sorted((placed.keys() & existing.keys()) - {0}))
         empty = build_empty_part(self.zone, self.draft.inputs, self.payloads)
         specs = {part: _build_part(empty, part, tuple(items), existing.get(part)) for part, items in placed.items()}
-        specs[0] = specs[0].model_copy(update={"parts": listed})
+        main = specs[0].model_copy(update={"parts": listed})
+        specs[0] = with_orphan_removal(main, self.zone, ownership_of(self.draft.inputs.units))
         return specs
 
     def _place_items(

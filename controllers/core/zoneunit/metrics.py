@@ -7,7 +7,7 @@ from datetime import datetime
 from functools import partial
 from typing import Final
 
-from controllers.api.condition import ConditionStatus, ConditionType, find_condition
+from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, find_condition
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
@@ -53,11 +53,12 @@ def _pending_reason(claim: Zone | RecordSet | None) -> tuple[str, float] | None:
     """Return the reason and Unix start time for an unprogrammed object, or None if it is programmed or deleted."""
     if claim is None:
         return None
-    for kind in ConditionType:
+    # A Zone whose ownership tracking does not work cannot program new records.
+    for kind in (*ConditionType, AdvisoryType.OWNERSHIP_TRACKED):
         condition = find_condition(claim.status.conditions, kind)
-        if condition is None:
+        if condition is None and isinstance(kind, ConditionType):
             return NO_CONDITION_REASON, datetime.fromisoformat(claim.meta.creation_timestamp).timestamp()
-        if condition.status is not ConditionStatus.TRUE:
+        if condition is not None and condition.status is not ConditionStatus.TRUE:
             since = condition.last_transition_time or claim.meta.creation_timestamp
             return condition.reason, datetime.fromisoformat(since).timestamp()
     return None

@@ -11,8 +11,9 @@ from controllers.api.condition import ConditionResult
 from controllers.api.group import KEEP_RECORDS, ZONES
 from controllers.api.meta import FullRef
 from controllers.api.move import Move, MovePhase, MoveStatus, MoveStep, StandbyStatus
+from controllers.api.ownership import OwnershipStatus
 from controllers.api.zone import ProviderData, Zone, count_switched, pending_move
-from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, find_missing_part, is_pruned
+from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, find_missing_part, is_pruned, ownership_of
 from controllers.core.declaration.delegation_hold import Hold
 from controllers.core.move import obstacles
 from controllers.core.move.copies import (
@@ -25,6 +26,7 @@ from controllers.core.move.copies import (
     without_contested,
     without_items,
 )
+from controllers.core.move.orphans import find_orphan_obstacles, read_destination_ownership
 from controllers.core.move.parents import (
     find_manual_delegations,
     find_missing_glue,
@@ -42,6 +44,7 @@ from controllers.core.move.progress import (
 )
 from controllers.core.move.signing import SIGNING_UNKNOWN, find_key_mismatch
 from controllers.core.providercontract.contract import ContractCache
+from controllers.core.state.empty_part import with_orphan_removal
 from controllers.core.state.family import Child, Family, Lookups, current_data, read_family
 from controllers.core.state.inputs import (
     CHILD_INDEX,
@@ -258,7 +261,8 @@ class _Step:
         """Write a status that names another active place, whose ZoneUnits are `units`. Raises Conflict."""
         name = self.zone.spec.places[move.switched].provider.name
         provider = ProviderData(name=name, data=current_data(units[0]) if units else None)
-        update = {"move": move, "name_servers": name_servers_of(units), "provider": provider}
+        update: dict[str, object] = {"move": move, "name_servers": name_servers_of(units), "provider": provider}
+        update["ownership"] = ownership_of(units)
         await self.writer.write_status(ZONES, self.zone.meta, self.zone.status.model_copy(update=update))
 
     # The phases
@@ -292,12 +296,17 @@ class _Step:
         if not (has_started or problems) and (message := obstacles.find_unconverted(memory.active, copies)):
             return self._status(MovePhase.PUBLISHING, message=message)
 
+        memory.backlog.update(self.zone, memory.active, memory.standby)
+        ownership = read_destination_ownership(memory.active, memory.standby, memory.backlog)
+        problems += find_orphan_obstacles(ownership)
         if has_started or not (problems or is_in_place):
             # Later, a tenant could use the adoption to take records that only the destination has.
             adoption = move.record_adoption if self._phase is not MovePhase.READY and obstacle is None else None
-            problems += await self._write(destination, memory.standby, self._plan_copy(destination, copies, adoption))
-        memory.backlog.update(self.zone, memory.active, memory.standby)
-        return await self._decide(move, destination, problems, is_in_place=is_in_place)
+            parts = self._plan_copy(destination, copies, adoption)
+            parts[0] = with_orphan_removal(parts[0], self.zone, ownership)
+            problems += await self._write(destination, memory.standby, parts)
+        status = await self._decide(move, destination, problems, is_in_place=is_in_place)
+        return _with_destination_ownership(status, ownership)
 
     async def _decide(
         self, move: Move, destination: ZoneInputs, problems: list[str], *, is_in_place: bool
@@ -491,6 +500,12 @@ def _is_released(place: ZoneInputs) -> bool:
     """Return whether the deletion of a place has begun, after which it cannot be used again."""
     first = place.units[0]
     return first.deleting or bool(first.spec.part) or bool(first.spec.zone.keep_records)
+
+
+def _with_destination_ownership(status: MoveStatus, ownership: OwnershipStatus | None) -> MoveStatus:
+    if status.standby is None or status.phase is MovePhase.SWITCHING:
+        return status
+    return status.model_copy(update={"standby": status.standby.model_copy(update={"ownership": ownership})})
 
 
 def _describe(standby: ZoneInputs | None) -> StandbyStatus | None:

@@ -18,6 +18,7 @@ from controllers.api.condition import (
     ConditionType,
     Reason,
     build_condition,
+    condition_false,
     condition_unknown,
     find_condition,
     find_refusal,
@@ -26,6 +27,7 @@ from controllers.api.condition import (
 )
 from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.move import MoveStatus
+from controllers.api.ownership import OwnershipStatus
 from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus, is_active
 from controllers.api.record_withdrawal import RecordWithdrawalStatus
 from controllers.api.ttl import read_ttl_adjustment
@@ -305,11 +307,11 @@ def project_zone(
 
     before = zone.status.conditions
     merged = _with_warning(merge_conditions(before, desired, now), _find_warning(acceptance), generation, now)
-    conditions = with_health(merged, generation, before)
-    # The name servers and provider data keep their last values while the provider's result is stale.
-    name_servers, provider = zone.status.name_servers, zone.status.provider
+    # The name servers, provider data and ownership keep their last values while the provider's result is stale.
+    name_servers, provider, ownership = zone.status.name_servers, zone.status.provider, zone.status.ownership
     if reported and (result := units[0].status.zone) is not None:
-        name_servers, provider = result.name_servers, _public_data(result.provider)
+        name_servers, provider, ownership = result.name_servers, _public_data(result.provider), result.ownership
+    conditions = with_health(_with_ownership_tracked(merged, ownership, generation, now), generation, before)
     status = ZoneStatus(
         observed_generation=generation,
         conditions=conditions,
@@ -317,8 +319,21 @@ def project_zone(
         provider=provider,
         blocked_change=blocked_change,
         move=zone.status.move,
+        ownership=ownership,
     )
     return ProjectedStatus(status, provisional=_is_provisional(desired))
+
+
+def _with_ownership_tracked(
+    conditions: Sequence[Condition], ownership: OwnershipStatus | None, generation: int, now: str
+) -> Sequence[Condition]:
+    """Set or remove the OwnershipTracked condition. It only informs, because most changes need no ownership records."""
+    if ownership is None:
+        return _without_condition(conditions, AdvisoryType.OWNERSHIP_TRACKED)
+    result = ConditionResult(ConditionStatus.TRUE, Reason.TRACKED)
+    if ownership.problem is not None:
+        result = condition_false(Reason(ownership.problem.reason), ownership.problem.message)
+    return merge_conditions(conditions, [build_condition(AdvisoryType.OWNERSHIP_TRACKED, result, generation)], now)
 
 
 def with_move(projected: ProjectedStatus, zone: Zone, move: MoveStatus | None) -> ProjectedStatus:

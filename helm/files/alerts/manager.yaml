@@ -70,8 +70,8 @@
       summary: A {{ $labels.kind }} has not been programmed for 30 minutes ({{ $labels.reason }}).
       description: >-
         Find the object with `kubectl get zones,recordsets -A -o wide` and follow the runbook for its reason. NotJudged means that
-        no controller has reported on it, so check the manager logs. You can use the reason label to route user errors to the
-        object's owner.
+        no controller has reported on it, so check the manager logs. A Zone also counts while its OwnershipTracked condition is
+        False, which `dns-api doctor` explains. You can use the reason label to route user errors to the object's owner.
   - alert: DnsApiHostnameNotLive
     expr: max by (reason) (dns_api_unprogrammed_seconds{kind="Hostname",reason!~"NotSelected|AddressesExcluded"}) > 900
     for: 5m

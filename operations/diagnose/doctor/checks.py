@@ -18,6 +18,7 @@ from operations.diagnose.doctor.installation import (
     check_providers,
     check_webhook,
 )
+from operations.diagnose.doctor.ownership import check_ownership
 from operations.diagnose.doctor.published import check_zones
 from operations.diagnose.doctor.rbac import check_rbac
 from operations.diagnose.doctor.rebuild import check_rebuild
@@ -74,6 +75,7 @@ def _build_all_checks(reader: Reader, system: str) -> dict[str, Check]:
         "features": lambda: check_features(reader, system),
         "objects": lambda: check_objects(reader),
         "moves": lambda: check_moves(reader),
+        "ownership": lambda: check_ownership(reader),
         "rebuild": lambda: check_rebuild(reader),
         "hostnames": lambda: check_hostnames(reader),
         "audit": lambda: check_records(reader),

@@ -75,8 +75,8 @@ TABLE: Final = {
     "ZONE/settings": Row(changes="owner", form={"soa-refresh": "7777"}),
     "ZONE/keys": Row(changes="owner", form={"name": "router", "client": "nsupdate"}),
     "ZONE/dnssec": Row(changes="owner", form={"dnssec": "on"}),
-    # They act only on a zone that is secondary, blocked, moving or being deleted.
-    **{f"ZONE/{each}": Row() for each in ("approve", "primaries", "retransfer", "undelete")},
+    # They act only on a zone that is secondary, blocked, moving or being deleted, or that has orphans.
+    **{f"ZONE/{each}": Row() for each in ("approve", "orphans", "primaries", "retransfer", "undelete")},
     "ZONE/move": Row(changes="namespace"),
     "ZONE/convert": Row(None),
     "ZONE/release": Row("namespace", "namespace"),
