@@ -20,7 +20,7 @@ def read_destination_ownership(
     if ownership is None or not backlog.has_unseen_items(active, destination):
         return ownership
     # The records that an earlier move left behind look orphaned until their copies arrive.
-    return OwnershipStatus(ownerID=ownership.owner_id, problem=ownership.problem)
+    return OwnershipStatus(owner_id=ownership.owner_id, problem=ownership.problem)
 
 
 def find_orphan_obstacles(ownership: OwnershipStatus | None) -> Iterator[str]:

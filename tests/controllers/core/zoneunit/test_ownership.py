@@ -20,7 +20,11 @@ from controllers.core.zoneunit.metrics import _pending_reason
 from controllers.core.zoneunit.projection import project_zone
 from tests.controllers.core import build
 
-ORPHANS = {"orphanCount": 1, "orphans": [{"name": "old.example.com", "type": "A"}], "removalToken": "token"}
+ORPHANS: dict[str, Any] = {
+    "orphanCount": 1,
+    "orphans": [{"name": "old.example.com", "type": "A"}],
+    "removalToken": "token",
+}
 
 
 def reporting(count: int = 0, **ownership: Any) -> list[ZoneUnit]:
