@@ -1,0 +1,253 @@
+"""Zones whose provider has records that the cluster does not know: after a rebuild, and at the destination of a move."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from typing import Final
+
+import pytest
+
+from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, REMOVE_ORPHANS, ZONE_UNITS, ZONES
+from tests.product.harness import condition
+from tests.simulation.cluster import Cluster, Features, Object, run_cluster
+from tests.simulation.paths import PATHS
+from tests.simulation.promises import create_at_provider
+from tests.simulation.site import (
+    FOREIGN,
+    FOREIGN_ADDRESS,
+    HOSTED,
+    OUTSIDER,
+    PLATFORM,
+    RIVAL,
+    SHOP,
+    Change,
+    Site,
+    create_namespaces,
+    only,
+    wait_until_programmed,
+)
+from tests.simulation.test_moves import MovingZone
+
+pytestmark = pytest.mark.slow
+
+ZONE: Final = f"{PLATFORM}/example"
+PROVIDERS: Final = ("route53", "cloudflare", "rfc2136")
+SETTLE_S: Final = 90.0
+"""Long enough for the snapshot to follow a change."""
+INGRESS, RECORD_SET = PATHS["ingress"], PATHS["recordset"]
+
+
+@contextmanager
+def run_tracked_zone(provider: str) -> Iterator[tuple[Site, Object]]:
+    """Start a zone with the chart's settings and a foreign record. Yield it with the manifest of its Zone."""
+    with run_cluster(Features(providers=(provider,), sources=INGRESS.features.sources)) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "example", provider)
+        zone = site.public.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}], **create_at_provider(site.public))
+        zone_class = site.public.zone_class()
+        zone_class["spec"].setdefault("parameters", {})["ownership"] = {"mode": "Snapshot", "ownerID": "prod"}
+        cluster.backends[provider].set_addresses(site.domain, f"{FOREIGN}.{site.domain}", FOREIGN_ADDRESS)
+        cluster.apply(zone_class, zone)
+        wait_until_programmed(cluster, zone)
+        yield site, zone
+        assert site.public.answers(FOREIGN) == only(FOREIGN_ADDRESS)
+
+
+def publish(site: Site, author: str, label: str) -> Change:
+    change = site.change(author, label)
+    site.cluster.apply(site.public.record_set(change))
+    wait_until_programmed(site.cluster, site.public.record_set(change))
+    return change
+
+
+def rebuild(site: Site, zone: Object) -> None:
+    """Lose all state of the zone, and apply only its Zone again."""
+    cluster = site.cluster
+    cluster.world.sleep(SETTLE_S)
+    cluster.remove_managers()
+    for ref in (RECORD_SETS, ZONES, ZONE_UNITS):
+        for each in cluster.list(ref):
+            cluster.patch(each, {"metadata": {"finalizers": None}})
+            cluster.delete(each)
+    cluster.restore_managers()
+    cluster.apply(zone)
+    wait_until_programmed(cluster, zone)
+
+
+def status_of(site: Site) -> Object:
+    return dict((site.cluster.get(site.public.zone()) or {})["status"])
+
+
+def names_in(ownership: Object) -> list[str]:
+    return [each["name"].partition(".")[0] for each in ownership.get("orphans", ())]
+
+
+def wait_for_orphans(site: Site, *labels: str) -> Object:
+    def ownership() -> Object:
+        return dict(status_of(site)["ownership"])
+
+    site.cluster.world.poll_until(lambda: names_in(ownership()) == list(labels), lambda: f"{labels}: {ownership()}")
+    return ownership()
+
+
+def findings(cluster: Cluster) -> list[Object]:
+    found = json.loads(cluster.cli.run("doctor", "-o", "json").stdout)["findings"]
+    return [each for each in found if each["check"] == "ownership"]
+
+
+def programmed_reasons(cluster: Cluster, *namespaces: str) -> list[str]:
+    record_sets = (each for each in cluster.list(RECORD_SETS) if each["metadata"]["namespace"] in namespaces)
+    return [(condition(each, "Programmed") or {}).get("reason", "") for each in record_sets]
+
+
+# Refused requests
+
+
+@pytest.mark.parametrize(
+    ("provider", "holder", "path"),
+    [("route53", PLATFORM, "recordset"), ("cloudflare", SHOP, "ingress"), ("rfc2136", SHOP, "recordset")],
+)
+def test_name_returns_to_its_tenant_although_squatters_were_first(provider: str, holder: str, path: str) -> None:
+    with run_tracked_zone(provider) as (site, zone):
+        cluster = site.cluster
+        before = publish(site, holder, "sso")
+        rebuild(site, zone)
+        INGRESS.publish(site, site.change(RIVAL, "sso"))
+        cluster.apply(site.public.record_set(Change(OUTSIDER, "sso", "attacker.example.net", "CNAME")))
+        cluster.world.sleep(SETTLE_S)
+        assert site.public.answers("sso") == only(before.value)
+
+        after = site.change(holder, "sso")
+        PATHS[path].publish(site, after)
+
+        site.public.wait_for("sso", after.value)
+        cluster.world.sleep(SETTLE_S)
+        assert programmed_reasons(cluster, holder) == ["Programmed"]
+        assert programmed_reasons(cluster, RIVAL, OUTSIDER) == ["ProviderConflict"] * 2
+        wait_for_orphans(site)
+
+
+def test_requests_for_a_foreign_record_come_to_rest_and_the_oldest_gets_the_name() -> None:
+    with run_tracked_zone("route53") as (site, _):
+        cluster, backend = site.cluster, site.cluster.backends["route53"]
+        backend.set_addresses(site.domain, f"www.{site.domain}", FOREIGN_ADDRESS)
+        requests = [site.change(each, "www") for each in (SHOP, RIVAL, OUTSIDER)]
+        for each in requests:
+            INGRESS.publish(site, each)
+            cluster.world.sleep(SETTLE_S)
+
+        generations = [each["metadata"]["generation"] for each in cluster.list(ZONE_UNITS)]
+        cluster.world.sleep(10 * SETTLE_S)
+        assert [each["metadata"]["generation"] for each in cluster.list(ZONE_UNITS)] == generations
+        assert programmed_reasons(cluster, SHOP, RIVAL, OUTSIDER) == ["ProviderConflict"] * 3
+
+        backend.set_addresses(site.domain, f"www.{site.domain}")
+        cluster.world.sleep(10 * SETTLE_S)
+        site.public.wait_for("www", requests[0].value)
+
+
+def test_grant_that_lists_the_name_recovers_the_record_of_another_tenant() -> None:
+    with run_tracked_zone("route53") as (site, zone):
+        before = publish(site, SHOP, "web")
+        rebuild(site, zone)
+        after = site.change(RIVAL, "web")
+        INGRESS.publish(site, after)
+        site.cluster.world.sleep(SETTLE_S)
+        assert site.public.answers("web") == only(before.value)
+
+        site.cluster.patch(zone, {"spec": {"allowedRecordSets": site.public_zone()["spec"]["allowedRecordSets"]}})
+
+        site.public.wait_for("web", after.value)
+
+
+# Orphans
+
+
+@pytest.mark.parametrize("provider", PROVIDERS)
+def test_orphans_are_listed_and_only_their_own_confirmation_removes_them(provider: str) -> None:
+    with run_tracked_zone(provider) as (site, zone):
+        cluster = site.cluster
+        late, old = publish(site, SHOP, "late"), publish(site, SHOP, "old")
+        rebuild(site, zone)
+        stale_token = wait_for_orphans(site, "late", "old")["removalToken"]
+        cluster.apply(site.public.record_set(late))
+        token = wait_for_orphans(site, "old")["removalToken"]
+        (finding,) = findings(cluster)
+        assert (finding["result"], f"old.{site.domain} A" in finding["message"]) == ("warning", True)
+        assert f"old.{site.domain} A" in cluster.cli.ok("zone", "show", ZONE)
+
+        cluster.patch(zone, {"metadata": {"annotations": {REMOVE_ORPHANS: stale_token, CONFIRM_CHANGE: token}}})
+        cluster.cli.ok("zone", "confirm", ZONE, "--yes")
+        declined = cluster.cli.run("zone", "confirm", ZONE, "--remove-orphans", stdin="n\n")
+        cluster.world.sleep(SETTLE_S)
+        assert old.value in declined.stdout
+        assert site.public.answers("old") == only(old.value)
+
+        cluster.cli.ok("zone", "confirm", ZONE, "--remove-orphans", stdin="y\n")
+
+        assert site.public.answers("old") == only()
+        assert site.public.answers("late") == only(late.value)
+        assert [each["result"] for each in findings(cluster)] == ["ok"]
+
+
+def test_only_an_admin_of_the_zone_removes_orphans_and_a_tenant_does_not_see_them() -> None:
+    with run_tracked_zone("rfc2136") as (site, zone):
+        cluster = site.cluster
+        publish(site, RIVAL, "secret")
+        rebuild(site, zone)
+        publish(site, SHOP, "web")
+        wait_for_orphans(site, "secret")
+
+        def run_as(name: str, *arguments: str) -> str:
+            environment = {**cluster.cli.environment, "KUBECONFIG": str(cluster.folder / name)}
+            return replace(cluster.cli, environment=environment).run(*arguments).output
+
+        scopes = {
+            "tenant": ("admin", "-n", SHOP),
+            "editor": ("edit", "--zone", ZONE),
+            "admin": ("admin", "--zone", ZONE),
+        }
+        for name, scope in scopes.items():
+            (cluster.folder / name).write_text(cluster.cli.ok("token", "create", name, "--role", *scope))
+        removal = ("zone", "confirm", ZONE, "--remove-orphans", "--yes")
+        for command in (("doctor",), ("zone", "list"), ("zone", "show", ZONE), ("get", "events"), removal):
+            assert "secret" not in run_as("tenant", *command)
+        run_as("editor", *removal)
+        cluster.world.sleep(SETTLE_S)
+        assert site.public.answers("secret") != only()
+
+        run_as("admin", *removal)
+        assert site.public.answers("secret") == only()
+
+
+@pytest.mark.parametrize("provider", PROVIDERS)
+def test_move_back_waits_until_the_records_that_were_deleted_meanwhile_are_removed(provider: str) -> None:
+    with run_tracked_zone(provider) as (site, manifest):
+        cluster, zone = site.cluster, MovingZone(site.public, manifest)
+        kept = [publish(site, SHOP, f"kept{number}") for number in range(6)]
+        old = publish(site, SHOP, "old")
+        zone.start(zone.destination(HOSTED), step="Finish")
+        zone.wait_for("Finished")
+        cluster.delete(site.public.record_set(old))
+        cluster.world.sleep(SETTLE_S)
+        offered: set[str] = set()
+
+        def is_blocked() -> bool:
+            offered.update(names_in(zone.status.get("standby", {}).get("ownership", {})))
+            return any(f"old.{site.domain} A" in each for each in zone.status.get("problems", ()))
+
+        adoption = {"adoption": manifest["spec"]["adoption"]} if "adoption" in manifest["spec"] else {}
+        zone.start(site.public, step="Finish", **adoption)
+        cluster.world.poll_until(is_blocked, lambda: f"the orphan in {zone.status}")
+        cluster.world.sleep(SETTLE_S)
+        assert (zone.status["phase"], offered) == ("Publishing", {"old"})
+        assert [each["result"] for each in findings(cluster)] == ["warning"]
+
+        cluster.cli.ok("zone", "confirm", ZONE, "--remove-orphans", "--yes")
+
+        zone.wait_for("Finished")
+        assert site.public.answers("old") == only()
+        assert all(site.public.answers(each.label) == only(each.value) for each in kept)
