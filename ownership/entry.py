@@ -10,14 +10,25 @@ import base64
 import binascii
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from ownership.errors import FormatError
-from ownership.member import Https, Member, MemberType, Srv
+from ownership.member import SUBSTITUTE, Https, Member, MemberType, Srv
 from ownership.naming import MARKER_LABEL, Layout, OwnerID, marker_name, parse_marker_name, parse_owner_id, quote
 from zonemodel.name import Fqdn
 
+ALIAS_KEY: Final = "route53-alias"
+"""An alias is recorded as a CNAME member. This metadata key holds its actual record type."""
+TENANT_KEY: Final = "dns-api-tenant"
+"""The `tenant_tag` of the namespace whose record it is."""
+WITHDRAWN_KEY: Final = "dns-api-withdrawn"
+"""Marks a shared value that its owner wants to replace. Other owners may change it, but do not delete it."""
+RETAINED_KEY: Final = "dns-api-retained"
+"""Marks a record that was kept on purpose when its RecordSet was deleted."""
+
+_SUBSTITUTE_KEY: Final = "dns-api-value"
+_SET_KEY: Final = "dns-api-set"
 _HERITAGE: Final = "heritage=dnsweaver"
 _VERSION: Final = "2"
 _UNVERSIONED: Final = "record-version is missing"
@@ -40,6 +51,8 @@ _RESERVED: Final = frozenset(
         "record-https-target-name",
         "record-https-alpn",
         "record-https-params",
+        _SUBSTITUTE_KEY,
+        _SET_KEY,
     }
 )
 
@@ -75,9 +88,10 @@ def parse_marker(value: str) -> Marker | AmbiguousMarker | None:
     problem = None
     for part in rest.split(",") if comma else ():
         key, equals, text = part.partition("=")
-        if not equals:
-            problem = f"expected key=value, got {quote(part)}"
-        elif key in fields:
+        # dnsweaver does not escape commas in metadata values. What follows one can look like anything.
+        if not equals or not key:
+            continue
+        if key in fields and key in _RESERVED:
             problem = f"duplicate key {quote(key)}"
         fields[key] = text
     owner = OwnerID(fields.get("instance", ""))
@@ -88,7 +102,7 @@ def parse_marker(value: str) -> Marker | AmbiguousMarker | None:
     if "record-version" not in fields:
         return AmbiguousMarker(owner, _UNVERSIONED)
     try:
-        member = _parse_member(fields)
+        member = replace(_parse_member(fields), set_tag=fields.get(_SET_KEY, ""))
     except ValueError as error:
         return AmbiguousMarker(owner, str(error))
     metadata = tuple(sorted((key, text) for key, text in fields.items() if key not in _RESERVED))
@@ -126,6 +140,10 @@ def _parse_member(fields: Mapping[str, str]) -> Member:
         kind = MemberType(text)
     except ValueError as error:
         raise ValueError(f"record-type: unsupported type {quote(text)}") from error
+    if (substitute := fields.get(_SUBSTITUTE_KEY)) is not None:
+        if not SUBSTITUTE.match(substitute):
+            raise ValueError(f"{_SUBSTITUTE_KEY}: must be proxied or a digest, got {quote(substitute)}")
+        return Member(kind, "", substitute=substitute)
     target = _decode_text_field(fields, "record-target")
     if kind is MemberType.SRV:
         numbers = (_parse_uint16(fields, f"record-srv-{name}") for name in ("priority", "weight", "port"))
@@ -141,7 +159,12 @@ def _parse_member(fields: Mapping[str, str]) -> Member:
 
 
 def _member_fields(member: Member) -> dict[str, str]:
-    fields = {"record-type": str(member.type), "record-target": _encode_base64url(member.target)}
+    fields = {"record-type": str(member.type)}
+    if member.set_tag:
+        fields[_SET_KEY] = member.set_tag
+    if member.substitute:
+        return {**fields, _SUBSTITUTE_KEY: member.substitute}
+    fields["record-target"] = _encode_base64url(member.target)
     if member.srv is not None:
         fields["record-srv-priority"] = str(member.srv.priority)
         fields["record-srv-weight"] = str(member.srv.weight)
@@ -204,8 +227,11 @@ class Entry:
     @property
     def layout(self) -> Layout:
         """The snapshot that the entry belongs in."""
-        readable = _STANDARD_NAME.match(self.name) and (not self.is_exact or self.type in _STANDARD_TYPES)
-        return Layout.STANDARD if readable else Layout.EXTENDED
+        if not _STANDARD_NAME.match(self.name):
+            return Layout.EXTENDED
+        if self.is_exact and (self.type not in _STANDARD_TYPES or self.marker.member.substitute):
+            return Layout.EXTENDED
+        return Layout.STANDARD
 
     @property
     def fqdn(self) -> Fqdn:
@@ -219,6 +245,30 @@ class Entry:
     @property
     def type(self) -> MemberType:
         return self.marker.member.type
+
+    @property
+    def member(self) -> Member:
+        """The canonical form of the record that an exact entry identifies."""
+        return self.marker.member.identity
+
+    @property
+    def record_type(self) -> MemberType:
+        """The type of the owned record, which differs from `type` for an alias."""
+        alias_type = self.get(ALIAS_KEY)
+        is_alias = self.type is MemberType.CNAME and alias_type in (MemberType.A, MemberType.AAAA)
+        return MemberType(alias_type) if is_alias else self.type
+
+    def get(self, key: str) -> str:
+        """Return a metadata value of an exact entry, or "" if it has none."""
+        return next((text for name, text in self.marker.metadata if name == key), "")
+
+    def with_metadata(self, changes: Mapping[str, str]) -> Entry:
+        """Return an exact entry with these metadata values. An empty value removes its key."""
+        if all(self.get(key) == text for key, text in changes.items()):
+            return self
+        kept = {key: text for key, text in self.marker.metadata if key not in changes}
+        changed = {key: text for key, text in changes.items() if text}
+        return build_entry(self.owner, self.fqdn, self.marker.member, kept | changed)
 
 
 def parse_entry(name: str, value: str) -> Entry:

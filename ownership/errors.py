@@ -39,9 +39,17 @@ class RejectedError(BackendError):
     """The server rejected the request, for example for lack of permission. Nothing changed."""
 
 
+class QuotaError(RejectedError):
+    """The zone may have no more records."""
+
+
 class ConflictError(BackendError):
     """A concurrent change made a precondition fail. This does not imply that another owner has the record."""
 
 
 class OutcomeUnknownError(BackendError):
     """A write may or may not have been applied. Read the zone to find out."""
+
+
+class NotStoredError(OutcomeUnknownError):
+    """The service accepted a value, but does not list it. It may be slow, or unable to store TXT records."""

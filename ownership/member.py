@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -12,6 +13,12 @@ from zonemodel.records.model import normalize_name
 
 MemberType = RecordType
 """A marker can describe a record of any type."""
+PROXIED: Final = "proxied"
+"""The substitute for the value of a proxied record. A hash would not do, because all IPv4 addresses can be tried."""
+MAX_EXACT_OCTETS: Final = 800
+"""A longer value is replaced by a digest. Up to this size, any entry fits in the smallest page that a service allows."""
+SUBSTITUTE: Final = re.compile(rf"({PROXIED}|sha256:[0-9a-f]{{32}})\Z")
+_SET_TAG_DIGITS: Final = 16
 _ALPN: Final = re.compile(r'(?:^| )alpn="([\w,./-]+)"')
 
 
@@ -38,13 +45,19 @@ class Https:
 class Member:
     """One record. `target` is its data as text, such as `PREFERENCE EXCHANGE` for MX or `FLAGS TAG VALUE` for CAA.
 
-    `srv` and `https` are set only for records of those types.
+    Attributes:
+        srv: Set only for an SRV record.
+        https: Set only for an HTTPS record.
+        substitute: PROXIED or a digest, in place of data that is not stored. `target` is then empty.
+        set_tag: For a member of a routing policy, a hash of its set identifier.
     """
 
     type: MemberType
     target: str
     srv: Srv | None = None
     https: Https | None = None
+    substitute: str = ""
+    set_tag: str = ""
 
     @classmethod
     def from_text(cls, record_type: str, text: str) -> Member:
@@ -63,6 +76,8 @@ class Member:
     @property
     def text(self) -> str:
         """The text form of the record; the inverse of `from_text`."""
+        if self.substitute:
+            return f"({self.substitute})"
         if srv := self.srv:
             return f"{srv.priority} {srv.weight} {srv.port} {self.target}"
         if https := self.https:
@@ -72,21 +87,48 @@ class Member:
 
     @property
     def identity(self) -> Member:
-        """The canonical form of the record, for comparisons."""
+        """The canonical form of the record, for comparisons. That of a long value is its digest."""
+        if self.substitute:
+            return self
+        normalized = self._normalize()
+        octets = normalized.text.encode(errors="surrogatepass")
+        if len(octets) <= MAX_EXACT_OCTETS:
+            return normalized
+        digest = f"sha256:{hashlib.sha256(octets).hexdigest()[:32]}"
+        return Member(self.type, "", substitute=digest, set_tag=self.set_tag)
+
+    def _normalize(self) -> Member:
         if self.type not in (MemberType.SRV, MemberType.HTTPS):
-            return Member(self.type, self.type.model.normalize_text(self.target))
+            return Member(self.type, self.type.model.normalize_text(self.target), set_tag=self.set_tag)
         https = self.https and replace(self.https, target_name=normalize_name(self.https.target_name) or ".")
-        return Member(self.type, normalize_name(self.target) or ".", self.srv, https)
+        return replace(self, target=normalize_name(self.target) or ".", https=https)
+
+    @property
+    def is_proxied(self) -> bool:
+        return self.substitute == PROXIED
+
+    def in_set(self, set_identifier: str) -> Member:
+        """Return the same value as part of one member of a routing policy. An empty identifier means simple routing."""
+        if not set_identifier:
+            return self
+        return replace(self, set_tag=hashlib.sha256(set_identifier.encode()).hexdigest()[:_SET_TAG_DIGITS])
 
     @property
     def is_valid(self) -> bool:
         """Whether the data is valid for the record type. Invalid data makes ownership ambiguous."""
+        if self.substitute:
+            return True
         model = self.type.model
         try:
             model.to_rdata(model.from_text(self.text))
         except ValueError:
             return False
         return True
+
+
+def proxied_member(record_type: RecordType) -> Member:
+    """Return the member that stands for all proxied records of one name and type."""
+    return Member(record_type, "", substitute=PROXIED)
 
 
 def members_of(record_type: RecordType, bodies: RecordBodies) -> Iterator[Member]:

@@ -20,6 +20,8 @@ MARKER_LABEL: Final = "_dnsweaver"
 CATALOG_PREFIX: Final = "_dnsweaver-catalog-"
 OWNER_HASH_DIGITS: Final = 16
 PAGE_HASH_DIGITS: Final = 32
+TENANT_TAG_DIGITS: Final = 20
+"""Too many for a tenant to find a namespace name that has another's tag."""
 
 _MAX_QUOTED_CHARS: Final = 60
 
@@ -64,6 +66,11 @@ def parse_owner_id(owner: str) -> OwnerID:
 def owner_hash(owner: OwnerID) -> str:
     """Return the hash that identifies an owner in DNS names."""
     return hashlib.sha256(owner.encode()).hexdigest()[:OWNER_HASH_DIGITS]
+
+
+def tenant_tag(zone: Fqdn, namespace: str) -> str:
+    """Return the opaque value that identifies a namespace in entries. It survives a rebuild and a new owner ID."""
+    return hashlib.sha256(f"{namespace}@{zone}".encode()).hexdigest()[:TENANT_TAG_DIGITS]
 
 
 def shared_state_name(zone: Fqdn, layout: Layout = Layout.STANDARD) -> Fqdn:

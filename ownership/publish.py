@@ -1,20 +1,21 @@
 """Crash-safe publication of ownership snapshots.
 
 A publish writes new pages, then the manifest, then deletes superseded revisions. Every step is verified and
-idempotent. Pages that no manifest lists are never deleted, because another writer may be about to commit them.
+idempotent. A backend that can do all of that in one atomic request does so, and then needs no room for two revisions.
+Pages that no manifest lists are never deleted, because another writer may be about to commit them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Final
 
-from ownership.backends.protocol import Backend, TxtRecord, add_and_verify, delete_all_and_verify
+from ownership.backends.protocol import AtomicEdits, Backend, TxtEdit, TxtRecord, add_and_verify, delete_all_and_verify
 from ownership.codec.encoding import Digest, compute_digest
 from ownership.codec.snapshot import EncodedManifest, Page, Snapshot, next_snapshot
 from ownership.entry import Entry
-from ownership.errors import BackendError, ConflictError, HistoryChangedError, OutcomeUnknownError
+from ownership.errors import BackendError, ConflictError, HistoryChangedError, NotStoredError, OutcomeUnknownError
 from ownership.naming import (
     Layout,
     OwnerID,
@@ -25,7 +26,17 @@ from ownership.naming import (
     quote,
     shared_state_name,
 )
-from ownership.state import ZoneState, group_manifests, list_states, read_state, unused_pages
+from ownership.state import (
+    Chain,
+    OwnerState,
+    ZoneState,
+    group_manifests,
+    list_states,
+    read_state,
+    refresh_state,
+    unused_pages,
+)
+from zonemodel.name import Fqdn
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +53,7 @@ async def clean_up(backend: Backend, state: ZoneState, owner: OwnerID, layout: L
     found = state.snapshots.get((owner, layout))
     if found is None or not found.chain.predecessors:
         return CleanupResult()
-    if not state.may_delete:
+    if any(each.affects(owner) for each in state.ambiguities):
         return CleanupResult(incomplete_reason=state.deletion_blocked_reason)
     manifests = pages = 0
     for predecessor in found.chain.predecessors:
@@ -139,13 +150,14 @@ class Publisher:
     ) -> CommitResult:
         """Add and remove entries in one revision. An entry in both arguments is added.
 
-        `state` saves the first read if the caller has just got it from `read_state` with the same backend.
+        `state` saves the first read if the caller has just read it, and may come from `ZoneState.for_repair`. With it,
+        an owner gets a first snapshot even if that is empty.
         """
         desired, to_remove = tuple(added), frozenset(removed)
         return await self._commit(
             lambda current: (*(entry for entry in current if entry not in to_remove), *desired),
             state,
-            skip_if_absent=not desired,
+            skip_if_absent=not desired and state is None,
         )
 
     async def add(self, entries: Iterable[Entry]) -> CommitResult:
@@ -196,26 +208,76 @@ class Publisher:
         """Build the next revision in a layout, or return None if none is needed."""
         previous = state.get_snapshot(self._owner, layout)
         entries = {entry for entry in desired if entry.layout is layout}
-        unchanged = entries == set(previous.entries) if previous else layout is Layout.EXTENDED and not entries
-        return None if unchanged else next_snapshot(previous, self._owner, entries, self._backend.txt_value_bytes)
+        if previous is None:
+            is_needed = bool(entries) or layout is Layout.STANDARD
+        else:
+            is_needed = entries != set(previous.entries) or state.snapshots[self._owner, layout].is_damaged
+        return next_snapshot(previous, self._owner, entries, self._backend.txt_value_bytes) if is_needed else None
 
     async def _apply(self, state: ZoneState, layout: Layout, snapshot: Snapshot | None) -> CommitResult:
         previous = state.get_snapshot(self._owner, layout)
         if snapshot is None:
             return CommitResult(previous, state, cleanup=await clean_up(self._backend, state, self._owner, layout))
-        written = await self._stage(snapshot, previous, layout)
-        await self._write_manifest(snapshot, state, layout)
-        confirmed = await self._confirm(snapshot, layout)
-        cleanup = await clean_up(self._backend, confirmed, self._owner, layout)
-        return CommitResult(snapshot, confirmed, True, written, len(snapshot.pages) - written, cleanup)
-
-    async def _stage(self, snapshot: Snapshot, previous: Snapshot | None, layout: Layout) -> int:
-        """Write any missing pages and return the number that are new in this revision."""
         known = {page.digest for page in previous.pages} if previous is not None else set()
         new_pages = [page for page in snapshot.pages if page.digest not in known]
+        confirmed = await self._replace_atomically(state, snapshot, new_pages, layout)
+        if confirmed is None:
+            for page in new_pages:
+                await self._stage_page(page, layout)
+            await self._write_manifest(snapshot, state, layout)
+            confirmed = await read_state(self._backend, (self._owner,), state)
+        self._require_current(confirmed, snapshot, layout)
+        cleanup = await clean_up(self._backend, confirmed, self._owner, layout)
+        return CommitResult(snapshot, confirmed, True, len(new_pages), len(snapshot.pages) - len(new_pages), cleanup)
+
+    async def _replace_atomically(
+        self, state: ZoneState, snapshot: Snapshot, new_pages: Sequence[Page], layout: Layout
+    ) -> ZoneState | None:
+        """Replace the owner's revisions in one request, and read the result. Return None if the backend cannot."""
+        if not isinstance(self._backend, AtomicEdits):
+            return None
+        edits = await self._build_edits(state, snapshot, new_pages, layout)
+        failure: BackendError | None = None
+        try:
+            if not await self._backend.edit_txts(edits):
+                return None
+        except OutcomeUnknownError as error:
+            failure = error
+        # The pages exist if the manifest does, so they need not be read back.
+        written = {**state.snapshots, (self._owner, layout): OwnerState(Chain(snapshot.encoded), snapshot, layout)}
+        confirmed = await refresh_state(self._backend, self._owner, replace(state, snapshots=written))
+        if self._own_manifests(confirmed.listing, layout) == self._own_manifests(state.listing, layout):
+            name = self._manifest_name(layout)
+            raise failure or NotStoredError(f"{name}: the TXT value is missing after it was written")
+        return confirmed
+
+    async def _build_edits(
+        self, state: ZoneState, snapshot: Snapshot, new_pages: Sequence[Page], layout: Layout
+    ) -> list[TxtEdit]:
+        """Return the edits that leave only this revision. They fail if its manifest names differ from `state`."""
+        found = state.snapshots.get((self._owner, layout))
+        superseded = [*found.chain.predecessors, found.chain.selected] if found is not None else []
+        old_manifests = [text for each in superseded for text in _find_manifest(state, each, layout)]
+        edits = []
+        manifest_name = self._manifest_name(layout)
+        for name in sorted({manifest_name, *(text.name for text in old_manifests)}):
+            old = frozenset(text.value for text in state.listing if text.name == name)
+            kept = old - {each.value for each in superseded}
+            edits.append(TxtEdit(name, old, kept | {snapshot.encoded.value} if name == manifest_name else kept))
+        for digest in sorted({digest for each in superseded for digest in unused_pages(each, snapshot.encoded)}):
+            name = page_name(state.zone, self._owner, digest, layout)
+            old = frozenset(await self._backend.read_txt(name))
+            edits.append(TxtEdit(name, old, frozenset(each for each in old if compute_digest(each) != digest)))
         for page in new_pages:
-            await self._stage_page(page, layout)
-        return len(new_pages)
+            name = page_name(state.zone, self._owner, page.digest, layout)
+            old = frozenset(await self._backend.read_txt(name))
+            edits.append(TxtEdit(name, old, old | {page.value}))
+        return [edit for edit in edits if edit.old != edit.new]
+
+    def _manifest_name(self, layout: Layout) -> Fqdn:
+        if self._backend.enumerates:
+            return owner_state_name(self._backend.zone, self._owner, layout)
+        return shared_state_name(self._backend.zone, layout)
 
     async def _stage_page(self, page: Page, layout: Layout) -> None:
         name = page_name(self._backend.zone, self._owner, page.digest, layout)
@@ -230,21 +292,19 @@ class Publisher:
             raise HistoryChangedError(
                 f"{state.zone}: another writer concurrently published as owner {quote(self._owner)}"
             )
-        name = shared_state_name(state.zone, layout)
-        if self._backend.enumerates:
-            name = owner_state_name(state.zone, self._owner, layout)
+        name = self._manifest_name(layout)
         seen = [text.value for text in listing if text.name == name]
         await add_and_verify(self._backend, name, snapshot.encoded.value, seen)
 
-    async def _confirm(self, snapshot: Snapshot, layout: Layout) -> ZoneState:
-        """Verify that the new snapshot is current, and return the state that shows it."""
-        state = await read_state(self._backend, (self._owner,))
-        found = state.get_snapshot(self._owner, layout)
+    def _require_current(self, state: ZoneState, snapshot: Snapshot, layout: Layout) -> None:
+        # This raises for competing histories. The other layout may still be damaged, and is repaired next.
+        found = state.for_repair(self._owner).get_snapshot(self._owner, layout)
+        if (self._owner, layout) in state.damaged:
+            raise NotStoredError(f"{state.zone}: a page of owner {quote(self._owner)} is missing after publishing")
         if found is None or found.encoded.digest != snapshot.encoded.digest:
             raise OutcomeUnknownError(
                 f"{state.zone}: another revision of owner {quote(self._owner)} is current after publishing"
             )
-        return state
 
     def _own_manifests(self, listing: Iterable[TxtRecord], layout: Layout) -> set[bytes]:
         """Return the owner's manifest values, plus invalid values that could belong to it."""

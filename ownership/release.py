@@ -15,7 +15,6 @@ from ownership.errors import AmbiguousError, FormatError, UnknownOwnerError
 from ownership.legacy import LegacyMarker, ProgressCallback, delete_markers, name_markers, no_progress, plan_migration
 from ownership.member import Member
 from ownership.naming import MARKER_LABEL, OwnerID, is_portable_owner_id, quote
-from ownership.policy import ALIAS_METADATA_KEY
 from ownership.publish import Publisher, remove_empty_manifests
 from ownership.state import ZoneState, read_state
 from zonemodel.name import Fqdn
@@ -32,7 +31,7 @@ class Selection:
         """Return whether the entry at a marker name is selected. An ambiguous marker could be of any type."""
         if self.names and name.removeprefix(f"{MARKER_LABEL}.") not in self.names:
             return False
-        return not self.types or not isinstance(entry, Entry) or _record_type(entry) in self.types
+        return not self.types or not isinstance(entry, Entry) or entry.record_type in self.types
 
 
 EVERYTHING: Final = Selection()
@@ -93,7 +92,7 @@ def _require_known(owner: OwnerID, state: ZoneState, found: Sequence[LegacyMarke
 
 
 def _find_unmatched(plan: ReleasePlan, selection: Selection) -> tuple[str, ...]:
-    matched = {text for each in plan.all_entries for text in (each.fqdn, _record_type(each))}
+    matched: set[str] = {text for each in plan.all_entries for text in (each.fqdn, each.record_type)}
     matched.update(name.removeprefix(f"{MARKER_LABEL}.") for name in plan.whole_names)
     return tuple(sorted((selection.names | selection.types) - matched))
 
@@ -164,8 +163,4 @@ def _entries_to_transfer(plan: ReleasePlan, state: ZoneState, to: OwnerID) -> li
 
 
 def _identity(entry: Entry) -> tuple[Fqdn, str, Member]:
-    return entry.fqdn, _record_type(entry), entry.marker.member.identity
-
-
-def _record_type(entry: Entry) -> str:
-    return dict(entry.marker.metadata).get(ALIAS_METADATA_KEY, entry.type)
+    return entry.fqdn, entry.record_type, entry.member

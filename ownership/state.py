@@ -5,19 +5,27 @@ Invalid or conflicting data is reported as an ambiguity, never as an absence of 
 
 from __future__ import annotations
 
+import contextlib
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from itertools import pairwise
 from typing import Final
 
-from ownership.backends.protocol import Backend, TxtRecord
+from ownership.backends.protocol import Backend, StateLookup, TxtRecord
 from ownership.codec.encoding import Digest, compute_digest
-from ownership.codec.snapshot import EncodedManifest, Snapshot, assemble_snapshot, decode_manifest
+from ownership.codec.snapshot import (
+    MANIFEST_PREFIX,
+    EncodedManifest,
+    Snapshot,
+    assemble_snapshot,
+    decode_manifest,
+    decode_page,
+)
 from ownership.entry import Entry, sorted_entries
 from ownership.errors import AmbiguousError, ConflictError, FormatError
-from ownership.naming import Layout, OwnerID, owner_hash, page_name, quote, state_hash
+from ownership.naming import Layout, OwnerID, owner_hash, owner_state_name, page_name, quote, state_hash
 from zonemodel.name import Fqdn
 
 
@@ -34,6 +42,11 @@ class AmbiguityReason(StrEnum):
     """A manifest is malformed or stored under another owner's name."""
     INVALID_PAGES = "InvalidPages"
     """A page of the current snapshot is missing or corrupt."""
+
+    @property
+    def is_about_history(self) -> bool:
+        """Whether valid manifests compete, as they do after two writers have used one owner ID."""
+        return self not in (AmbiguityReason.INVALID_MANIFEST, AmbiguityReason.INVALID_PAGES)
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,12 +109,24 @@ MAX_LISTINGS: Final = 6
 
 @dataclass(frozen=True, slots=True)
 class Ambiguity:
-    """A problem in the ownership data. `owner` is None if unknown; `name_hash` comes from the manifest's DNS name."""
+    """A problem in the ownership data.
+
+    Attributes:
+        owner: None if unknown.
+        name_hash: The owner hash in the manifest's DNS name, if it has one.
+        debris: Values at the owner's own names that were meant as its manifests or pages, and are corrupt.
+    """
 
     reason: AmbiguityReason
     owner: OwnerID | None
     detail: str
     name_hash: str = ""
+    debris: tuple[TxtRecord, ...] = ()
+
+    def is_repairable_by(self, owner: OwnerID) -> bool:
+        """Return whether this is damage that the owner's next revision can replace."""
+        is_damage = self.reason is AmbiguityReason.INVALID_PAGES or bool(self.debris)
+        return is_damage and self.affects(owner)
 
     def affects(self, owner: OwnerID) -> bool:
         """Return whether the problem could involve this owner's entries."""
@@ -116,21 +141,52 @@ class Ambiguity:
 
 @dataclass(frozen=True, slots=True)
 class OwnerState:
-    """An owner's valid manifest chain and current snapshot in one layout."""
+    """An owner's valid manifest chain and current snapshot in one layout.
+
+    If it `is_damaged`, the snapshot has only the readable pages, and the entries that are still known.
+    """
 
     chain: Chain
     snapshot: Snapshot
     layout: Layout
+    is_damaged: bool = False
+
+
+Snapshots = Mapping[tuple[OwnerID, Layout], OwnerState]
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneState:
-    """A zone's valid snapshots and ambiguities. `listing` contains the sorted TXT records at all manifest names."""
+    """A zone's valid snapshots and ambiguities.
+
+    Attributes:
+        listing: The sorted TXT records at the manifest names that were read.
+        damaged: The snapshots that have an InvalidPages ambiguity.
+    """
 
     zone: Fqdn
-    snapshots: Mapping[tuple[OwnerID, Layout], OwnerState]
+    snapshots: Snapshots
     ambiguities: tuple[Ambiguity, ...]
     listing: tuple[TxtRecord, ...]
+    damaged: Snapshots = field(default_factory=dict)
+
+    @property
+    def all_snapshots(self) -> Snapshots:
+        """The valid snapshots, and what is known of the damaged ones."""
+        return {**self.snapshots, **self.damaged}
+
+    def for_repair(self, owner: OwnerID) -> ZoneState:
+        """Return the state from which the owner's next revision replaces its damaged ones, once the debris is deleted."""
+        repairable = [each for each in self.ambiguities if each.is_repairable_by(owner)]
+        debris = {text for each in repairable for text in each.debris}
+        own = {key: each for key, each in self.damaged.items() if each.snapshot.owner == owner}
+        return replace(
+            self,
+            snapshots={**self.snapshots, **own},
+            ambiguities=tuple(each for each in self.ambiguities if each not in repairable),
+            listing=tuple(text for text in self.listing if text not in debris),
+            damaged={key: each for key, each in self.damaged.items() if key not in own},
+        )
 
     @property
     def owners(self) -> list[OwnerID]:
@@ -155,7 +211,7 @@ class ZoneState:
 
     @property
     def may_delete(self) -> bool:
-        """Whether deletions are allowed. Any ambiguity blocks all deletions in the zone."""
+        """Whether the zone itself, markers or whole snapshots may be deleted. Any ambiguity blocks that."""
         return not self.ambiguities
 
     @property
@@ -181,21 +237,80 @@ class Listing:
     ambiguities: tuple[Ambiguity, ...]
 
 
-async def read_state(backend: Backend, owners: Collection[OwnerID] = ()) -> ZoneState:
+async def read_state(backend: Backend, owners: Collection[OwnerID] = (), known: ZoneState | None = None) -> ZoneState:
     """Read a consistent view of the zone's ownership.
 
-    If the backend cannot list names, only the shared name and the names of `owners` are read. Raises
-    BackendError, or specifically ConflictError if the manifests keep changing.
+    If the backend cannot list names, only the shared name and the names of `owners` are read. An earlier result in
+    `known` supplies the entries of pages that have been lost since. Raises BackendError, or specifically ConflictError
+    if the manifests keep changing.
     """
     listing = await list_states(backend, owners)
     for _ in range(MAX_LISTINGS - 1):
-        found = group_manifests(backend.zone, listing)
-        states, ambiguities = await _read_owners(backend, found)
+        state = await assemble_state(backend, listing, known)
         relisted = await list_states(backend, owners)
         if relisted == listing:
-            return ZoneState(backend.zone, states, (*found.ambiguities, *ambiguities), listing)
+            return state
         listing = relisted
     raise ConflictError(f"{backend.zone}: ownership manifests kept changing during {MAX_LISTINGS} reads")
+
+
+async def refresh_state(backend: Backend, owner: OwnerID, known: ZoneState, *, searches: bool = False) -> ZoneState:
+    """Read the manifests again, and only the pages that `known` lacks. Raises BackendError.
+
+    This does not notice a lost page. Unless it `searches`, it may also miss an owner that `known` does not have.
+    """
+    owners = {owner, *(each for each, _ in known.all_snapshots)}
+    if isinstance(backend, StateLookup) and not searches:
+        names = {owner_state_name(backend.zone, each, layout) for each in owners for layout in Layout}
+        names.update(text.name for text in known.listing)
+        listing = tuple(sorted(set(await backend.read_states(names))))
+    else:
+        listing = await list_states(backend, (owner,))
+    state = known if listing == known.listing else await assemble_state(backend, listing, known, trusts_known=True)
+    return await confirm_state(backend, owner, state, known)
+
+
+async def confirm_state(backend: Backend, owner: OwnerID, state: ZoneState, known: ZoneState | None) -> ZoneState:
+    """Return a state that comes from one listing, or read it again if that is not enough. Raises BackendError.
+
+    A complete snapshot proves itself by its digests. One that looks damaged or absent may have been read while it was
+    replaced. Superseded revisions of our own are about to be cleaned up, which a stale listing must not authorize.
+    """
+    is_newly_ambiguous = not set(state.ambiguities) <= set(known.ambiguities if known is not None else ())
+    has_lost_snapshots = known is not None and not known.all_snapshots.keys() <= state.all_snapshots.keys()
+    own = [each for each in state.snapshots.values() if each.snapshot.owner == owner]
+    if is_newly_ambiguous or has_lost_snapshots or any(each.chain.predecessors for each in own):
+        return await read_state(backend, (owner,), known)
+    return state
+
+
+async def assemble_state(
+    backend: Backend, listing: tuple[TxtRecord, ...], known: ZoneState | None, *, trusts_known: bool = False
+) -> ZoneState:
+    """Read the pages that a sorted listing of manifests needs. `trusts_known` skips those that `known` has."""
+    found = group_manifests(backend.zone, listing)
+    earlier = known.all_snapshots if known is not None else {}
+    snapshots: dict[tuple[OwnerID, Layout], OwnerState] = {}
+    damaged: dict[tuple[OwnerID, Layout], OwnerState] = {}
+    ambiguities = list(found.ambiguities)
+    for key in sorted(found.manifests, key=lambda key: (key[0], key[1] is Layout.EXTENDED)):
+        owner, layout = key
+        chain = select_chain(found.manifests[key])
+        if not isinstance(chain, Chain):
+            assert chain is not None, "an owner is listed only with a manifest"
+            ambiguities.append(Ambiguity(chain.reason, owner, chain.detail))
+            continue
+        before = earlier[key].snapshot if key in earlier else None
+        cached = {page.digest: page.value for page in before.pages} if before is not None and trusts_known else {}
+        values, debris = await _read_pages(backend, chain.selected, layout, cached)
+        try:
+            if debris:
+                raise FormatError(f"{debris[0].name}: no TXT value matches page digest")
+            snapshots[key] = OwnerState(chain, assemble_snapshot(chain.selected, values), layout)
+        except FormatError as error:
+            ambiguities.append(Ambiguity(AmbiguityReason.INVALID_PAGES, owner, str(error), debris=debris))
+            damaged[key] = OwnerState(chain, _salvage(chain.selected, values, before), layout, is_damaged=True)
+    return ZoneState(backend.zone, snapshots, tuple(ambiguities), listing, damaged)
 
 
 async def list_states(backend: Backend, owners: Collection[OwnerID]) -> tuple[TxtRecord, ...]:
@@ -212,7 +327,10 @@ def group_manifests(zone: Fqdn, listing: Sequence[TxtRecord]) -> Listing:
         try:
             encoded = decode_manifest(text.value)
         except FormatError as error:
-            ambiguities.append(Ambiguity(AmbiguityReason.INVALID_MANIFEST, None, f"{text.name}: {error}", name_hash))
+            # A value with another prefix may be a later version of the format, or somebody else's record.
+            debris = (text,) if name_hash and text.value.startswith(MANIFEST_PREFIX) else ()
+            detail = f"{text.name}: {error}"
+            ambiguities.append(Ambiguity(AmbiguityReason.INVALID_MANIFEST, None, detail, name_hash, debris))
             continue
         owner = encoded.manifest.owner
         if name_hash not in {"", owner_hash(owner)}:
@@ -223,31 +341,28 @@ def group_manifests(zone: Fqdn, listing: Sequence[TxtRecord]) -> Listing:
     return Listing({key: tuple(each) for key, each in manifests.items()}, tuple(ambiguities))
 
 
-async def _read_owners(
-    backend: Backend, found: Listing
-) -> tuple[dict[tuple[OwnerID, Layout], OwnerState], list[Ambiguity]]:
-    states: dict[tuple[OwnerID, Layout], OwnerState] = {}
-    ambiguities: list[Ambiguity] = []
-    for owner, layout in sorted(found.manifests, key=lambda key: (key[0], key[1] is Layout.EXTENDED)):
-        chain = select_chain(found.manifests[owner, layout])
-        if isinstance(chain, BrokenChain):
-            ambiguities.append(Ambiguity(chain.reason, owner, chain.detail))
-        elif chain is not None:
-            try:
-                states[owner, layout] = OwnerState(chain, await read_snapshot(backend, chain.selected, layout), layout)
-            except FormatError as error:
-                ambiguities.append(Ambiguity(AmbiguityReason.INVALID_PAGES, owner, str(error)))
-    return states, ambiguities
-
-
-async def read_snapshot(backend: Backend, encoded: EncodedManifest, layout: Layout) -> Snapshot:
-    """Fetch a manifest's pages and assemble the snapshot. Raises FormatError or BackendError."""
-    owner = encoded.manifest.owner
+async def _read_pages(
+    backend: Backend, encoded: EncodedManifest, layout: Layout, cached: Mapping[Digest, bytes]
+) -> tuple[dict[Digest, bytes], tuple[TxtRecord, ...]]:
+    """Return the values of a manifest's pages that exist, and what is stored in place of the others."""
     values: dict[Digest, bytes] = {}
+    debris: list[TxtRecord] = []
     for digest in encoded.manifest.pages:
-        name = page_name(backend.zone, owner, digest, layout)
-        found = await backend.read_txt(name)
+        name = page_name(backend.zone, encoded.manifest.owner, digest, layout)
+        found = [cached[digest]] if digest in cached else await backend.read_txt(name)
         values.update((digest, value) for value in found if compute_digest(value) == digest)
-        if digest not in values and found:
-            raise FormatError(f"{name}: no TXT value matches page digest {digest}")
-    return assemble_snapshot(encoded, values)
+        if digest not in values:
+            debris += [TxtRecord(name, value) for value in found]
+    return values, tuple(debris)
+
+
+def _salvage(encoded: EncodedManifest, values: Mapping[Digest, bytes], before: Snapshot | None) -> Snapshot:
+    """Return the readable pages of a damaged snapshot, with all its entries if it was read before the damage."""
+    pages = []
+    for value in values.values():
+        with contextlib.suppress(FormatError):
+            pages.append(decode_page(value))
+    entries = [entry for page in pages for entry in page.entries if entry.owner == encoded.manifest.owner]
+    if before is not None and before.encoded == encoded:
+        entries += before.entries
+    return Snapshot(encoded, tuple(pages), sorted_entries(entries))

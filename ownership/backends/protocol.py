@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Collection, Sequence
 from typing import NamedTuple, Protocol, runtime_checkable
 
 from ownership.entry import Entry
-from ownership.errors import BackendError, ConflictError, OutcomeUnknownError
+from ownership.errors import BackendError, ConflictError, NotStoredError, OutcomeUnknownError
 from ownership.naming import OwnerID
 from zonemodel.name import Fqdn
 
@@ -19,6 +19,14 @@ class TxtRecord(NamedTuple):
 
     name: Fqdn
     value: bytes
+
+
+class TxtEdit(NamedTuple):
+    """A change of the TXT values at one name from exactly `old` to `new`."""
+
+    name: Fqdn
+    old: frozenset[bytes]
+    new: frozenset[bytes]
 
 
 class Backend(Protocol):
@@ -75,10 +83,29 @@ class BatchDeletion(Protocol):
         """Delete the values that exist, none before those that precede it. Raises OutcomeUnknownError without a response."""
 
 
+@runtime_checkable
+class AtomicEdits(Protocol):
+    """A backend that can change several names in one atomic request. A quota counts only the result."""
+
+    async def edit_txts(self, edits: Sequence[TxtEdit]) -> bool:
+        """Apply all edits or none. Return False, without a write, if they exceed one request.
+
+        Raises ConflictError if a name does not have its old values, or OutcomeUnknownError if there is no response.
+        """
+
+
+@runtime_checkable
+class StateLookup(Protocol):
+    """A backend for which reading some manifest names takes fewer requests than searching for all."""
+
+    async def read_states(self, names: Collection[Fqdn]) -> Sequence[TxtRecord]:
+        """Return the TXT records at these manifest names, in any order."""
+
+
 async def add_and_verify(backend: Backend, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
     """Add a value and confirm it by reading back. The write is never retried.
 
-    If the value is missing afterwards, raises the write's own error, or OutcomeUnknownError if it had none.
+    If the value is missing afterwards, raises the write's own error, or NotStoredError if it had none.
     """
     await _write_and_verify(backend, [TxtRecord(name, value)], backend.add_txt(name, value, seen), present=True)
 
@@ -112,6 +139,7 @@ async def _write_and_verify(
             raise OutcomeUnknownError(f"{text.name}: could not read back the write: {error}") from (
                 write_error or error
             )
-        if (text.value in values) != present:
-            problem = "is missing after it was written" if present else "still exists after it was deleted"
-            raise write_error or OutcomeUnknownError(f"{text.name}: the TXT value {problem}")
+        if present and text.value not in values:
+            raise write_error or NotStoredError(f"{text.name}: the TXT value is missing after it was written")
+        if not present and text.value in values:
+            raise write_error or OutcomeUnknownError(f"{text.name}: the TXT value still exists after it was deleted")

@@ -24,7 +24,7 @@ import dns.xfr
 import dns.zone
 from dns.rdtypes.ANY.TXT import TXT
 
-from ownership.backends.protocol import TxtRecord
+from ownership.backends.protocol import TxtEdit, TxtRecord
 from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.codec.snapshot import MANIFEST_PREFIX, PAGE_PREFIX
 from ownership.entry import Entry
@@ -38,6 +38,8 @@ _PREREQUISITE_RCODES: Final = frozenset({dns.rcode.YXDOMAIN, dns.rcode.YXRRSET, 
 _REJECTION_RCODES: Final = frozenset(
     {dns.rcode.REFUSED, dns.rcode.NOTAUTH, dns.rcode.NOTZONE, dns.rcode.NOTIMP, dns.rcode.FORMERR}
 )
+_MAX_EDIT_OCTETS: Final = 50_000
+"""The values of one UPDATE. A message has at most 65,535 octets, including names and the signature."""
 _CATALOG_CHUNK_NAMES: Final = 100
 _MAX_CATALOG_CHUNKS: Final = 4096
 _CATALOG_ATTEMPTS: Final = 4
@@ -115,6 +117,23 @@ class Rfc2136Backend:
             raise ConflictError(f"{name}: the values changed since they were read")
         await self._write(name, existing, split_strings(value))
 
+    async def edit_txts(self, edits: Sequence[TxtEdit]) -> bool:
+        """Send one UPDATE, which has the old values of each name as a prerequisite."""
+        if sum(len(value) for edit in edits for value in (*edit.old, *(edit.old ^ edit.new))) > _MAX_EDIT_OCTETS:
+            return False
+        update = dns.update.UpdateMessage(_to_name(self.zone))
+        for edit in edits:
+            existing = await self._read(edit.name)
+            if {_join_strings(rdata) for rdata in existing.rdatas} != edit.old:
+                raise ConflictError(f"{edit.name}: the values changed since they were read")
+            _require_unchanged(update, edit.name, existing)
+            if removed := [rdata for rdata in existing.rdatas if _join_strings(rdata) not in edit.new]:
+                update.delete(_to_name(edit.name), *removed)
+            for value in sorted(edit.new - edit.old):
+                self._add(update, edit.name, existing, split_strings(value))
+        await self._update(update, edits[0].name)
+        return True
+
     async def restore_legacy_discovery(self, entries: Collection[Entry]) -> None:
         """Add the entries' hostnames to dnsweaver's catalog, until a full read finds all of them."""
         failure = "the names are missing after they were written"
@@ -160,15 +179,15 @@ class Rfc2136Backend:
     async def _write(self, name: Fqdn, existing: _TxtSet, strings: Sequence[bytes], *, replace: bool = False) -> None:
         """Add a TXT record, or replace the RRset with it, provided that the RRset still equals `existing`."""
         update = dns.update.UpdateMessage(_to_name(self.zone))
-        if existing.rdatas:
-            update.present(_to_name(name), *existing.rdatas)
-        else:
-            update.absent(_to_name(name), dns.rdatatype.TXT)
-        ttl_s = self.ttl_s if existing.ttl_s is None else existing.ttl_s
+        _require_unchanged(update, name, existing)
         if replace:
             update.delete(_to_name(name), dns.rdatatype.TXT)
-        update.add(_to_name(name), ttl_s, TXT(dns.rdataclass.IN, dns.rdatatype.TXT, strings))
+        self._add(update, name, existing, strings)
         await self._update(update, name)
+
+    def _add(self, update: dns.update.UpdateMessage, name: Fqdn, existing: _TxtSet, strings: Sequence[bytes]) -> None:
+        ttl_s = self.ttl_s if existing.ttl_s is None else existing.ttl_s
+        update.add(_to_name(name), ttl_s, TXT(dns.rdataclass.IN, dns.rdatatype.TXT, strings))
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
         """Delete a value using the server's RDATA, since other writers may split it into strings differently."""
@@ -231,6 +250,13 @@ class Rfc2136Backend:
     def _sign(self, message: dns.message.Message) -> None:
         if self.key is not None:
             message.use_tsig(self.key)
+
+
+def _require_unchanged(update: dns.update.UpdateMessage, name: Fqdn, existing: _TxtSet) -> None:
+    if existing.rdatas:
+        update.present(_to_name(name), *existing.rdatas)
+    else:
+        update.absent(_to_name(name), dns.rdatatype.TXT)
 
 
 def _to_name(name: Fqdn) -> dns.name.Name:

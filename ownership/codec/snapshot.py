@@ -335,6 +335,16 @@ def _build_manifest(previous: Snapshot | None, owner: OwnerID, pages: Sequence[P
     return Manifest(owner, revision + 1, previous.encoded.digest, digests, entries)
 
 
+@lru_cache(maxsize=16)
+def count_listable_pages(owner: OwnerID, limit_bytes: int) -> int:
+    """Return how many pages a manifest of `limit_bytes` can list, and at least 1."""
+    digest = Digest("0" * DIGEST_DIGITS)
+    manifests = (
+        Manifest(owner, MAX_REVISION, digest, (digest,) * pages, MAX_ENTRIES) for pages in range(2, MAX_PAGES + 1)
+    )
+    return 1 + sum(_fits(manifest, limit_bytes) for manifest in manifests)
+
+
 def _fits(manifest: Manifest, limit_bytes: int) -> bool:
     return len(manifest.pages) <= MAX_PAGES and len(manifest_value(manifest)) <= limit_bytes
 

@@ -5,16 +5,18 @@ Subclass `BackendContract` and provide a `backend` fixture for a zone with no ow
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from ownership.backends.protocol import Backend
 from ownership.codec.snapshot import next_snapshot
 from ownership.entry import Entry, build_entry, sorted_entries
-from ownership.errors import ConflictError
+from ownership.errors import ConflictError, HistoryChangedError
 from ownership.legacy import migrate, parse_markers, restore
 from ownership.member import Member, MemberType
-from ownership.naming import OwnerID, owner_state_name, page_name, shared_state_name
-from ownership.publish import Publisher
+from ownership.naming import Layout, OwnerID, owner_state_name, page_name, shared_state_name
+from ownership.publish import Publisher, remove_page
 from ownership.state import read_state
-from ownership.view import OwnerKind, read_ownership
+from ownership.view import read_ownership
 from tests.ownership import golden
 from zonemodel.name import Fqdn
 
@@ -104,10 +106,29 @@ class BackendContract:
         commit = await Publisher(backend, PROD).remove(sample_entries(backend, PROD, 50))
         assert commit.cleanup.incomplete_reason == ""
         view = await read_ownership(backend, PROD)
-        assert view.may_delete
-        assert view.lookup(Fqdn(f"host-055.{backend.zone}"), MemberType.TXT).owner_kind is OwnerKind.SELF
-        assert view.lookup(Fqdn(f"host-001.{backend.zone}"), MemberType.TXT).other_owners == (TEST,)
-        assert view.lookup(Fqdn(f"host-020.{backend.zone}"), MemberType.TXT).owner_kind is OwnerKind.UNOWNED
+        assert view.state.may_delete
+        ours, theirs, free = ((Fqdn(f"host-{each:03}.{backend.zone}"), MemberType.TXT) for each in (55, 1, 20))
+        assert [key in view.published for key in (ours, theirs, free)] == [True, False, False]
+        assert [view.other_owners_at(key[0]) for key in (ours, theirs, free)] == [(), (TEST,), ()]
+
+    async def test_revision_from_an_outdated_state_keeps_the_other_writers_entries(self, backend: Backend) -> None:
+        first, second, third = sample_entries(backend, PROD, 3)
+        outdated = (await Publisher(backend, PROD).add([first])).state
+        await Publisher(backend, PROD).add([second])
+        with suppress(HistoryChangedError):
+            await Publisher(backend, PROD).update([third], (), outdated)
+        assert {first, second} <= set((await read_state(backend, (PROD,))).get_entries(PROD))
+
+    async def test_lost_page_is_repaired_by_the_next_revision(self, backend: Backend) -> None:
+        entries = sample_entries(backend, PROD, 3)
+        snapshot = (await Publisher(backend, PROD).add(entries)).snapshot
+        assert snapshot is not None
+        await remove_page(backend, PROD, snapshot.pages[0].digest, Layout.STANDARD)
+        damaged = await read_state(backend, (PROD,))
+        await Publisher(backend, PROD).update(entries, (), damaged.for_repair(PROD))
+        state = await read_state(backend, (PROD,))
+        assert (state.get_entries(PROD), len(state.listing)) == (sorted_entries(entries), 1)
+        assert state.snapshots[PROD, Layout.STANDARD].chain.selected.manifest.revision == 2
 
     async def test_markers_can_be_migrated_and_restored(self, backend: Backend) -> None:
         wild = build_entry(PROD, Fqdn(f"*.apps.{backend.zone}"), Member(MemberType.CNAME, "ingress.example.net"))

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import json
+import os
 from pathlib import Path
 
 import dns.asyncquery
@@ -12,16 +14,16 @@ import pytest
 
 from ownership.backends.zone_file import open_zone_file
 from ownership.codec.snapshot import decode_page
-from ownership.entry import build_entry, parse_entry, sorted_entries
+from ownership.entry import ALIAS_KEY, build_entry, parse_entry, sorted_entries
 from ownership.errors import FormatError, OutcomeUnknownError
 from ownership.legacy import migrate, restore
-from ownership.member import Member, MemberType
-from ownership.naming import OwnerID
-from ownership.policy import ALIAS_METADATA_KEY, Outcome, check_zone_deletion
+from ownership.member import Member, MemberType, proxied_member
+from ownership.naming import Layout, OwnerID
+from ownership.policy import check_zone_deletion
 from ownership.publish import Publisher
 from ownership.release import release
 from ownership.state import read_state
-from ownership.view import OwnerKind, read_ownership
+from ownership.view import read_ownership
 from tests.ownership.contract import PROD, TEST, mail_entry, write_standard_snapshot
 from tests.ownership.fake_zone import ZONE, FakeBackend, run, run_until
 from tests.ownership.primary import ZONE_TEXT, is_update, lossy, run_primary
@@ -29,6 +31,7 @@ from tests.ownership.test_command import document
 from tests.support.name_servers import HOST
 from zonemodel.name import Fqdn
 
+FIXTURE = Path(os.environ.get("DNS_API_DATA", "missing"), "dnsweaver", "ownership-v1.json")
 ADDRESS = Member(MemberType.A, "192.0.2.1")
 WWW = build_entry(PROD, Fqdn(f"www.{ZONE}"), ADDRESS)
 LONG = ".".join(["x" * 58] * 4)
@@ -68,10 +71,46 @@ def test_unversioned_entry_affects_only_its_name() -> None:
     run(write_standard_snapshot(backend, TEST, NAME_ONLY))
     run(Publisher(backend, PROD).add([WWW]))
     view = run(read_ownership(backend, PROD))
-    assert view.may_delete
-    assert not view.lookup(WWW.fqdn, MemberType.A).ambiguity
-    assert view.lookup(NAME_ONLY.fqdn, MemberType.A).owner_kind is OwnerKind.AMBIGUOUS
-    assert check_zone_deletion(view).outcome is Outcome.FREEZE
+    assert view.state.may_delete
+    assert not view.find_doubt((WWW.fqdn, MemberType.A))
+    assert view.find_doubt((NAME_ONLY.fqdn, MemberType.A))
+    assert check_zone_deletion(view)
+
+
+@pytest.mark.skipif(not FIXTURE.is_file(), reason="DNS_API_DATA has no dnsweaver fixture")
+def test_fixture_of_dnsweaver_is_read_and_continued() -> None:
+    fixture = json.loads(FIXTURE.read_text())
+    backend, owner = FakeBackend(), OwnerID("fixture")
+    for record in fixture["records"]:
+        backend.content.put(record["hostname"], record["target"].encode())
+    entry = parse_entry(fixture["marker"]["hostname"], fixture["marker"]["target"])
+
+    assert run(read_state(backend)).get_entries(owner) == (entry,)
+    assert (entry.fqdn, entry.member, entry.get("note")) == (f"app.{ZONE}", ADDRESS, "golden")
+    assert build_entry(owner, entry.fqdn, ADDRESS, {"note": "golden"}) == entry
+    run(Publisher(backend, owner).add([build_entry(owner, WWW.fqdn, ADDRESS)]))
+    assert entry in run(read_state(backend)).get_entries(owner)
+
+
+@pytest.mark.parametrize("comment", ["web, prod", "web,", "a,,b", "a,=b", "a,x=1,x=2", "a, record-type=TXT"])
+def test_comma_in_a_metadata_value_leaves_the_entry_exact(comment: str) -> None:
+    value = (
+        f"heritage=dnsweaver,instance=test,comment={comment},record-target=MTkyLjAuMi4x,record-type=A,record-version=2"
+    )
+    backend = FakeBackend()
+    run(write_standard_snapshot(backend, TEST, parse_entry(f"_dnsweaver.m.{ZONE}", value)))
+
+    assert not run(release(backend, TEST, (), PROD)).incomplete_reason
+    assert [(each.owner, each.member) for each in run(read_state(backend)).claims] == [(PROD, ADDRESS)]
+
+
+@pytest.mark.parametrize("member", [proxied_member(MemberType.A), Member(MemberType.TXT, "x" * 801).identity])
+def test_entry_without_a_value_goes_only_in_the_extended_snapshot(member: Member) -> None:
+    backend, entry = FakeBackend(), build_entry(PROD, WWW.fqdn, member)
+    state = run(Publisher(backend, PROD).add([entry])).state
+
+    assert [each.layout for each in state.snapshots.values() if each.snapshot.entries] == [Layout.EXTENDED]
+    assert ([each.member for each in state.claims], "record-target" in entry.value) == ([member], False)
 
 
 @pytest.mark.slow
@@ -80,7 +119,7 @@ async def test_commands_transfer_part_of_an_owner_and_keep_unversioned_entries(t
     path = tmp_path / "zone"
     path.write_text(ZONE_TEXT)
     backend, target = open_zone_file(path), Member(MemberType.CNAME, "lb.example.net")
-    aliases = [build_entry(PROD, ZONE, target, {ALIAS_METADATA_KEY: kind}) for kind in ("A", "AAAA")]
+    aliases = [build_entry(PROD, ZONE, target, {ALIAS_KEY: kind}) for kind in ("A", "AAAA")]
     await write_standard_snapshot(backend, PROD, WWW, mail_entry(PROD, ZONE), *aliases)
     await write_standard_snapshot(backend, TEST, NAME_ONLY)
 

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from ownership.entry import build_entry
+from ownership.entry import TENANT_KEY, build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import Layout, OwnerID, owner_state_name
-from ownership.policy import EntryDiff, Outcome, RecordSetPolicy, check_zone_deletion, mark_withdrawn
+from ownership.policy import Claimant, RecordSetPolicy, check_zone_deletion, mark_withdrawn
 from ownership.publish import Publisher
 from ownership.view import read_ownership
 from tests.ownership.fake_zone import ZONE, FakeBackend, FakeZone, run
@@ -17,6 +17,8 @@ from zonemodel.name import Fqdn
 
 ME, OTHER = OwnerID("prod"), OwnerID("test")
 NAME = Fqdn(f"www.{ZONE}")
+KEY = NAME, MemberType.A
+SHOP = Claimant("shop")
 TARGET = Member(MemberType.CNAME, "lb.example.net")
 
 
@@ -30,83 +32,85 @@ def observed(digits: str) -> set[Member | None]:
 
 
 def policy(ours: str, theirs: str = "") -> RecordSetPolicy:
-    """Each digit is an owned address, `@` an alias, `!` a corrupt manifest and `~` a legacy marker without a value."""
+    """Each digit is an address of the tenant `shop`. `@` is an alias, `!` a corrupt manifest and `-` marks all as withdrawn."""
     zone = FakeZone()
     for owner, spec in ((ME, ours), (OTHER, theirs)):
-        entries = [build_entry(owner, NAME, each) for each in members(spec)]
+        entries = [build_entry(owner, NAME, each, {TENANT_KEY: "shop"}) for each in members(spec)]
         if "@" in spec:
-            entries.append(build_entry(owner, NAME, TARGET, {"route53-alias": "A"}))
-        if "~" in spec:
-            zone.put(f"_dnsweaver.{NAME}", f"heritage=dnsweaver,instance={owner}".encode())
+            entries.append(build_entry(owner, NAME, TARGET, {"route53-alias": "A", TENANT_KEY: "shop"}))
+        if "-" in spec:
+            entries = list(map(mark_withdrawn, entries))
         if "!" in spec:
             zone.put(owner_state_name(ZONE, owner), b"dnsweaver-state=v1:corrupt")
         else:
             run(Publisher(FakeBackend(zone), owner).publish(entries))
-    return RecordSetPolicy(run(read_ownership(FakeBackend(zone), ME)), NAME, MemberType.A)
+    view = run(read_ownership(FakeBackend(zone), ME))
+    return RecordSetPolicy(view, KEY, view.published.get(KEY, frozenset()))
+
+
+def units(records: str) -> dict[str, set[Member | None]]:
+    return {each: observed(each) for each in records.split()}
 
 
 @pytest.mark.parametrize(
-    ("ours", "theirs", "records", "on_sync", "on_delete", "recovered_on_delete"),
+    ("ours", "theirs", "records", "own"),
     [
-        pytest.param("!", "", "", "ALLOW", "ALLOW", "", id="no-records"),
-        pytest.param("12", "", "1 2", "RECOVER", "RECOVER", "1 2", id="owned"),
-        pytest.param("1", "1", "1", "RECOVER", "RECOVER", "1", id="shared"),
-        pytest.param("1", "", "1 2", "CONFLICT", "RECOVER", "1", id="some-records-owned"),
-        pytest.param("1", "", "12", "CONFLICT", "ALLOW", "", id="record-set-partly-owned"),
-        pytest.param("1", "", "1?", "CONFLICT", "ALLOW", "", id="unparsable-value"),
-        pytest.param("", "1", "1", "YIELD", "ALLOW", "", id="foreign"),
-        pytest.param("1", "12", "1 2", "CONFLICT", "RECOVER", "1", id="some-records-shared"),
-        pytest.param("", "1", "12", "CONFLICT", "ALLOW", "", id="record-set-partly-foreign"),
-        pytest.param("", "", "1", "CONFLICT", "ALLOW", "", id="unowned"),
-        pytest.param("!", "", "1", "FREEZE", "FREEZE", "", id="own-snapshot-corrupt"),
-        pytest.param("", "!", "1", "FREEZE", "ALLOW", "", id="foreign-snapshot-corrupt"),
+        ("12", "", "1 2", "1 2"),
+        ("1", "1", "1", "1"),
+        ("1", "2", "1 2", "1"),
+        ("1", "", "12 1?", ""),
+        ("", "1", "1", ""),
     ],
 )
-def test_untracked_record_decision_depends_on_ownership(
-    ours: str, theirs: str, records: str, on_sync: str, on_delete: str, recovered_on_delete: str
+def test_only_records_whose_values_are_all_listed_are_ours(ours: str, theirs: str, records: str, own: str) -> None:
+    assert " ".join(policy(ours, theirs).find_own(units(records), SHOP)) == own
+
+
+@pytest.mark.parametrize(
+    ("tenant", "claimant", "returns"),
+    [
+        ("shop", SHOP, True),
+        ("shop", Claimant("blog"), False),
+        ("shop", Claimant("blog", may_adopt=True), True),
+        ("", SHOP, False),
+        ("", Claimant("shop", may_adopt=True), True),
+    ],
+)
+def test_record_returns_to_its_tenant_or_to_one_that_may_adopt(tenant: str, claimant: Claimant, returns: bool) -> None:
+    rules = policy("1")
+    rules = replace(rules, own=frozenset(entry.with_metadata({TENANT_KEY: tenant}) for entry in rules.own))
+    assert bool(rules.find_own(units("1"), claimant)) is returns
+
+
+@pytest.mark.parametrize(("theirs", "kept"), [("", ""), ("1", "1"), ("12", "1 23"), ("1-", "1"), ("4", ""), ("!", "")])
+def test_deletion_leaves_each_record_with_a_value_of_another_owner(theirs: str, kept: str) -> None:
+    assert " ".join(policy("123", theirs).find_shared(units("1 23"))) == kept
+
+
+@pytest.mark.parametrize(
+    ("theirs", "existing", "desired", "is_opposed"),
+    [
+        pytest.param("1", "1", "2", True, id="replacement"),
+        pytest.param("1", "1", "12", True, id="addition"),
+        pytest.param("1", "1", "1", True, id="settings"),
+        pytest.param("1", "12", "1", False, id="drift"),
+        pytest.param("1-", "1", "2", False, id="withdrawn"),
+        pytest.param("3", "1", "2", False, id="not-shared"),
+        pytest.param("!", "1", "2", False, id="unreadable"),
+    ],
+)
+def test_shared_records_change_only_if_the_other_owner_agrees(
+    theirs: str, existing: str, desired: str, is_opposed: bool
 ) -> None:
-    rules, units = policy(ours, theirs), {each: observed(each) for each in records.split()}
-    assert rules.check_untracked(units).outcome.name == on_sync
-    deletion = replace(rules, deleting=True).check_untracked(units)
-    assert (deletion.outcome.name, " ".join(deletion.recovered)) == (on_delete, recovered_on_delete)
-    assert replace(rules, deleting=True, still_desired=True).check_untracked(units).outcome is Outcome.ALLOW
+    assert policy("1", theirs).find_opponents(observed(existing), members(desired)) == [OTHER] * is_opposed
 
 
-@pytest.mark.parametrize(
-    ("theirs", "removed", "outcome"),
-    [
-        ("", "1?", "ALLOW"),
-        ("2", "1", "ALLOW"),
-        ("!", "", "ALLOW"),
-        ("2", "12", "PROPOSE"),
-        ("1", "1?", "PROPOSE"),
-        ("!", "1", "FREEZE"),
-        ("!", "?", "FREEZE"),
-        ("~", "1", "FREEZE"),
-    ],
-)
-def test_removal_is_frozen_when_shared_or_ambiguous(theirs: str, removed: str, outcome: str) -> None:
-    assert policy("12", theirs).check_change(observed(removed), set()).outcome.name == outcome
+def test_former_id_is_not_another_owner() -> None:
+    assert not replace(policy("", "1"), former_owners=[OTHER]).owners_of(observed("1"))
 
 
-@pytest.mark.parametrize(
-    ("theirs", "outcome"), [("1", "JOIN"), ("2", "CONFLICT"), ("1~", "CONFLICT"), ("", "CONFLICT")]
-)
-def test_desired_records_are_joined_only_if_another_owner_lists_them(theirs: str, outcome: str) -> None:
-    assert policy("", theirs).check_untracked({"id": observed("1")}, are_desired=True).outcome.name == outcome
-
-
-@pytest.mark.parametrize(
-    ("theirs", "kept"), [("", ()), ("1", ("1",)), ("123", ("1", "23")), ("12", ("1",)), ("1~", ())]
-)
-def test_deletion_leaves_the_records_that_another_owner_lists_in_full(theirs: str, kept: tuple[str, ...]) -> None:
-    assert policy("123", theirs).find_kept({each: observed(each) for each in ("1", "23")}) == kept
-
-
-def test_entry_for_another_member_of_a_routing_policy_is_not_a_share() -> None:
-    rules = replace(policy("1", "1"), deleting=True, peer_members=observed("1"))
-    assert rules.find_kept({"id": observed("1")}) == ()
-    assert rules.check_change(observed("1"), set()).outcome is Outcome.ALLOW
+def test_equal_value_in_another_member_of_a_routing_policy_is_not_shared() -> None:
+    assert not policy("", "1").owners_of({each.in_set("blue") for each in members("1")})
 
 
 def test_withdrawn_entry_still_names_its_record_in_the_standard_snapshot() -> None:
@@ -115,34 +119,20 @@ def test_withdrawn_entry_still_names_its_record_in_the_standard_snapshot() -> No
     assert entry.marker.metadata == (("dns-api-withdrawn", "true"),)
 
 
-@pytest.mark.parametrize(
-    ("desired", "in_sync", "added", "removed", "withdrawn"),
-    [("12", True, "", "", ""), ("23", False, "3", "", "1"), ("23", True, "3", "1", "")],
-)
-def test_entries_are_added_before_a_write_and_removed_after_it(
-    desired: str, in_sync: bool, added: str, removed: str, withdrawn: str
-) -> None:
-    diff = policy("12", "34").diff_entries(members(desired), observed("12"), in_sync=in_sync)
-    assert [{entry.marker.member for entry in entries} for entries in diff] == list(
-        map(members, (added, removed, withdrawn))
-    )
-
-
-def test_entries_are_released_unless_another_record_set_needs_them() -> None:
-    rules = policy("12", "3")
-    assert {entry.marker.member for entry in rules.release_entries().withdrawn} == members("12")
-    assert replace(rules, deleting=True, still_desired=True).release_entries() == EntryDiff()
+def test_entry_keeps_the_metadata_of_other_programs_and_loses_its_marks() -> None:
+    (member,) = members("1")
+    rules = replace(policy(""), own=frozenset({mark_withdrawn(build_entry(ME, NAME, member, {"note": "x"}))}))
+    assert dict(rules.build_entries([member], SHOP)[member].marker.metadata) == {"note": "x", TENANT_KEY: "shop"}
 
 
 def test_alias_entry_applies_only_to_its_record_type() -> None:
     rules = policy("@", "@")
-    assert rules.check_untracked({"id": {TARGET}}).outcome is Outcome.RECOVER
-    assert rules.check_change({TARGET}, set()).outcome is Outcome.PROPOSE
-    assert policy("").diff_entries([TARGET], None, in_sync=False).added == rules.release_entries().withdrawn
+    assert (rules.find_own({"id": {TARGET}}, SHOP), rules.owners_of({TARGET})) == (("id",), [OTHER])
+    assert set(policy("").build_entries([TARGET], SHOP).values()) == rules.own
     for kind in (MemberType.AAAA, MemberType.CNAME):
-        assert replace(rules, type=kind).release_entries() == EntryDiff()
+        assert not replace(rules, key=(NAME, kind)).owners_of({TARGET})
 
 
-@pytest.mark.parametrize(("theirs", "outcome"), [("", "ALLOW"), ("2", "FREEZE"), ("!", "FREEZE")])
-def test_zone_deletion_requires_sole_ownership(theirs: str, outcome: str) -> None:
-    assert check_zone_deletion(policy("1", theirs).view).outcome.name == outcome
+@pytest.mark.parametrize(("theirs", "is_allowed"), [("", True), ("2", False), ("!", False)])
+def test_zone_deletion_requires_sole_ownership(theirs: str, is_allowed: bool) -> None:
+    assert (not check_zone_deletion(policy("1", theirs).view)) is is_allowed

@@ -183,7 +183,7 @@ def test_release_removes_or_transfers_an_unversioned_marker(to: OwnerID | None, 
         zone.put(claim.name, claim.value.encode())
 
     def is_blocked(kind: MemberType) -> bool:
-        return bool(run(read_ownership(backend, NEW)).lookup(adopted.fqdn, kind).ambiguity)
+        return bool(run(read_ownership(backend, NEW)).find_doubt((adopted.fqdn, kind)))
 
     def claimants() -> list[OwnerID]:
         return [each.owner for each in (*all_markers(zone), *name_markers(run(read_state(backend, ()))))]

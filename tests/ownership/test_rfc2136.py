@@ -20,7 +20,7 @@ from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
 from ownership.publish import Publisher
 from ownership.state import read_state
-from ownership.view import OwnerKind, read_ownership
+from ownership.view import read_ownership
 from tests.ownership import golden
 from tests.ownership.primary import KINDS, ZONE, Primary, is_update, lossy, run_primary
 from tests.server.transfer.daemon import ALGORITHM, KEY, KEY_NAME
@@ -219,8 +219,8 @@ async def test_wildcard_txt_is_not_read_as_ownership_data(tmp_path: Path) -> Non
             await Publisher(primary.backend(), PROD).publish(make_entries(PROD, 5))
             assert await published_entries(primary, PROD) == make_entries(PROD, 5)
             found = await read_ownership(primary.backend(), PROD, [Fqdn(f"x.sub.{ZONE}"), Fqdn(f"host-0001.{ZONE}")])
-            assert found.may_delete
-            assert found.lookup(Fqdn(f"host-0001.{ZONE}"), MemberType.TXT).owner_kind is OwnerKind.SELF
+            assert found.state.may_delete
+            assert (Fqdn(f"host-0001.{ZONE}"), MemberType.TXT) in found.published
 
 
 @pytest.mark.slow

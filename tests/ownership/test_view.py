@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import hashlib
+
 import pytest
 
 from ownership.entry import Entry, build_entry
 from ownership.member import Member, MemberType
-from ownership.naming import OwnerID
-from ownership.publish import Publisher
-from ownership.view import OwnerKind, RecordSetOwnership, ZoneOwnership, read_ownership
+from ownership.naming import Layout, OwnerID
+from ownership.publish import Publisher, remove_page
+from ownership.view import ZoneOwnership, read_ownership
 from tests.ownership import golden
 from tests.ownership.fake_zone import ZONE, FakeBackend, FakeZone, run
 from tests.ownership.golden import marker
@@ -40,65 +42,57 @@ def view(content: FakeZone, me: OwnerID = ME) -> ZoneOwnership:
     return run(read_ownership(FakeBackend(content), me))
 
 
-def test_lookup_returns_self_for_solely_owned_record_set() -> None:
-    members = frozenset({Member(A, "192.0.2.1"), Member(A, "192.0.2.2")})
-    assert view(zone()).lookup(name("mine"), A) == RecordSetOwnership(OwnerKind.SELF, (), members)
+def test_own_entries_are_indexed_by_name_and_type() -> None:
+    assert view(zone()).published == {
+        (name("mine"), A): {a(ME, "mine"), a(ME, "mine", "192.0.2.2")},
+        (name("shared"), A): {a(ME, "shared")},
+    }
 
 
-def test_ownership_is_tracked_per_record_type() -> None:
-    assert view(zone()).lookup(name("mine"), MemberType.TXT).owner_kind is OwnerKind.UNOWNED
-
-
-def test_lookup_identifies_other_owner() -> None:
-    found = view(zone()).lookup(name("theirs"), A)
-    assert (found.owner_kind, found.other_owners) == (OwnerKind.OTHER, (OTHER,))
-
-
-def test_lookup_separates_members_of_shared_record_set() -> None:
-    content = zone()
-    run(Publisher(FakeBackend(content), OTHER).add([a(OTHER, "shared", "192.0.2.9")]))
-    found = view(content).lookup(name("shared"), A)
-    assert (found.owner_kind, found.other_owners) == (OwnerKind.SELF, (OTHER,))
-    assert found.members == {Member(A, "192.0.2.1")}
-    assert found.foreign_members == {Member(A, "192.0.2.1"), Member(A, "192.0.2.9")}
-
-
-def test_lookup_returns_unowned_without_entries() -> None:
-    found = view(zone()).lookup(name("free"), A)
-    assert found.owner_kind is OwnerKind.UNOWNED
+def test_entries_of_other_owners_are_kept_apart() -> None:
+    found = view(zone())
+    assert [found.foreign_entries((name(host), A)) for host in ("mine", "shared")] == [(), [a(OTHER, "shared")]]
+    assert [found.other_owners_at(name(host)) for host in ("theirs", "free")] == [(OTHER,), ()]
 
 
 def test_legacy_marker_establishes_ownership() -> None:
-    found = view(zone()).lookup(name("marked"), A)
-    assert (found.owner_kind, found.other_owners) == (OwnerKind.OTHER, (OwnerID("third"),))
-    assert view(zone(), OwnerID("third")).lookup(name("marked"), A).owner_kind is OwnerKind.SELF
+    third, key = OwnerID("third"), (name("marked"), A)
+    assert view(zone()).other_owners_at(name("marked")) == (third,)
+    assert (view(zone(), third).own_markers(key), view(zone(), third).published) == ([a(third, "marked")], {})
 
 
 def test_unversioned_marker_makes_name_ambiguous() -> None:
     for kind in MemberType:
-        found = view(zone()).lookup(name("old"), kind)
-        assert found.owner_kind is OwnerKind.AMBIGUOUS
-        assert "a marker of 'test' does not identify a record" in found.ambiguity
+        assert "a marker of 'test' does not identify a record" in view(zone()).find_doubt((name("old"), kind))
 
 
 def test_own_unversioned_marker_is_ambiguous_for_unlisted_types() -> None:
     content = zone()
     content.put(f"_dnsweaver.mine.{ZONE}", b"heritage=dnsweaver,instance=prod")
-    found = view(content).lookup(name("mine"), A)
-    assert (found.owner_kind, found.ambiguity) == (OwnerKind.SELF, "")
-    assert view(content).lookup(name("mine"), MemberType.MX).owner_kind is OwnerKind.AMBIGUOUS
+    assert not view(content).find_doubt((name("mine"), A))
+    assert view(content).find_doubt((name("mine"), MemberType.MX))
 
 
-def test_corrupt_snapshot_blocks_deletions_but_keeps_known_owners() -> None:
+def test_damaged_snapshot_casts_no_doubt_on_other_records() -> None:
     content = zone()
     content.put(golden.state_at("third"), golden.manifest("third", 1, b"", [golden.LEGACY_PAGE], 1))
     found = view(content)
-    assert not found.may_delete
-    mine, theirs, free = (found.lookup(name(host), A) for host in ("mine", "theirs", "free"))
-    assert (mine.owner_kind, mine.ambiguity != "") == (OwnerKind.SELF, True)
-    assert theirs.owner_kind is OwnerKind.OTHER
-    assert free.owner_kind is OwnerKind.AMBIGUOUS
-    assert "InvalidPages: owner 'third'" in free.ambiguity
+    assert not found.state.may_delete
+    assert not any(found.find_doubt((name(host), A)) for host in ("mine", "theirs", "free"))
+
+
+def test_readable_pages_of_a_damaged_snapshot_still_count() -> None:
+    backend = FakeBackend(txt_value_bytes=600)
+    entries = [a(OTHER, hashlib.sha256(bytes([number])).hexdigest()[:20]) for number in range(25)]
+    snapshot = run(Publisher(backend, OTHER).publish(entries)).snapshot
+    assert snapshot is not None
+    lost, *readable = snapshot.pages
+    run(remove_page(backend, OTHER, lost.digest, Layout.STANDARD))
+
+    found = view(backend.content)
+
+    known = {entry for entry in entries if found.foreign_entries((entry.fqdn, A))}
+    assert known == {entry for page in readable for entry in page.entries} != set()
 
 
 @pytest.mark.parametrize(
@@ -117,13 +111,10 @@ def test_corrupt_snapshot_blocks_deletions_but_keeps_known_owners() -> None:
 def test_invalid_record_data_makes_record_set_ambiguous(kind: MemberType, target: str) -> None:
     content = FakeZone()
     run(Publisher(FakeBackend(content), OTHER).publish([build_entry(OTHER, name("www"), Member(kind, target))]))
-    found = view(content).lookup(name("www"), kind)
-    assert found.owner_kind is OwnerKind.OTHER
-    assert f"owner 'test' has invalid data {target!r}" in found.ambiguity
-    assert view(content).lookup(name("www"), MemberType.TXT).owner_kind is OwnerKind.UNOWNED, (
-        "other record sets must be unaffected"
-    )
-    assert view(content).may_delete
+    found = view(content)
+    assert f"owner 'test' has invalid data {target!r}" in found.find_doubt((name("www"), kind))
+    assert not found.find_doubt((name("www"), MemberType.TXT))
+    assert found.state.may_delete
 
 
 def test_non_canonical_record_data_is_valid() -> None:
@@ -139,29 +130,12 @@ def test_non_canonical_record_data_is_valid() -> None:
     assert all(Member(kind, target).is_valid for kind, found in targets.items() for target in found)
 
 
-def test_owned_keys_lists_own_record_sets() -> None:
-    assert view(zone()).owned_keys() == {(name("mine"), A), (name("shared"), A)}
-
-
 def test_other_owners_includes_legacy_marker_owners() -> None:
     assert view(zone()).other_owners() == (OTHER, OwnerID("third"))
 
 
-def test_removing_own_entries_leaves_record_set_unowned() -> None:
-    content = zone()
-    claims = view(content).own_entries(name("mine"), A)
-    assert claims == (a(ME, "mine"), a(ME, "mine", "192.0.2.2"))
-    run(Publisher(FakeBackend(content), ME).remove(claims))
-    assert view(content).lookup(name("mine"), A).owner_kind is OwnerKind.UNOWNED
-    assert view(content).own_entries(name("theirs"), A) == ()
-
-
 def test_markers_are_read_by_name_when_backend_cannot_list() -> None:
-    content = zone()
-    backend = FakeBackend(content, enumerates=False)
-    assert (
-        run(read_ownership(backend, ME, [name("old"), name("marked")])).lookup(name("old"), A).owner_kind
-        is OwnerKind.AMBIGUOUS
-    )
-    assert run(read_ownership(backend, ME, [name("marked")])).lookup(name("marked"), A).owner_kind is OwnerKind.OTHER
-    assert run(read_ownership(backend, ME)).lookup(name("mine"), A).owner_kind is OwnerKind.SELF
+    backend = FakeBackend(zone(), enumerates=False)
+    assert run(read_ownership(backend, ME, [name("old"), name("marked")])).find_doubt((name("old"), A))
+    assert run(read_ownership(backend, ME, [name("marked")])).other_owners_at(name("marked"))
+    assert (name("mine"), A) in run(read_ownership(backend, ME)).published

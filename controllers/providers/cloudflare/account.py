@@ -47,4 +47,4 @@ async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator
 async def _read(client: CloudflareClient, zone: CloudflareZone) -> ListedZone:
     records = (await client.list_records(zone.id)).records
     remote = RemoteZone(zone.id, zone.name_servers, batch_limits(zone))
-    return ListedZone(remote, Listing(records), CloudflareBackend(client, zone.id, Fqdn(zone.name), records))
+    return ListedZone(remote, Listing(records), CloudflareBackend(client, zone.id, Fqdn(zone.name)))

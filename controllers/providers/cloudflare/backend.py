@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Final, cast
+from typing import Final
 
 from controllers.api.condition import ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.zone_unit import UnitZone
@@ -16,6 +16,7 @@ from controllers.providers.cloudflare.codec import FULL_ZONE_TYPE, CloudflareRec
 from controllers.providers.cloudflare.config import CloudflareConfig
 from controllers.providers.cloudflare.contract import Parameters, evaluate_parameters, parse_adopted_zone_id
 from controllers.providers.cloudflare.errors import (
+    QUOTA_CODE,
     AlreadyExistsError,
     InvalidResponseError,
     InvalidTokenError,
@@ -46,7 +47,6 @@ from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from kube.timestamp import format_micro_time, parse_time
-from ownership.naming import COMMON_PREFIX
 from zonemodel.name import Fqdn
 
 MAX_CHANGES_PER_REQUEST: Final = 200
@@ -55,7 +55,6 @@ REQUESTS_PER_SYNC: Final = 5
 """Limits the intents that one sync saves, which keeps the ZoneUnit small."""
 MAX_LOOKUPS_PER_SYNC: Final = 50
 """Cap on lookups of unlisted records by ID, so that they do not exhaust the rate limit."""
-QUOTA_CODE: Final = 81045
 USABLE_STATUSES: Final = frozenset({"pending", "active"})
 MOVED: Final = "moved"
 
@@ -175,10 +174,6 @@ class ZoneBackend(Backend):
             records = tuple(record for listing in listings for record in listing.records)
             return await self._add_unlisted(zone, RecordListing(records, listings[0].listed_at), expected_ids)
 
-    async def list_ownership(self, zone: RemoteZone, names: Collection[str]) -> Sequence[CloudflareRecord]:
-        with _translate_listing_errors():
-            return (await self.account.client.list_txt_records(zone.id, COMMON_PREFIX)).records
-
     async def _add_unlisted(
         self, zone: RemoteZone, listing: RecordListing, expected_ids: Sequence[tuple[str, ...]]
     ) -> Listing:
@@ -210,9 +205,8 @@ class ZoneBackend(Backend):
             self._emit_change_events(change)
         return Receipt(created_ids)
 
-    def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> CloudflareBackend:
-        listed = cast("Sequence[CloudflareRecord]", listing.records) if listing is not None else None
-        return CloudflareBackend(self.account.client, zone.id, Fqdn(self.spec.domain_name), listed)
+    def ownership_backend(self, zone: RemoteZone) -> CloudflareBackend:
+        return CloudflareBackend(self.account.client, zone.id, Fqdn(self.spec.domain_name))
 
     def on_failure(self, error: ProviderError) -> None:
         if isinstance(error, InvalidTokenError):

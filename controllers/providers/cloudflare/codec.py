@@ -234,6 +234,16 @@ def member_to_value(member: Member) -> bytes | None:
         return None
 
 
+def value_to_member(type_name: str, value: bytes) -> Member | None:
+    """Return the canonical member for one of `CloudflareRecord.values`, or None if there is none."""
+    try:
+        model = RecordType(type_name).model
+        text = value.decode() if type_name == RecordType.TXT else model.to_text(model.from_rdata(value))
+        return Member.from_text(type_name, text).identity
+    except ValueError:
+        return None
+
+
 def _comparison_key(record_type: RecordType, value: Any) -> bytes:
     if record_type not in CORE_TYPES:
         return canonical_rdata(record_type.code, value)

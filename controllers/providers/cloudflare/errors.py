@@ -113,6 +113,7 @@ NO_ROUTE_CODES: Final = frozenset({7000})
 CONFLICT_CODES: Final = frozenset({1061, 81053, 81054, 81055, 81056, 81057, 81058})
 THROTTLE_CODES: Final = frozenset({971, 10429})
 AUTHENTICATION_CODES: Final = frozenset({10000, 10001})
+QUOTA_CODE: Final = 81045
 ACCOUNT_LIMIT_CODES: Final = THROTTLE_CODES | AUTHENTICATION_CODES | {0, 429, 1015}
 """The codes with which status 429 does not name a limit of its own. 0 stands for a response without one."""
 

@@ -10,15 +10,28 @@ from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import Final
 
 from controllers.providers.cloudflare.client import CloudflareClient
-from controllers.providers.cloudflare.codec import AUTO_TTL, ApiChange, CloudflareRecord, quote_txt
+from controllers.providers.cloudflare.codec import AUTO_TTL, ApiChange, CloudflareRecord, RecordFields, quote_txt
 from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint
-from controllers.providers.cloudflare.errors import AlreadyExistsError, CloudflareError, NotFoundError, ThrottledError
+from controllers.providers.cloudflare.errors import (
+    QUOTA_CODE,
+    AlreadyExistsError,
+    CloudflareError,
+    NotFoundError,
+    ThrottledError,
+)
 from controllers.providers.cloudflare.errors import UnavailableError as ApiUnavailableError
 from controllers.providers.cloudflare.importer import convert_records
 from controllers.providers.shared.source_zone import SourceZone
 from kube.ratelimit import RateLimiter
-from ownership.backends.protocol import TxtRecord
-from ownership.errors import BackendError, OutcomeUnknownError, RejectedError, UnavailableError
+from ownership.backends.protocol import TxtEdit, TxtRecord
+from ownership.errors import (
+    BackendError,
+    ConflictError,
+    OutcomeUnknownError,
+    QuotaError,
+    RejectedError,
+    UnavailableError,
+)
 from ownership.naming import COMMON_PREFIX, OwnerID, is_marker_name, state_hash
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
@@ -29,21 +42,16 @@ MAX_TXT_VALUE_BYTES: Final = 2000
 class CloudflareBackend:
     """The Cloudflare implementation of the ownership `Backend` protocol.
 
-    One request returns all ownership records, and answers the reads until the next write. So the response that
-    verifies a write also serves as the next listing of the manifests.
+    One request returns all ownership records, and answers the reads of pages and markers until the next write.
     """
 
     enumerates: Final = True
     txt_value_bytes: Final = MAX_TXT_VALUE_BYTES
 
-    def __init__(
-        self, client: CloudflareClient, zone_id: str, zone: Fqdn, listed: Sequence[CloudflareRecord] | None = None
-    ) -> None:
-        """Create a backend. A fresh listing of the zone in `listed` saves the first request."""
+    def __init__(self, client: CloudflareClient, zone_id: str, zone: Fqdn) -> None:
         self._client = client
         self._zone_id = zone_id
-        self._listed = listed
-        self._has_listed_states = False
+        self._listed: Sequence[CloudflareRecord] | None = None
         self.zone = zone
 
     async def list_all_records(self) -> tuple[CloudflareRecord, ...]:
@@ -54,12 +62,8 @@ class CloudflareBackend:
         return convert_records(self.zone, await self.list_all_records(), self._zone_id)
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        """Return the TXT records of all ownership manifests, never twice from the same response."""
-        if self._has_listed_states:
-            self._listed = None
-        texts = await self._list_txt()
-        self._has_listed_states = True
-        return [text for text in texts if state_hash(text.name, self.zone) is not None]
+        self._listed = None
+        return [text for text in await self._list_txt() if state_hash(text.name, self.zone) is not None]
 
     async def list_markers(self) -> Sequence[TxtRecord]:
         return [text for text in await self._list_txt() if is_marker_name(text.name, self.zone)]
@@ -69,9 +73,26 @@ class CloudflareBackend:
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
         self._listed = None
-        body = {"type": "TXT", "name": name, "content": quote_txt(value.decode()), "ttl": AUTO_TTL}
         with _translate_errors(OutcomeUnknownError), suppress(AlreadyExistsError):
-            await self._client.submit_batch(self._zone_id, ApiChange(posts=(body,)))
+            await self._client.submit_batch(self._zone_id, ApiChange(posts=(_build_body(name, value),)))
+
+    async def edit_txts(self, edits: Sequence[TxtEdit]) -> bool:
+        """Send one batch. Cloudflare deletes before it creates, and fails the batch if a record is already gone."""
+        deletes: list[str] = []
+        posts: list[RecordFields] = []
+        for edit in edits:
+            records = [each for each in await self._list_name(edit.name) if each.values]
+            if {each.values[0] for each in records} != edit.old:
+                raise ConflictError(f"the TXT records at {edit.name} were modified concurrently")
+            deletes += [each.id for each in records if each.values[0] not in edit.new]
+            posts += [_build_body(edit.name, value) for value in sorted(edit.new - edit.old)]
+        self._listed = None
+        with _translate_errors(OutcomeUnknownError):
+            try:
+                await self._client.submit_batch(self._zone_id, ApiChange(deletes=tuple(deletes), posts=tuple(posts)))
+            except (AlreadyExistsError, NotFoundError) as error:
+                raise ConflictError(f"the TXT records at {edits[0].name} were modified concurrently") from error
+        return True
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
         await self.delete_txts([TxtRecord(name, value)])
@@ -86,7 +107,6 @@ class CloudflareBackend:
             # Cloudflare has confirmed the deletion of these very records. After any other outcome they are read again.
             if listed is not None:
                 self._listed = [each for each in listed if each.id not in record_ids]
-                self._has_listed_states = True
 
     async def _list_name(self, name: Fqdn) -> list[CloudflareRecord]:
         return [each for each in await self._list() if (each.name, each.type) == (name, RecordType.TXT)]
@@ -98,8 +118,11 @@ class CloudflareBackend:
         if self._listed is None:
             with _translate_errors():
                 self._listed = (await self._client.list_txt_records(self._zone_id, COMMON_PREFIX)).records
-            self._has_listed_states = False
         return self._listed
+
+
+def _build_body(name: Fqdn, value: bytes) -> RecordFields:
+    return {"type": "TXT", "name": name, "content": quote_txt(value.decode()), "ttl": AUTO_TTL}
 
 
 def _extract_txt(records: Iterable[CloudflareRecord]) -> Iterator[TxtRecord]:
@@ -118,7 +141,8 @@ def _translate_errors(on_outage: type[BackendError] = UnavailableError) -> Itera
     except ApiUnavailableError as error:
         raise on_outage(error.message) from error
     except CloudflareError as error:
-        raise RejectedError(error.message) from error
+        refusal = QuotaError if error.code == QUOTA_CODE else RejectedError
+        raise refusal(error.message) from error
 
 
 @asynccontextmanager

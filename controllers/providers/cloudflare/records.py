@@ -19,6 +19,7 @@ from controllers.providers.cloudflare.codec import (
     format_records,
     member_to_value,
     normalize_tag,
+    value_to_member,
 )
 from controllers.providers.cloudflare.contract import (
     PROXIABLE_TYPES,
@@ -164,8 +165,18 @@ class CloudflareRecords(Codec):
 
     def members(self, record: CloudflareRecord, candidates: Iterable[Member]) -> Members:
         """Match the record instead of converting it, because TXT content has several readings."""
-        by_value = {member_to_value(member): member for member in candidates}
-        return {next((by_value[value] for value in record.values if value in by_value), None)}
+        known = set(candidates)
+        by_value = {member_to_value(member): member for member in known if not member.substitute}
+        for value in record.values:
+            if value in by_value:
+                return {by_value[value]}
+            # A long value is known only by its digest.
+            if len(by_value) < len(known) and (member := value_to_member(record.type, value)) in known:
+                return {member}
+        return {None}
+
+    def is_proxied(self, records: CloudflareRecord | DesiredRecords) -> bool:
+        return records.proxied
 
     def types_conflict(self, first: RecordType, second: RecordType) -> bool:
         types = {first, second}

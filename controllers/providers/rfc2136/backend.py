@@ -74,7 +74,7 @@ class PrimaryBackend(Backend):
         configured = self._parameters.name_servers
         return await find_unserved(self._network, configured, self._listing, self._domain, items, self._primary.key)
 
-    def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> Rfc2136Backend:
+    def ownership_backend(self, zone: RemoteZone) -> Rfc2136Backend:
         address = self._client.address
         assert address is not None, "the zone was transferred"
         return Rfc2136Backend(self._domain, address.host, address.port, self._primary.key)

@@ -71,4 +71,4 @@ async def _has_tags(client: Route53Api, zone: HostedZone, filters: Sequence[str]
 async def _read(client: Route53Api, zone: HostedZone) -> ListedZone:
     observed = await client.list_records(zone.id)
     listing = Listing([record for records in observed.values() for record in records])
-    return ListedZone(to_remote(zone), listing, Route53Backend(client, zone.id, Fqdn(zone.name), observed))
+    return ListedZone(to_remote(zone), listing, Route53Backend(client, zone.id, Fqdn(zone.name)))

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import Executor
 from dataclasses import dataclass
-from typing import Final, cast
+from typing import Final
 
 from controllers.api.zone_unit import UnitZone
 from controllers.providers.route53.alias import order_by_target
 from controllers.providers.route53.client import RECORDS_PER_PAGE, HostedZone, Route53Api
-from controllers.providers.route53.codec import MAX_BATCH, ChangeAction, Route53Record, group_by_key
+from controllers.providers.route53.codec import MAX_BATCH, ChangeAction, Route53Record
 from controllers.providers.route53.contract import (
     Parameters,
     SameNamePolicy,
@@ -41,11 +41,9 @@ from controllers.runtime.recorder import EventType
 from kube import system
 from kube.objects import ObjectKey
 from kube.ratelimit import KeyedRateLimiter
-from ownership.naming import marker_name
 from zonemodel.name import Fqdn
 
 COMMENT: Final = "Managed by dns-api"
-MAX_NAME_CHARS: Final = 253
 LIMITS: Final = BatchLimits(MAX_BATCH, MAX_BATCH, "1,000 values or 32,000 characters")
 
 
@@ -157,16 +155,8 @@ class HostedZoneBackend(Backend):
     ) -> Listing:
         records: list[Route53Record] = []
         for name in sorted(names):
-            records += await self.client.list_name(zone.id, name)
+            records += await self.client.list_names(zone.id, [name])
         return Listing(records)
-
-    async def list_ownership(self, zone: RemoteZone, names: Collection[str]) -> Sequence[Route53Record]:
-        records = await self.client.list_snapshots(zone.id, self.spec.domain_name)
-        for name in sorted(names):
-            marker = marker_name(Fqdn(name))
-            if len(marker) <= MAX_NAME_CHARS:
-                records += await self.client.list_name(zone.id, marker)
-        return records
 
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
         changes = order_by_target(changes, zone.id)
@@ -186,9 +176,8 @@ class HostedZoneBackend(Backend):
         except NotFoundError:  # old change IDs expire
             return False
 
-    def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> Route53Backend:
-        observed = group_by_key(cast("Sequence[Route53Record]", listing.records)) if listing is not None else None
-        return Route53Backend(self.client, zone.id, Fqdn(self.spec.domain_name), observed)
+    def ownership_backend(self, zone: RemoteZone) -> Route53Backend:
+        return Route53Backend(self.client, zone.id, Fqdn(self.spec.domain_name))
 
     def on_zone_change_done(self, zone_id: str, change: ZoneChange) -> None:
         message = f"{self._describe(change.operation, zone_id)} is in sync: change {change.change_id}."

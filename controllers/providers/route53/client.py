@@ -6,7 +6,7 @@ import asyncio
 import contextvars
 import functools
 import itertools
-from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar
@@ -190,16 +190,16 @@ class Route53Api:
             cursor = dict(_next_page_cursor(response)) if start == reached else {"StartRecordName": format_name(start)}
 
     @_translate_parse_errors
-    async def list_name(self, zone_id: str, name: str) -> list[Route53Record]:
-        """Return the record sets of all types at a name. A listing that starts there has them first."""
+    async def list_names(self, zone_id: str, names: Sequence[str]) -> list[Route53Record]:
+        """Return the record sets of all types at names that follow each other in a listing, which starts at the first."""
         records: list[Route53Record] = []
-        cursor = {"StartRecordName": format_name(name)}
+        cursor = {"StartRecordName": format_name(names[0])}
         guard = _PaginationGuard("record sets")
         while True:
             guard.visit(cursor)
             response = await self._get_page(zone_id, RECORDS_PER_NAME, cursor)
-            records += [each for each in map(parse_record, response["ResourceRecordSets"]) if each.name == name]
-            if not response["IsTruncated"] or parse_name(response["NextRecordName"]) != name:
+            records += [each for each in map(parse_record, response["ResourceRecordSets"]) if each.name in names]
+            if not response["IsTruncated"] or parse_name(response["NextRecordName"]) not in names:
                 return records
             cursor = dict(_next_page_cursor(response))
 
@@ -207,7 +207,7 @@ class Route53Api:
     async def get_records(self, zone_id: str, key: RecordKey) -> tuple[Route53Record, ...]:
         """Return the record sets with one name and type. A routing policy allows more than one."""
         cursor = {"StartRecordName": format_name(key.name), "StartRecordType": key.type}
-        response = await self._get_page(zone_id, RECORDS_PER_PAGE, cursor)
+        response = await self._get_page(zone_id, RECORDS_PER_NAME, cursor)
         records = (parse_record(each) for each in response["ResourceRecordSets"])
         return tuple(itertools.takewhile(lambda record: record.key == key, records))
 

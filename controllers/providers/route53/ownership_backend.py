@@ -6,6 +6,7 @@ Each write is a DELETE and a CREATE in one batch. A DELETE must match exactly, s
 from __future__ import annotations
 
 import os
+from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, contextmanager
@@ -40,8 +41,8 @@ from controllers.providers.shared.source_zone import SourceZone
 from kube.objects import ObjectKey
 from kube.ratelimit import RateLimiter, RateLimitPolicy
 from kube.timestamp import utc_now
-from ownership.backends.protocol import TxtRecord
-from ownership.errors import ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
+from ownership.backends.protocol import TxtEdit, TxtRecord
+from ownership.errors import ConflictError, OutcomeUnknownError, QuotaError, RejectedError, UnavailableError
 from ownership.naming import Layout, OwnerID, is_marker_name, is_snapshot_name, owner_hash, owner_state_name, state_hash
 from zonemodel.name import Fqdn
 
@@ -55,24 +56,19 @@ OWNERSHIP_KEY: Final = ObjectKey("", "ownership")
 class Route53Backend:
     """The Route 53 implementation of the ownership `Backend` protocol.
 
-    One search returns all manifests and pages, and answers the reads until the next write. So the search that verifies
-    a write also serves as the next listing of the manifests. A write needs no read of its own, because Route 53 rejects
-    a batch whose deletions and creations do not match the zone exactly.
+    A name that was read answers further reads until the next write. A write needs no read of its own, because Route 53
+    rejects a batch whose deletions and creations do not match the zone exactly.
     """
 
     txt_value_bytes: Final = MAX_TXT_VALUE_BYTES
     enumerates: Final = True
 
-    def __init__(self, client: Route53Api, zone_id: str, zone: Fqdn, observed: ObservedRecords | None = None) -> None:
-        """Create a backend. `observed` is a fresh listing with all snapshots and the markers that the caller needs.
-
-        It saves the first request, and is the only source of markers.
-        """
+    def __init__(self, client: Route53Api, zone_id: str, zone: Fqdn) -> None:
         self._client = client
         self._zone_id = zone_id
-        self._observed = observed
-        self._listed = observed
-        self._has_listed_states = False
+        self._read: dict[RecordKey, Sequence[Route53Record]] = {}
+        self._has_searched = False
+        """Whether `_read` has all manifests and pages."""
         self.zone = zone
 
     async def list_all_records(self) -> ObservedRecords:
@@ -85,16 +81,29 @@ class Route53Backend:
         return convert_record_sets(self.zone, record_sets, self._zone_id.rpartition("/")[2])
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        """Return the TXT records of all ownership manifests, never twice from the same search."""
-        if self._has_listed_states:
-            self._listed = None
-        listed = await self._listing()
-        self._has_listed_states = True
-        return extract_txt(listed, lambda name: state_hash(name, self.zone) is not None)
+        """Search the zone for the manifests and pages of all owners. This takes more requests in a larger zone."""
+        with translate_read_errors():
+            found = group_by_key(await self._client.list_snapshots(self._zone_id, self.zone))
+        self._read = dict(found)
+        self._has_searched = True
+        return extract_txt(found, lambda name: state_hash(name, self.zone) is not None)
+
+    async def read_states(self, names: Collection[Fqdn]) -> Sequence[TxtRecord]:
+        """Read manifests with one request per owner, whose two names are next to each other in a listing."""
+        by_hash: dict[str, list[Fqdn]] = defaultdict(list)
+        for name in sorted(names):
+            by_hash[state_hash(name, self.zone) or name].append(name)
+        records: list[Route53Record] = []
+        with translate_read_errors():
+            for siblings in by_hash.values():
+                records += await self._client.list_names(self._zone_id, siblings)
+        found = group_by_key(records)
+        self._read = {RecordKey(name, TXT): found.get(RecordKey(name, TXT), ()) for name in names}
+        self._has_searched = False
+        return extract_txt(found, lambda name: name in names)
 
     async def list_markers(self) -> Sequence[TxtRecord]:
-        records = await self.list_all_records() if self._observed is None else self._observed
-        return extract_txt(records, lambda name: is_marker_name(name, self.zone))
+        return extract_txt(await self.list_all_records(), lambda name: is_marker_name(name, self.zone))
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
         return [octets for each in await self._get_txt_records(name) for octets, _ in txt_values(each)]
@@ -110,6 +119,20 @@ class Route53Backend:
         # Keep the other values verbatim, which preserves their writers' formatting.
         others = raw_values(record) if record is not None else []
         await self._submit(_build_replacement(name, record, [*others, quote_octets(value)]))
+
+    async def edit_txts(self, edits: Sequence[TxtEdit]) -> bool:
+        changes: list[ApiChange] = []
+        for edit in edits:
+            record = await self._get_txt_record(edit.name)
+            texts = dict(txt_values(record)) if record is not None else {}
+            if texts.keys() != edit.old:
+                raise ConflictError(f"the TXT record set at {edit.name} was modified concurrently")
+            new_texts = [texts.get(value) or quote_octets(value) for value in sorted(edit.new)]
+            changes += _build_replacement(edit.name, record, new_texts)
+        if not sum((change.size for change in changes), BatchSize()).fits(MAX_BATCH):
+            return False
+        await self._submit(changes)
+        return True
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
         await self.delete_txts([TxtRecord(name, value)])
@@ -128,25 +151,24 @@ class Route53Backend:
             await self._submit_removals(batch)
 
     async def _submit_removals(self, changes: Sequence[ApiChange]) -> None:
-        listed = self._listed
+        read, has_searched = self._read, self._has_searched
         await self._submit(changes)
-        if listed is None:
-            return
         # Route 53 has confirmed these very changes. After any other outcome the names are read again.
-        changed = {change.record.key for change in changes}
         remaining = group_by_key(change.record for change in changes if change.action is ChangeAction.CREATE)
-        self._listed = {**{key: records for key, records in listed.items() if key not in changed}, **remaining}
-        self._has_listed_states = True
+        self._read = read | {change.record.key: remaining.get(change.record.key, ()) for change in changes}
+        self._has_searched = has_searched
 
     async def _submit(self, changes: Sequence[ApiChange]) -> None:
         name = changes[0].record.name
-        self._listed = None
+        self._read = {}
+        self._has_searched = False
         try:
             await self._client.submit_batch(self._zone_id, changes)
         except BatchRejectedError as rejection:
             if rejection.kind in {BatchErrorKind.STALE, BatchErrorKind.ALREADY_EXISTS}:
                 raise ConflictError(f"the TXT record set at {name} was modified concurrently") from rejection
-            raise RejectedError(f"{name}: {rejection.message}") from rejection
+            refusal = QuotaError if rejection.kind is BatchErrorKind.QUOTA_EXCEEDED else RejectedError
+            raise refusal(f"{name}: {rejection.message}") from rejection
         except ServiceUnavailableError as failure:
             if failure.outcome_unknown:
                 raise OutcomeUnknownError(f"{name}: {failure.message}") from failure
@@ -154,19 +176,13 @@ class Route53Backend:
         except Route53Error as failure:
             raise RejectedError(f"{name}: {failure.message}") from failure
 
-    async def _listing(self) -> ObservedRecords:
-        if self._listed is None:
-            with translate_read_errors():
-                self._listed = group_by_key(await self._client.list_snapshots(self._zone_id, self.zone))
-            self._has_listed_states = False
-        return self._listed
-
     async def _get_txt_records(self, name: Fqdn) -> Sequence[Route53Record]:
         key = RecordKey(name, TXT)
-        if is_snapshot_name(name, self.zone):
-            return (await self._listing()).get(key, ())
-        with translate_read_errors():
-            return await self._client.get_records(self._zone_id, key)
+        is_known_absent = self._has_searched and is_snapshot_name(name, self.zone)
+        if key not in self._read and not is_known_absent:
+            with translate_read_errors():
+                self._read[key] = await self._client.get_records(self._zone_id, key)
+        return self._read.get(key, ())
 
     async def _get_txt_record(self, name: Fqdn) -> Route53Record | None:
         records = await self._get_txt_records(name)

@@ -111,6 +111,6 @@ def named_zone(domain: str, connect: Callable[[Fqdn], Backend]) -> AccountZone:
         if remote is None:
             raise ProviderError(f"The provider has no zone {name}.")
         listing = await backend.list_records(remote, ())
-        return ListedZone(remote, listing, backend.ownership_backend(remote, listing), backend.adjust)
+        return ListedZone(remote, listing, backend.ownership_backend(remote), backend.adjust)
 
     return AccountZone(name, "", read)

@@ -13,14 +13,21 @@ from typing import Annotated, Final
 from pydantic import Field
 
 from controllers.api.condition import ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.ownership import TRACKING_BLOCKED
 from controllers.api.provider import ValidationRule
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.shared.api import Payload
 from controllers.providers.shared.context import DOMAIN_INDEX, SharedInformers
 from kube.objects import ObjectKey
-from ownership.errors import AmbiguousError, FormatError, OwnershipError, RejectedError, SnapshotTooLargeError
+from ownership.errors import (
+    AmbiguousError,
+    FormatError,
+    OwnershipError,
+    QuotaError,
+    RejectedError,
+    SnapshotTooLargeError,
+)
 from ownership.naming import MAX_OWNER_OCTETS, OwnerID, parse_writer_id
-from ownership.policy import Decision
 
 OWNER_PATTERN: Final = "^[ -+\\--<>-~]+$"
 """Printable ASCII except the comma and the equals sign, which are separators in ownership markers."""
@@ -88,21 +95,20 @@ class OwnershipParameter(Payload):
         return ""
 
 
-def decision_condition(decision: Decision) -> ConditionResult | None:
-    """Return the Programmed condition for a policy decision, or None if the provider's own result applies."""
-    return condition_false(Reason.PROVIDER_CONFLICT, decision.message) if decision.message else None
-
-
 def ownership_error_condition(error: OwnershipError) -> ConditionResult:
     """Return the Programmed condition for a failure to read or write ownership records."""
-    message = f"Failed to read or update the zone's ownership records: {error}."
+    message = f"{TRACKING_BLOCKED}: {str(error).removesuffix('.')}. See the Zone's status."
     match error:
+        case QuotaError() | SnapshotTooLargeError():
+            return condition_false(Reason.PROVIDER_INVALID_REQUEST, message)
+        case FormatError():
+            return condition_false(
+                Reason.PROVIDER_INVALID_REQUEST, f"The records cannot get an ownership entry: {error}."
+            )
         case RejectedError():
             return condition_false(Reason.PROVIDER_ACCESS_DENIED, message)
         case AmbiguousError():
             return condition_false(Reason.PROVIDER_CONFLICT, message)
-        case SnapshotTooLargeError() | FormatError():
-            return condition_false(Reason.PROVIDER_INVALID_REQUEST, message)
     return condition_unknown(Reason.PROVIDER_UNAVAILABLE, message)
 
 

@@ -26,6 +26,7 @@ from controllers.api.condition import (
     find_condition,
     merge_conditions,
 )
+from controllers.api.ownership import OwnershipStatus
 from controllers.api.patch import PatchOperation, diff
 from controllers.api.record_withdrawal import UnitWithdrawalStatus
 from controllers.api.routing import HEALTH
@@ -140,7 +141,7 @@ class ItemResult:
 
 @dataclass(frozen=True, slots=True)
 class ZoneResult:
-    """The reconcile result of a zone. Fields that are None keep their stored values.
+    """The reconcile result of a zone. Fields that are None keep their stored values, except `ownership`.
 
     `data` is copied to the Zone's `status.provider.data`. `state` and `unit_state` are private to part 0. Changed
     provider data bypasses status delays unless it is `deferrable`, meaning that it can be recomputed. Withdrawals
@@ -155,6 +156,7 @@ class ZoneResult:
     unit_state: ProviderFields | None = None
     deferrable: bool = False
     withdrawals: tuple[UnitWithdrawalStatus, ...] | None = None
+    ownership: OwnershipStatus | None = None
 
 
 @dataclass(slots=True)
@@ -298,6 +300,7 @@ class _PartStatusBuilder:
             conditions=merge_conditions(old.conditions, desired, self._now),
             name_servers=name_servers,
             provider=provider_data,
+            ownership=zone.ownership,
         )
 
     def _delays_zone_condition(self, old: UnitZoneStatus, programmed: ConditionResult) -> bool:

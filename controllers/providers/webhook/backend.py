@@ -99,7 +99,7 @@ class WebhookBackend(Backend):
         await self._remote.write(merge_edits(changes))
         return Receipt()
 
-    def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> WebhookOwnershipBackend:
+    def ownership_backend(self, zone: RemoteZone) -> WebhookOwnershipBackend:
         return WebhookOwnershipBackend(self._remote)
 
 

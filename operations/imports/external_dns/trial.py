@@ -21,7 +21,9 @@ from controllers.apps.source.traefik import INGRESS_ROUTES, TRAEFIK_SOURCE
 from controllers.core.preview.dry_run import ClusterState, ZoneDiff, make_plan
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, ListedZone, SettingError
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
-from controllers.providers.shared.lifecycle.ownership import OwnershipTracker
+from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan
+from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMemory
+from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTracker, Tracking
 from controllers.providers.shared.lifecycle.plan import Plan, Planner
 from controllers.providers.shared.lifecycle.record_set import plan_and_review
 from controllers.providers.shared.lifecycle.state import RecordSetState
@@ -256,13 +258,13 @@ class Trial:
         domain, listed = zone.found.domain, zone.listed
         items = await listed.adjust([provider.codec.convert(each, domain) for each in composed])
         owner = derive_owner_id(self.settings.owner_id)
-        return await plan_and_review(
-            Planner(provider, listed.remote, domain, listed.listing),
-            items,
-            {item.key: RecordSetState() for item in items},
-            OwnershipTracker(listed.ownership, owner, provider.codec, listed.listing),
-            desired={item.name_and_type for item in items},
-        )
+        planner = Planner(provider, listed.remote, domain, listed.listing)
+        tracker = None
+        if owner is not None:
+            tracking = Tracking(SnapshotMemory(listed.remote.id, owner), self.namespace, items)
+            tracker = OwnershipTracker(tracking, listed.ownership, planner)
+        plans = await plan_and_review(planner, items, {item.key: RecordSetState() for item in items}, tracker)
+        return [plan for plan in plans if not is_orphan(plan)]
 
     async def _describe_unsupported(self, zone: AccountZone) -> list[Result]:
         records = (await zone.read()).listing.records

@@ -17,7 +17,7 @@ One reconcile runs through these modules:
 | `selection` | Choose the names to read. |
 | `record_set` | List the records, then use the next four modules. |
 | `plan` | Compute each RecordSet's change. |
-| `ownership` | Check the changes against the zone's ownership records, and publish those first. |
+| `ownership` | Check the changes against the zone's ownership records, and keep those up to date. |
 | `backoff` | Hold back changes that were recently rejected. |
 | `batch` | Send the changes, and isolate those that are rejected. |
 | `store` | Write the results to the ZoneUnit's status. |

@@ -12,6 +12,9 @@ from kube.objects import ObjectKey, ObjectReference
 ADOPTED: Final = "ExternalResourceAdopted"
 DELETED: Final = "ExternalResourceDeleted"
 RETAINED: Final = "ExternalResourceRetained"
+ORPHAN_NOT_DELETED: Final = "OrphanNotDeleted"
+ORPHAN_NAMESPACE: Final = ""
+"""The namespace in the key of an item that stands in for orphaned records, which have no RecordSet."""
 
 
 class ZoneEvents:
@@ -25,5 +28,7 @@ class ZoneEvents:
         self._recorder.event(self._zone, kind, reason, message)
 
     def on_record_set(self, record_set: ObjectKey, reason: str, message: str) -> None:
+        if record_set.namespace == ORPHAN_NAMESPACE:
+            return
         regarding = ObjectReference.from_key(RECORD_SETS, record_set)
         self._recorder.event(regarding, EventType.NORMAL, reason, message, self._zone)

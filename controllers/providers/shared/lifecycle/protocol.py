@@ -23,7 +23,6 @@ from controllers.providers.shared.lifecycle.model import (
     Item,
     Listing,
     Receipt,
-    RemoteRecord,
     RemoteZone,
     ZoneSearch,
 )
@@ -72,6 +71,10 @@ class Codec(Protocol):
     def desired_members(self, item: Item) -> Iterable[Member]:
         """Return the ownership members of a valid item. Raises FormatError."""
         return members_of(item.source.type, item.source)
+
+    def is_proxied(self, records: Any) -> bool:
+        """Return whether the service hides the values of a record or an `Item.desired` from those who query it."""
+        return False
 
     def target_names(self, item: Item, zone_id: str) -> Collection[str]:
         """Return the other names in the zone whose records decide how an item is written. They are read with its own."""
@@ -152,15 +155,11 @@ class Backend(Protocol):
         """
         return await self.list_records(zone, expected_ids)
 
-    async def list_ownership(self, zone: RemoteZone, names: Collection[str]) -> Sequence[RemoteRecord]:
-        """Return at least all owners' manifests and pages, and the legacy markers of `names`. It precedes `list_names`."""
-        return (await self.list_records(zone, ())).records
-
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
         """Apply all changes or none. Deletions come first. An error of the scope RECORD gets the batch narrowed down."""
 
-    def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> OwnershipBackend:
-        """Return the storage for ownership records. `listing` is current, and may replace its first request."""
+    def ownership_backend(self, zone: RemoteZone) -> OwnershipBackend:
+        """Return the storage for ownership records."""
 
     async def adjust(self, items: Sequence[Item]) -> Sequence[Item]:
         """Return the items as the service would store them, with an `error` for each one that it cannot store."""

@@ -158,6 +158,8 @@ class Lifecycle:
             memory.baseline = Baseline.from_status(steps.store) if steps.is_settled() else None
         elif request != schedule.request:
             memory.backoff.retry_now()
+            if memory.snapshot is not None:
+                memory.snapshot.retry_now()
             memory.baseline = None
             schedule.has_work = True
         elif steps.access != schedule.access:

@@ -22,16 +22,18 @@ from controllers.api.replacement import replacement_blocked
 from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
 from controllers.providers.shared.lifecycle.batch import Submission, plans_of, select_batches, submit
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
-from controllers.providers.shared.lifecycle.events import ADOPTED, RETAINED, ZoneEvents
+from controllers.providers.shared.lifecycle.events import ADOPTED, ORPHAN_NOT_DELETED, RETAINED, ZoneEvents
+from controllers.providers.shared.lifecycle.events import DELETED as DELETED_EVENT
 from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone
-from controllers.providers.shared.lifecycle.ownership import OwnershipTracker
+from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan
+from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTracker, Tracking
 from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
 from controllers.runtime.metrics import DRIFT_REPAIRS
+from controllers.runtime.recorder import EventType
 from kube.objects import ObjectKey
-from ownership.naming import OwnerID, is_ownership_name
 from zonemodel.name import Fqdn
 
 SENDING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The change is about to be sent.")
@@ -67,13 +69,11 @@ async def plan_and_review(
     items: Sequence[Item],
     saved: States,
     tracker: OwnershipTracker | None,
-    *,
-    desired: Collection[tuple[str, str]],
     paused: ConditionResult | None = None,
 ) -> list[Plan]:
     """Plan all items, and block what is unsafe or another owner's. This only reads, so a preview can use it too.
 
-    For `desired`, see `OwnershipTracker.review`, and for `paused`, `RecordSetSyncer.sync`.
+    The result can have further plans, which delete orphans. For `paused`, see `RecordSetSyncer.sync`.
     """
     items = planner.provider.codec.resolve_targets(items, planner.zone.id, planner.listing)
 
@@ -88,7 +88,7 @@ async def plan_and_review(
 
     plans = plan_with({}, frozenset())
     if tracker is not None:
-        plans = await tracker.review(plans, plan_with, desired)
+        plans = await tracker.review(plans, plan_with, saved)
     return planner.block_unsafe(plans)
 
 
@@ -97,7 +97,7 @@ class RecordSetSyncer:
     """The inputs of one sync.
 
     Attributes:
-        owner: None if ownership tracking is disabled.
+        tracking: None if ownership tracking is disabled.
         save_results: Writes results to the status before a request is sent.
     """
 
@@ -105,7 +105,7 @@ class RecordSetSyncer:
     backend: Backend
     zone: RemoteZone
     domain: Fqdn
-    owner: OwnerID | None
+    tracking: Tracking | None
     store: StatusStore
     backoff: ChangeBackoff
     events: ZoneEvents
@@ -128,25 +128,32 @@ class RecordSetSyncer:
             selected = [item for item in items if item.name in names]
             listing = await self._list_names(selected, names)
             if not any(self._may_have_moved(item, listing) for item in selected):
-                return await self._sync_listed(selected, listing, paused)
+                return await self._sync_listed(selected, listing, paused, is_complete=False)
         listing = await self.backend.list_records(self.zone, self._expected_ids(items))
-        result = await self._sync_listed(items, listing, paused)
+        result = await self._sync_listed(items, listing, paused, is_complete=True)
         return replace(result, zone_size=len(listing.records))
 
-    async def _sync_listed(self, items: Sequence[Item], listing: Listing, paused: ConditionResult | None) -> SyncResult:
-        tracker = self._create_tracker(listing)
+    async def _sync_listed(
+        self, items: Sequence[Item], listing: Listing, paused: ConditionResult | None, *, is_complete: bool
+    ) -> SyncResult:
+        planner = Planner(self.provider, self.zone, self.domain, listing)
+        tracker = self._create_tracker(planner, is_complete=is_complete)
         adjusted = [self._accept_listed_ttl(item, listing) for item in await self.backend.adjust(items)]
         self.store.observe_ttls(adjusted)
-        plans = await self._plan(adjusted, listing, tracker, paused)
+        plans = await self._plan(adjusted, planner, tracker, paused)
         self._emit_plan_events(plans)
+        self._observe_tracking(tracker)
 
         results = {plan.key: _unsent_result(plan) for plan in plans}
-        results |= await self._check_served(plans, results, tracker)
+        results |= await self._check_served(plans, results)
         batches = select_batches(plans, self.zone.limits, self.backoff.history_of)
         selected = plans_of(batches)
         await self._save_intents(selected, results, listing)
         submission = await submit(self.backend, self.zone, batches)
         results |= self._record_submission(selected, submission, listing)
+        if tracker is not None:
+            await tracker.follow([plan for plan in selected if plan.key in submission.accepted])
+            self._observe_tracking(tracker)
 
         failure = submission.failure
         if failure is None and tracker is not None and tracker.transient_error is not None:
@@ -186,12 +193,7 @@ class RecordSetSyncer:
     async def _list_names(self, items: Sequence[Item], names: Collection[str]) -> Listing:
         if not names:
             return Listing(())
-        # Ownership goes first: entries that are newer than the records could hide a withdrawal that ended in between.
-        found = await self.backend.list_ownership(self.zone, names) if self.owner is not None else ()
-        ownership = [each for each in found if is_ownership_name(Fqdn(each.name), self.domain)]
-        named = await self.backend.list_names(self.zone, names, self._expected_ids(items))
-        records = [*named.records, *(each for each in ownership if not named.with_ids([each.id]))]
-        return Listing(records, named.listed_at, named.unverified_ids, named.unverified_sets)
+        return await self.backend.list_names(self.zone, names, self._expected_ids(items))
 
     def _expected_ids(self, items: Sequence[Item]) -> list[tuple[str, ...]]:
         return [self.store.record_sets[item.key].ids for item in items if item.deleting]
@@ -205,24 +207,30 @@ class RecordSetSyncer:
         # The IDs of records that the item's own change has deleted are missing too, but then nothing is left to do.
         return len(listed) < len(ids) and self.provider.codec.diff(item, listed) is not None
 
-    def _create_tracker(self, listing: Listing) -> OwnershipTracker | None:
-        if self.owner is None:
+    def _create_tracker(self, planner: Planner, *, is_complete: bool) -> OwnershipTracker | None:
+        if self.tracking is None:
             return None
-        backend = self.backend.ownership_backend(self.zone, listing)
-        return OwnershipTracker(backend, self.owner, self.provider.codec, listing)
+        return OwnershipTracker(
+            self.tracking, self.backend.ownership_backend(self.zone), planner, is_complete=is_complete
+        )
+
+    def _observe_tracking(self, tracker: OwnershipTracker | None) -> None:
+        """Publish the state of ownership tracking with the next write."""
+        if tracker is None:
+            self.store.ownership = None
+            return
+        self.store.ownership = tracker.get_status(self.store.ownership)
+        self.store.owner_ids = tracker.owner_ids
 
     async def _plan(
-        self, items: Sequence[Item], listing: Listing, tracker: OwnershipTracker | None, paused: ConditionResult | None
+        self, items: Sequence[Item], planner: Planner, tracker: OwnershipTracker | None, paused: ConditionResult | None
     ) -> list[Plan]:
-        """Plan all items, block what must not be sent, and publish the ownership entries for the rest."""
-        planner = Planner(self.provider, self.zone, self.domain, listing)
-        desired = self._desired_names_and_types()
-        plans = await plan_and_review(planner, items, self.store.record_sets, tracker, desired=desired, paused=paused)
-        plans = self.backoff.hold_back(plans, listing)
+        """Plan all items, block what must not be sent, and publish the ownership entries that must come first."""
+        plans = await plan_and_review(planner, items, self.store.record_sets, tracker, paused)
+        plans = self.backoff.hold_back(plans, planner.listing)
         plans = planner.couple_replacements(plans)
         if tracker is None:
             return plans
-        plans = tracker.name_other_owners(plans)
         # A failure to publish blocks plans, and must then also block the other side of their replacements.
         return planner.couple_replacements(await tracker.publish(plans))
 
@@ -233,6 +241,8 @@ class RecordSetSyncer:
     def _emit_plan_events(self, plans: Sequence[Plan]) -> None:
         desired = self._desired_names_and_types()
         for plan in plans:
+            if is_orphan(plan):
+                continue
             description = f"the existing {plan.item.source.type} records of {plan.item.name}"
             if (change_id := self.store.record_sets[plan.key].change_id) is not None:
                 self.backend.on_record_change_done(plan.key, change_id)
@@ -242,13 +252,11 @@ class RecordSetSyncer:
                 message = f"Retained {description} because dns-api did not create or adopt them."
                 self.events.on_record_set(plan.key, RETAINED, message)
 
-    async def _check_served(self, plans: Sequence[Plan], results: Results, tracker: OwnershipTracker | None) -> Results:
+    async def _check_served(self, plans: Sequence[Plan], results: Results) -> Results:
         """Return the results that keep RecordSets from becoming Programmed before their records can be relied on."""
         listed = [plan.item for plan in plans if plan.is_done and not plan.item.deleting]
         unconfirmed = [item for item in listed if not self.store.was_programmed(item)]
         unserved = await self.backend.find_unserved(self.zone, unconfirmed) if unconfirmed else {}
-        if tracker is not None and unconfirmed:
-            unserved = {**unserved, **await tracker.find_at_risk(unconfirmed)}
         self.backoff.record_unserved(unserved.keys())
         return {
             key: replace(results[key], condition=condition_false(Reason.PROVIDER_CHANGE_PENDING, message))
@@ -291,6 +299,8 @@ class RecordSetSyncer:
     def _record_accepted(self, plan: Plan, receipt: Receipt, listing: Listing) -> Result:
         if self.store.was_programmed(plan.item):
             DRIFT_REPAIRS.labels(self.provider.name).inc()
+        if is_orphan(plan):
+            self.events.on_zone(DELETED_EVENT, f"Deleted the orphaned records {plan.key.name}.")
         if plan.replaced_by is None:
             # If the next listing calls for the same change, the service altered or ignored it. Do not resend it at once.
             self.backoff.record(_change_of(plan), Rejection.INEFFECTIVE, NOT_VISIBLE, listing)
@@ -300,6 +310,9 @@ class RecordSetSyncer:
         # Only the new side of a replacement backs off, so that correcting or deleting it takes effect at once.
         if plan.replaced_by is not None:
             return Result(replacement_blocked(plan.replaced_by), plan.state)
+        if is_orphan(plan):
+            message = f"Failed to delete the orphaned records {plan.key.name}: {rejection.message}"
+            self.events.on_zone(ORPHAN_NOT_DELETED, message, EventType.WARNING)
         self.backoff.record(_change_of(plan), rejection.kind, rejection.condition, listing)
         return Result(rejection.condition, plan.state)
 
@@ -317,11 +330,11 @@ class RecordSetSyncer:
             waits_s.append(max(retry_s, intervals.change_poll_s))
         if (check_s := self.backoff.next_served_check_s()) is not None:
             waits_s.append(check_s)
+        if tracker is not None:
+            waits_s += tracker.waits_s()
         # A rejection can mean that another owner has just made the same change. The backoff still holds back a retry.
-        if tracker is not None and (tracker.needs_listing or submission.rejected):
+        if tracker is not None and submission.rejected:
             waits_s.append(intervals.change_poll_s)
-        if tracker is not None and tracker.needs_operator:
-            waits_s.append(intervals.rejection_retry_s)
         return waits_s
 
 

@@ -16,6 +16,8 @@ from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
 from controllers.providers.shared.lifecycle.errors import ProviderError, RequestDelayedError
 from controllers.providers.shared.lifecycle.events import RETAINED, ZoneEvents
 from controllers.providers.shared.lifecycle.model import Item, RemoteZone
+from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMemory
+from controllers.providers.shared.lifecycle.ownership.tracker import Tracking
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.record_set import DEFERRED, RecordSetSyncer, SyncResult
 from controllers.providers.shared.lifecycle.selection import Baseline, NameSelector
@@ -48,6 +50,7 @@ class ZoneMemory:
 
     Attributes:
         baseline: None if the next sync must list the whole zone.
+        snapshot: None unless the zone tracks ownership.
     """
 
     items: ItemCache[Item]
@@ -55,6 +58,7 @@ class ZoneMemory:
     last_credentials: Credentials | None = None
     cached_zone: CachedZone | None = None
     baseline: Baseline | None = None
+    snapshot: SnapshotMemory | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,6 +135,7 @@ class Steps:
             return None  # what exists belongs to another Zone
         self._retain_records()
         if self._is_retained() and not self._pending_deletions():
+            await self._write_last_revision()
             self._emit_zone_retained()
             return None
         manager = self._connect()
@@ -140,6 +145,18 @@ class Steps:
             return await self._clean_up(manager)
         except ProviderError as error:
             return self._report_failure(manager, error)
+
+    async def _write_last_revision(self) -> None:
+        """Try once to put the latest edits in the snapshot, which is all that a later Zone will know about them."""
+        snapshot, zone_id, manager = self.memory.snapshot, self.store.zone.zone_id, self._connect()
+        if snapshot is None or not snapshot.pending or zone_id is None or manager is None:
+            return
+        try:
+            await self._sync_records(manager, await manager.observe(zone_id), ())
+        except RequestDelayedError:
+            raise
+        except ProviderError:
+            return  # Keeping a zone must not depend on its provider.
 
     async def _clean_up(self, manager: ZoneManager) -> Report | None:
         zone_id, deletions = self.store.zone.zone_id, self._pending_deletions()
@@ -204,7 +221,7 @@ class Steps:
             backend=manager.backend,
             zone=zone,
             domain=Fqdn(manager.spec.domain_name),
-            owner=manager.parameters.ownership.owner,
+            tracking=self._describe_tracking(manager, zone, is_paused=paused is not None),
             store=self.store,
             backoff=self.memory.backoff,
             events=self.events,
@@ -219,14 +236,40 @@ class Steps:
         report = build_report(sync.results)
         return replace(report, waits_s=sync.waits_s, failure=sync.failure, is_partial=sync.zone_size is None)
 
+    def _describe_tracking(self, manager: ZoneManager, zone: RemoteZone, *, is_paused: bool) -> Tracking | None:
+        owner, snapshot = manager.parameters.ownership.owner, self.memory.snapshot
+        if owner is None:
+            self.memory.snapshot = None
+            return None
+        if snapshot is None or (snapshot.zone_id, snapshot.owner) != (zone.id, owner):
+            snapshot = self.memory.snapshot = SnapshotMemory(zone.id, owner)
+        return Tracking(
+            memory=snapshot,
+            zone_namespace=manager.spec.ref.namespace,
+            items=self.store.items,
+            former_owners=tuple(each for each in self.store.owner_ids if each != owner),
+            retains_records=manager.parameters.record_deletion_policy is DeletionPolicy.RETAIN,
+            only_deletes=is_paused or self.main.deleting,
+            unit_uid=self.main.meta.uid,
+            removal_token=manager.spec.remove_orphans,
+            now=self.now,
+        )
+
+    def _is_removal_confirmed(self) -> bool:
+        token, status = self.main.spec.zone.remove_orphans, self.store.ownership
+        return token is not None and status is not None and token == status.removal_token
+
     def _select_names(self, syncer: RecordSetSyncer, items: Sequence[Item]) -> set[str] | None:
         """Return the names to read, or None to list the zone."""
         baseline = self.memory.baseline
         if baseline is None or baseline.zone_id != syncer.zone.id or self.main.deleting:
             return None
-        if self.memory.backoff.awaits_room():
+        if self.memory.backoff.awaits_room() or self._is_removal_confirmed():
             return None
-        return NameSelector(self.provider, syncer.domain, self.store, baseline).select(items)
+        names = NameSelector(self.provider, syncer.domain, self.store, baseline).select(items)
+        if names is not None and syncer.tracking is not None and syncer.tracking.needs_complete_listing(names):
+            return None
+        return names
 
     def _forget_observations(self, items: Sequence[Item], names: set[str] | None) -> None:
         """Stop relying on the records that a sync may change, because it can be interrupted at any point."""

@@ -17,6 +17,7 @@ from controllers.api.condition import (
     condition_false,
     find_condition,
 )
+from controllers.api.ownership import OwnershipStatus
 from controllers.api.routing import read_health
 from controllers.api.ttl import TTL_ADJUSTMENT, TtlAdjustment, read_ttl_adjustment
 from controllers.api.zone_unit import PrivateProviderData, ZoneUnitStatus, is_pruned
@@ -28,6 +29,7 @@ from controllers.providers.shared.status import ItemHealth, ItemResult, Provider
 from controllers.providers.shared.view import ZoneUnitView
 from controllers.runtime.writes import PatchSequence
 from kube.objects import ObjectKey
+from ownership.naming import OwnerID
 
 SendPatches = Callable[[Iterable[PatchSequence]], Awaitable[None]]
 """The controller's function that writes to the API server. It raises KubeError."""
@@ -46,6 +48,7 @@ UNFINISHED_REASONS: Final = frozenset(
 """Reasons of a Programmed condition that mean that a change may still have to be sent or confirmed."""
 SAVED_CLASS_KEY: Final = "zoneClass"
 """The key of the `SavedClass` in `status.zone.provider.state`."""
+OWNER_IDS_KEY: Final = "ownerIDs"
 ITEM_PROPAGATED_REASONS: Final = ZONE_PROPAGATED_REASONS | {Reason.ZONE_CLASS_NOT_RESOLVED}
 """Zone condition reasons that are copied to its RecordSets."""
 
@@ -73,6 +76,11 @@ def read_saved_class(status: ZoneUnitStatus) -> SavedClass | None:
     return SavedClass.parse(read_stored_zone(status).state.get(SAVED_CLASS_KEY))
 
 
+def _read_owner_ids(stored: StoredZone) -> tuple[OwnerID, ...]:
+    found = stored.state.get(OWNER_IDS_KEY)
+    return tuple(OwnerID(each) for each in found if isinstance(each, str)) if isinstance(found, list) else ()
+
+
 def _read_stored(provider: PrivateProviderData | None) -> Stored:
     return Stored(provider.data or {}, provider.state or {}) if provider is not None else Stored()
 
@@ -86,6 +94,8 @@ class StatusStore:
         record_sets: The state of each item when the reconcile began.
         ttl_adjustments: The TTLs that the service is known to change.
         saved_class: The ZoneClass settings to save with the zone's state.
+        ownership: The state of ownership tracking, to write with the next `report`.
+        owner_ids: The owner IDs that may have entries for the records. They are kept while tracking is off.
     """
 
     def __init__(
@@ -112,6 +122,8 @@ class StatusStore:
         self.items = [item for part in items_by_part for item in part]
         self.zone = state_format.load_zone(stored_zone)
         self.saved_class: SavedClass | None = None
+        self.ownership: OwnershipStatus | None = statuses[0].zone.ownership if statuses[0].zone is not None else None
+        self.owner_ids = _read_owner_ids(stored_zone)
         self.record_sets = {item.key: state_format.load_record_set(item, self._stored(item)) for item in self.items}
         self.ttl_adjustments = {
             item.key: adjustment
@@ -172,6 +184,7 @@ class StatusStore:
         """Drop everything about a zone that no longer exists."""
         self.zone = ZoneState()
         self._public_data = {}
+        self.ownership = None
 
     async def add_finalizers(self) -> None:
         await self._send(self._reporter.add_finalizers(self._view.parts))
@@ -188,7 +201,15 @@ class StatusStore:
     ) -> None:
         """Write the zone's conditions and state, and the result of every item."""
         stored = self._dump_zone()
-        zone = ZoneResult(accepted, programmed, self._name_servers, stored.data, stored.state, stored.unit_state)
+        zone = ZoneResult(
+            accepted,
+            programmed,
+            self._name_servers,
+            stored.data,
+            stored.state,
+            stored.unit_state,
+            ownership=self.ownership,
+        )
         item_accepted = _item_acceptance(accepted)
         results_by_part = [
             [self._item_result(item, results[item.key], item_accepted) for item in part] for part in self._items_by_part
@@ -202,9 +223,11 @@ class StatusStore:
 
     def _dump_zone(self) -> StoredZone:
         stored = self._format.dump_zone(self.zone, self._public_data)
-        if self.saved_class is None:
-            return stored
-        state: ProviderFields = {**stored.state, SAVED_CLASS_KEY: self.saved_class.dump()}
+        state = dict(stored.state)
+        if self.saved_class is not None:
+            state[SAVED_CLASS_KEY] = self.saved_class.dump()
+        if self.owner_ids:
+            state[OWNER_IDS_KEY] = list(self.owner_ids)
         return replace(stored, state=state)
 
     def _item_result(self, item: Item, result: Result, accepted: ConditionResult) -> ItemResult:

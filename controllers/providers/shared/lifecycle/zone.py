@@ -23,7 +23,7 @@ from controllers.providers.shared.api import CreationPolicy
 from controllers.providers.shared.lifecycle.errors import CreationTokenUsedError, ProviderError
 from controllers.providers.shared.lifecycle.events import ADOPTED, DELETED, ZoneEvents
 from controllers.providers.shared.lifecycle.model import RemoteZone
-from controllers.providers.shared.lifecycle.ownership import check_other_owners
+from controllers.providers.shared.lifecycle.ownership.tracker import check_other_owners
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend, Parameters
 from controllers.providers.shared.lifecycle.state import ZoneChange, ZoneOperation, ZoneState
 from controllers.providers.shared.lifecycle.store import StatusStore
@@ -132,7 +132,7 @@ class ZoneManager:
         if outcome.zone is None:
             return outcome
         if (owner := self.parameters.ownership.owner) is not None:
-            blocked = await check_other_owners(self.backend.ownership_backend(outcome.zone, None), owner)
+            blocked = await check_other_owners(self.backend.ownership_backend(outcome.zone), owner)
             if blocked is not None:
                 return ZoneOutcome(blocked)
         change_id = await self.backend.delete_zone(outcome.zone)

@@ -13,13 +13,14 @@ from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.config import ApiEndpoint
 from controllers.providers.cloudflare.ownership_backend import CloudflareBackend
+from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
 from kube.ratelimit import RateLimiter
 from ownership.backends.protocol import Backend
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, owner_state_name
 from ownership.publish import Publisher
-from ownership.view import OwnerKind, read_ownership
+from ownership.view import read_ownership
 from tests.cli import test_zone_import as zone_import
 from tests.cli.command import Cli
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind
@@ -64,11 +65,11 @@ async def backend_of(env: Harness) -> tuple[CloudflareBackend, CloudflareClient]
     return CloudflareBackend(client, env.zone_id, Fqdn(DOMAIN)), client
 
 
-async def owner_kind_of(env: Harness, owner: OwnerID = ME) -> OwnerKind:
+async def owns_www(env: Harness) -> bool:
     backend, client = await backend_of(env)
-    found = (await read_ownership(backend, owner)).lookup(WWW, MemberType.A)
+    view = await read_ownership(backend, ME)
     await client.close()
-    return found.owner_kind
+    return (WWW, MemberType.A) in view.published
 
 
 def addresses(env: Harness) -> set[str]:
@@ -78,7 +79,7 @@ def addresses(env: Harness) -> set[str]:
 async def test_ownership_is_published_before_write_and_removed_after_delete(env: Harness) -> None:
     await env.ready_zone(parameters=PARAMETERS)
     await env.publish(a("www", "192.0.2.1", "192.0.2.2"))
-    assert await owner_kind_of(env) is OwnerKind.SELF
+    assert await owns_www(env)
     posted = [body["posts"][0]["name"] for call, body in env.cloudflare.bodies if "posts" in body]
     assert posted.index(owner_state_name(Fqdn(DOMAIN), ME)) < posted.index(WWW)
     await env.publish(a("www", "192.0.2.2"))
@@ -91,7 +92,8 @@ async def test_ownership_is_published_before_write_and_removed_after_delete(env:
     assert len(env.cloudflare.writes) == settled
     await env.delete_and_wait(RECORD_SETS, "www")
     assert addresses(env) == set()
-    assert await owner_kind_of(env) is OwnerKind.UNOWNED
+    await asyncio.sleep(REVISION_DELAY_S + 5)
+    assert not await owns_www(env)
 
 
 async def test_existing_snapshot_is_split_without_an_entry_change(env: Harness) -> None:
@@ -176,29 +178,13 @@ async def test_shared_ownership_blocks_replacement_and_zone_deletion(env: Harnes
     await env.wait_for_deletion(ZONES, ZONE)
 
 
-async def test_corrupt_ownership_manifest_blocks_only_deletions(env: Harness) -> None:
-    zone_id = await env.ready_zone(parameters=PARAMETERS)
-    await env.publish(a("www", "192.0.2.1"))
-    name = owner_state_name(Fqdn(DOMAIN), OTHER)
-    garbage = env.cloudflare.state.add_record(
-        zone_id, type="TXT", name=name, content='"dnsweaver-state=v1:garbage"', ttl=300
-    )
-    await env.publish(a("more", "192.0.2.9"))
-    await env.delete(RECORD_SETS, "www")
-    await env.wait_until(lambda: env.record_has_reason("www", "False", "ProviderConflict"))
-    assert "192.0.2.1" in addresses(env)
-    del env.cloudflare.state.records[zone_id][garbage]
-    await env.wait_for_deletion(RECORD_SETS, "www")
-    assert addresses(env) == {"192.0.2.9"}
-
-
 async def test_ownership_publication_recovers_from_api_faults(env: Harness) -> None:
     await env.ready_zone(parameters=PARAMETERS)
     for kind in (FaultKind.SERVER_ERROR, FaultKind.AFTER_HANG_UP, FaultKind.TOO_MANY, FaultKind.AFTER_SERVER_ERROR):
         env.cloudflare.fail(kind, lambda call: call.path.endswith("/batch"))
     await env.publish(a("www", "192.0.2.1"))
     assert addresses(env) == {"192.0.2.1"}
-    assert await owner_kind_of(env) is OwnerKind.SELF
+    assert await owns_www(env)
 
 
 @pytest.mark.real_process

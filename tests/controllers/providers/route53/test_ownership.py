@@ -16,12 +16,13 @@ from controllers.providers.route53.client import Route53Api
 from controllers.providers.route53.identity.resource import IdentitySpec
 from controllers.providers.route53.ownership_backend import Route53Backend
 from controllers.providers.route53.session import CredentialChain, SessionCache
+from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
 from kube.objects import ObjectKey
 from kube.ratelimit import RateLimiter, RateLimitPolicy
 from kube.timestamp import utc_now
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
-from ownership.naming import OwnerID, owner_state_name
+from ownership.naming import OwnerID
 from ownership.publish import Publisher
 from ownership.view import ZoneOwnership, read_ownership
 from tests.cli import test_zone_import as zone_import
@@ -83,7 +84,7 @@ async def ownership_of(aws: FakeAws, owner: OwnerID = ME) -> ZoneOwnership:
 
 
 async def owned_names(aws: FakeAws) -> set[str]:
-    return {f"{kind} {name}" for name, kind in (await ownership_of(aws)).owned_keys()}
+    return {f"{kind} {name}" for name, kind in (await ownership_of(aws)).published}
 
 
 async def claim_as_other(aws: FakeAws, address: str = "198.51.100.1") -> None:
@@ -143,6 +144,7 @@ async def test_new_cluster_recovers_only_its_own_record_sets(tmp_path: Path, aws
         for name in ("theirs", "unowned", *(each["metadata"]["name"] for each in RECORDS)):
             await env.wait_for_deletion(RECORD_SETS, name)
         assert list(user_records(env)) == [(f"theirs.{DOMAIN}.", "A"), (f"unowned.{DOMAIN}.", "A")]
+        await asyncio.sleep(REVISION_DELAY_S + 5)
     assert await owned_names(aws) == set()
 
 
@@ -164,15 +166,15 @@ async def test_ownership_entries_track_create_update_and_delete(env: Harness, aw
     assert await owned_names(aws) == {f"A www.{DOMAIN}"}
     await env.apply(a("www", "192.0.2.2"))
     await env.wait_until_programmed(RECORD_SETS, "www")
-    await env.wait_until_idle()
-    members = (await ownership_of(aws)).lookup(Fqdn(f"www.{DOMAIN}"), MemberType.A).members
-    assert {each.target for each in members} == {"192.0.2.2"}
+    await asyncio.sleep(REVISION_DELAY_S + 5)
+    assert [each.member.target for each in (await ownership_of(aws)).state.claims] == ["192.0.2.2"]
     changes = aws.count(CHANGE)
     await env.wait_until_idle()
     assert aws.count(CHANGE) == changes
     await env.delete(RECORD_SETS, "www")
     await env.wait_for_deletion(RECORD_SETS, "www")
     assert user_records(env) == {}
+    await asyncio.sleep(REVISION_DELAY_S + 5)
     assert await owned_names(aws) == set()
 
 
@@ -225,6 +227,8 @@ async def test_ownership_can_be_enabled_later_and_adds_no_idle_requests(env: Har
 async def test_shared_values_outlast_a_change_and_a_deletion(env: Harness, aws: FakeAws) -> None:
     await env.set_up(a("www", "198.51.100.1", "192.0.2.1"), parameters=SNAPSHOT)
     await claim_as_other(aws)
+    await env.request_reconcile("to learn of the other owner")
+    await env.wait_until_idle()
     await env.apply(a("www", "192.0.2.1"))
     conflict = await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderConflict")
     assert "elsewhere" in conflict["message"]
@@ -233,23 +237,6 @@ async def test_shared_values_outlast_a_change_and_a_deletion(env: Harness, aws: 
     await env.delete(RECORD_SETS, "www")
     await env.wait_for_deletion(RECORD_SETS, "www")
     assert [each["Value"] for each in user_records(env)[WWW, "A"]["ResourceRecords"]] == ["198.51.100.1"]
-
-
-async def test_corrupt_ownership_manifest_blocks_only_deletions(env: Harness) -> None:
-    await env.set_up(a("www", "192.0.2.1"), parameters=SNAPSHOT)
-    garbage = api_record_set(f"{owner_state_name(Fqdn(DOMAIN), OTHER)}.", "TXT", '"dnsweaver-state=v1:garbage"')
-    put(env, garbage)
-    await env.apply(a("more", "192.0.2.9"))
-    await env.wait_until_programmed(RECORD_SETS, "more")
-    await env.delete(RECORD_SETS, "www")
-    frozen = await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderConflict")
-    assert "nothing is deleted" in frozen["message"]
-    assert (WWW, "A") in user_records(env)
-    with env.aws.lock:
-        env.zone.apply([("DELETE", garbage)])
-    await env.request_reconcile("clear")
-    await env.wait_for_deletion(RECORD_SETS, "www")
-    assert list(user_records(env)) == [(f"more.{DOMAIN}.", "A")]
 
 
 async def test_ownership_show_command_reads_hosted_zone(

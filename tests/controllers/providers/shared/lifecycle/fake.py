@@ -34,6 +34,7 @@ from zonemodel.records import RecordType
 DOMAIN = Fqdn("example.com")
 NOW = datetime(2026, 11, 30, 12, 0, tzinfo=UTC)
 ADDRESS, OTHER_ADDRESS = "192.0.2.1", "192.0.2.2"
+PROXIED_NETWORK = "203.0.113."
 TARGET = "web.example.net"
 INVALID = ChangeRejectedError(Rejection.INVALID, Reason.PROVIDER_INVALID_REQUEST, "The change is invalid.")
 OVER_QUOTA = ChangeRejectedError(Rejection.QUOTA, Reason.PROVIDER_INVALID_REQUEST, "The zone is full.")
@@ -84,6 +85,11 @@ class FakeCodec(Codec):
 
     def members(self, record: Record, candidates: Iterable[Member]) -> Members:
         return {Member.from_text(RecordType(record.type), record.value).identity}
+
+    def is_proxied(self, records: Record | tuple[str, ...]) -> bool:
+        """Addresses in PROXIED_NETWORK are always proxied."""
+        values = (records.value,) if isinstance(records, Record) else records
+        return any(each.startswith(PROXIED_NETWORK) for each in values)
 
     def created_at(self, record: Record) -> datetime | None:
         return record.created
@@ -197,7 +203,7 @@ class FakeService(Backend):
         self._end("apply")
         return Receipt(created_ids, self.change_id, is_proof=True)
 
-    def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> FakeBackend:
+    def ownership_backend(self, zone: RemoteZone) -> FakeBackend:
         return self.ownership
 
     def _apply_change(self, change: Change) -> tuple[str, ...]:

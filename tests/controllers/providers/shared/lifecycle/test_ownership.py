@@ -1,242 +1,761 @@
-"""Tests for checking changes against the zone's ownership records, and for publishing those records."""
+"""Tests for checking changes against the zone's ownership records, and for keeping those records up to date."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from typing import Any
 from unittest.mock import AsyncMock
 
 import pytest
 
 from controllers.api.condition import Reason
+from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED, OwnershipStatus, TrackingFault
 from controllers.providers.shared.lifecycle.events import RETAINED
-from controllers.providers.shared.lifecycle.model import Item, Listing
-from controllers.providers.shared.lifecycle.ownership import OwnershipTracker, _ListedRecords
+from controllers.providers.shared.lifecycle.model import Item
+from controllers.providers.shared.lifecycle.ownership.snapshot import DUPLICATE_REPORT_S, REVISION_DELAY_S
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.ownership import RESERVED_NAME
-from ownership.backends.protocol import TxtRecord
-from ownership.entry import Entry, build_entry
-from ownership.errors import SnapshotTooLargeError, UnavailableError
+from ownership.codec.snapshot import next_snapshot
+from ownership.entry import TENANT_KEY, WITHDRAWN_KEY, Entry, build_entry
+from ownership.errors import QuotaError, RejectedError, UnavailableError
 from ownership.member import Member, MemberType
-from ownership.naming import MARKER_LABEL, OwnerID, owner_state_name
-from ownership.policy import mark_withdrawn
+from ownership.naming import MARKER_LABEL, OwnerID, owner_hash, owner_state_name, tenant_tag
 from ownership.publish import Publisher
-from ownership.view import read_ownership
+from ownership.state import ZoneState, read_state
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
-    CODEC,
     DOMAIN,
+    INVALID,
     OTHER_ADDRESS,
+    PROXIED_NETWORK,
     TARGET,
     Record,
     a,
     cname,
     item,
-    plan,
 )
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, published, run, zone_class
 from tests.ownership.contract import mail_entry, write_standard_snapshot
-from tests.ownership.fake_zone import CallOutcome, FakeBackend
+from tests.ownership.fake_zone import CallOutcome
 from zonemodel.name import Fqdn
 
 ME, OTHER = OwnerID("me"), OwnerID("other")
 WWW = Fqdn(f"www.{DOMAIN}")
 TRACKED = {"mode": "Snapshot", "ownerID": ME}
+ORIGIN, OTHER_ORIGIN = f"{PROXIED_NETWORK}77", f"{PROXIED_NETWORK}78"
+SHOP: dict[str, Any] = {"record_set_namespace": "shop"}
+RIVAL: dict[str, Any] = {"record_set_namespace": "rival"}
 
 
-def entry(owner: OwnerID) -> Entry:
-    return build_entry(owner, WWW, Member(MemberType.A, ADDRESS))
+def tracked(*items: Item, **parameters: Any) -> Cluster:
+    return published(*items, ownership=TRACKED, **parameters)
 
 
-def own_entries(cluster: Cluster) -> set[Entry]:
-    return set(run(read_ownership(cluster.service.ownership, ME)).state.get_entries(ME))
+def entry(owner: OwnerID, address: str = ADDRESS, **metadata: str) -> Entry:
+    return build_entry(owner, WWW, Member(MemberType.A, address), metadata)
 
 
-def share_with_other_owner(cluster: Cluster) -> None:
-    run(Publisher(cluster.service.ownership, OTHER).add([entry(OTHER)]))
+def state_of(cluster: Cluster) -> ZoneState:
+    return run(read_state(cluster.service.ownership))
 
 
-def test_entry_is_added_with_its_record_and_removed_after_it() -> None:
-    cluster = published(a(), ownership=TRACKED)
-    assert own_entries(cluster) == {entry(ME)}
-    cluster.declare(a("www", OTHER_ADDRESS, deleting=True))
-    cluster.reconcile()
-    assert (cluster.names, own_entries(cluster)) == ([], {mark_withdrawn(entry(ME))})
-    cluster.settle()
-    assert (cluster.is_deleted(), own_entries(cluster)) == (True, set())
+def listed(cluster: Cluster, owner: OwnerID = ME) -> set[str]:
+    """Return the first label and the value of each of an owner's entries."""
+    return {f"{each.fqdn.partition('.')[0]} {each.member.text}" for each in state_of(cluster).get_entries(owner)}
+
+
+def revision(cluster: Cluster) -> int:
+    snapshot = state_of(cluster).get_snapshot(ME)
+    assert snapshot is not None
+    return snapshot.encoded.manifest.revision
+
+
+def values(cluster: Cluster) -> list[str]:
+    return sorted(record.value for record in cluster.service.records)
+
+
+def status(cluster: Cluster) -> OwnershipStatus:
+    zone = cluster.unit.status.zone
+    assert zone is not None
+    assert zone.ownership is not None
+    return zone.ownership
+
+
+def fault(cluster: Cluster) -> TrackingFault | None:
+    problem = status(cluster).problem
+    return problem.reason if problem is not None else None
+
+
+def orphans(cluster: Cluster) -> list[str]:
+    return [f"{each.name.partition('.')[0]} {each.type}" for each in status(cluster).orphans]
+
+
+def publish_as(cluster: Cluster, owner: OwnerID, *entries: Entry) -> None:
+    run(Publisher(cluster.service.ownership, owner).publish(entries))
+
+
+def run_for(cluster: Cluster, duration_s: float) -> None:
+    """Reconcile whenever the controller asks for it."""
+    end = cluster.now + duration_s
+    delay_s = cluster.reconcile()
+    while delay_s is not None and cluster.now + delay_s <= end:
+        delay_s = cluster.reconcile(delay_s)
+    cluster.now = end
+
+
+def check_drift(cluster: Cluster) -> None:
+    run_for(cluster, 1.2 * Intervals().resync_s)
+
+
+def rebuild(old: Cluster, *items: Item, **parameters: Any) -> Cluster:
+    """Return a cluster without any status, which has adopted the zone and declares these items."""
+    cluster = Cluster(ownership=TRACKED, **parameters)
+    cluster.service = old.service
+    cluster.manifest["metadata"]["uid"] = f"after-{old.unit.meta.uid}"
+    assert old.service.zone is not None
+    cluster.adopt(old.service.zone.id)
+    cluster.apply(*items)
+    return cluster
+
+
+def refuse_writes(cluster: Cluster, error: Exception) -> AsyncMock:
+    refusal = AsyncMock(side_effect=error)
+    cluster.service.ownership.add_txt = refusal  # type: ignore[method-assign]
+    return refusal
+
+
+def allow_writes(cluster: Cluster) -> None:
+    del cluster.service.ownership.add_txt
+
+
+def find_pages(cluster: Cluster, owner: OwnerID) -> list[Fqdn]:
+    return [Fqdn(each) for each in cluster.service.ownership.content.names() if f"-p.{owner_hash(owner)}" in each]
+
+
+def lose_pages(cluster: Cluster, owner: OwnerID) -> None:
+    for name in find_pages(cluster, owner):
+        del cluster.service.ownership.content.texts[name]
+
+
+def confirm_removal(cluster: Cluster, token: str | None) -> None:
+    cluster.manifest["spec"]["zone"]["removeOrphans"] = token
+    cluster.manifest["metadata"]["generation"] += 1
+    run_for(cluster, 60)
+
+
+def addresses(count: int, first: int = 0) -> Iterable[str]:
+    return (f"10.0.{number // 250}.{number % 250}" for number in range(first, first + count))
+
+
+# The order of writes
 
 
 def test_record_is_not_created_without_its_entry() -> None:
-    cluster = published(ownership=TRACKED)
+    cluster = tracked()
     cluster.service.ownership.outcome = lambda _: CallOutcome.UNSENT
     cluster.apply(a())
     assert cluster.names == []
 
 
-def test_own_records_are_recovered_after_the_status_is_lost() -> None:
-    cluster = published(a(), ownership=TRACKED)
-    cluster.manifest["status"]["recordSets"] = []
-    cluster.restart()
-    cluster.apply(a(deleting=True))
-    assert cluster.names == []
-
-
-def test_unlisted_records_are_not_abandoned_while_ownership_is_unreadable() -> None:
-    cluster = published(ownership=TRACKED)
-    cluster.service.records.append(Record("unlisted"))
-    cluster.service.ownership.outcome = lambda _: CallOutcome.UNSENT
-    cluster.apply(a(deleting=True))
-    assert cluster.entry() is not None
-    assert ("www", RETAINED) not in cluster.events
-
-
-def test_terminating_zone_keeps_the_records_that_a_successor_took_over() -> None:
-    successor = a("successor", name="www")
-    cluster = published(a(), ownership=TRACKED)
-    cluster.declare(a(deleting=True), successor)
-    cluster.reconcile()
-    cluster.delete_zone()
-    cluster.settle()
-    assert (cluster.names, cluster.has_finalizer) == (["www"], False)
-
-
-def test_deletion_leaves_a_shared_record_to_the_other_owner() -> None:
-    cluster = published(a("www", ADDRESS, OTHER_ADDRESS), ownership=TRACKED)
-    share_with_other_owner(cluster)
-    cluster.apply(a(deleting=True))
-    assert [record.value for record in cluster.service.records] == [ADDRESS]
-    assert (cluster.is_deleted(), own_entries(cluster)) == (True, set())
-
-
-def test_change_of_a_shared_record_is_checked_again_before_the_resync() -> None:
-    cluster = published(a(), ownership=TRACKED)
-    share_with_other_owner(cluster)
-    cluster.declare(a("www", OTHER_ADDRESS))
-    delay_s = cluster.reconcile()
-    assert delay_s == Intervals().change_poll_s
-    assert cluster.reconcile(delay_s) == Intervals().rejection_retry_s
-    assert [record.value for record in cluster.service.records] == [ADDRESS]
-    assert cluster.condition().reason == Reason.PROVIDER_CONFLICT
-
-
-@pytest.mark.parametrize("declared", [a("www", OTHER_ADDRESS), a("www", OTHER_ADDRESS, adoption={}), cname()])
-def test_conflict_names_the_other_owner(declared: Item) -> None:
-    cluster = published(ownership=TRACKED)
-    cluster.service.records.append(Record("theirs"))
-    share_with_other_owner(cluster)
-    cluster.apply(declared)
-    assert (cluster.condition().message.count("'other'"), own_entries(cluster)) == (1, set())
-
-
-def test_entry_of_a_creation_that_lost_the_race_is_removed() -> None:
-    cluster = published(ownership=TRACKED)
-    run(Publisher(cluster.service.ownership, ME).add([build_entry(ME, WWW, Member(MemberType.A, OTHER_ADDRESS))]))
-    cluster.service.records.append(Record("theirs"))
-    share_with_other_owner(cluster)
+def test_edits_and_deletions_go_first_and_share_one_revision() -> None:
+    cluster = tracked(a(), a("old"))
+    before = revision(cluster)
+    cluster.apply(a(), a("old", deleting=True))
+    cluster.apply(a("www", "192.0.2.9"))
     cluster.apply(a("www", OTHER_ADDRESS))
-    assert (cluster.condition().reason, own_entries(cluster)) == (Reason.PROVIDER_CONFLICT, set())
+    assert (values(cluster), revision(cluster)) == ([OTHER_ADDRESS], before)
+    run_for(cluster, REVISION_DELAY_S)
+    assert (listed(cluster), revision(cluster)) == ({f"www {OTHER_ADDRESS}"}, before + 1)
 
 
-def test_successor_inherits_the_share_of_a_terminating_record_set() -> None:
-    cluster = published(a(), ownership=TRACKED)
-    share_with_other_owner(cluster)
-    cluster.apply(a(deleting=True), a("successor", name="www"))
-    assert (cluster.is_deleted(), cluster.condition("successor").reason) == (True, Reason.PROGRAMMED)
-    assert ("apply" in cluster.service.calls, own_entries(cluster)) == (False, {entry(ME)})
+def test_constant_edits_do_not_postpone_the_revision() -> None:
+    cluster = tracked(a())
+    for number in range(10, 22):
+        cluster.declare(a("www", f"192.0.2.{number}"))
+        cluster.reconcile(5)
+    assert f"www {ADDRESS}" not in listed(cluster)
+    assert len(listed(cluster)) <= 2
+
+
+def test_restart_does_not_lose_the_pending_revision() -> None:
+    cluster = tracked(a(), a("old"))
+    cluster.apply(a("www", OTHER_ADDRESS), a("old", deleting=True))
+    cluster.apply(a("www", OTHER_ADDRESS))
+    cluster.restart()
+    cluster.reconcile()
+    assert f"www {OTHER_ADDRESS}" in listed(cluster)
+    check_drift(cluster)
+    assert listed(cluster) == {f"www {OTHER_ADDRESS}"}
+
+
+def test_zone_that_is_kept_gets_its_last_revision() -> None:
+    cluster = tracked(a())
+    cluster.apply(a("www", OTHER_ADDRESS))
+    cluster.delete_zone()
+    cluster.reconcile()
+    assert (listed(cluster), cluster.has_finalizer) == ({f"www {OTHER_ADDRESS}"}, False)
+
+
+def test_value_that_someone_else_put_in_our_record_gets_no_entry() -> None:
+    cluster = tracked(a())
+    cluster.service.records[0] = Record(cluster.service.records[0].id, "198.51.100.66")
+    cluster.service.rejections = {"www": INVALID}
+    check_drift(cluster)
+    assert listed(cluster) == {f"www {ADDRESS}"}
+
+
+def test_record_that_replaces_a_deleted_one_is_not_ours() -> None:
+    cluster = tracked(a())
+    cluster.apply(a(deleting=True))
+    cluster.apply()
+    cluster.service.records.append(Record("by hand"))
+    cluster.apply(a("again", name="www"))
+    assert cluster.condition("again").reason == Reason.PROVIDER_CONFLICT
+
+
+def test_edit_of_a_recovered_record_follows_its_entry() -> None:
+    old = tracked(a())
+    refuse_writes(old, UnavailableError("timed out"))
+    cluster = rebuild(old)
+    cluster.declare(a("www", OTHER_ADDRESS))
+    cluster.reconcile()
+    assert values(cluster) == [ADDRESS], "a crash could leave a value that neither status nor snapshot lists"
+    cluster.settle()
+    assert values(cluster) == [OTHER_ADDRESS]
 
 
 def test_entries_of_values_that_the_service_dropped_do_not_pile_up() -> None:
-    cluster = published(a(), ownership=TRACKED)
+    cluster = tracked(a())
     for number in range(10, 20, 2):
         cluster.declare(a("www", f"192.0.2.{number}", f"192.0.2.{number + 1}"))
-        cluster.reconcile()
+        cluster.reconcile(REVISION_DELAY_S)
         del cluster.service.records[1:]
-    assert len(own_entries(cluster)) <= 5
+    assert len(listed(cluster)) <= 4
 
 
-def test_healthy_zone_waits_for_its_resync() -> None:
-    delay_s = published(ownership=TRACKED).reconcile(2 * Intervals().resync_s)
+def test_blocked_record_sets_publish_no_entries() -> None:
+    cluster = tracked()
+    cluster.service.records.append(Record("foreign", TARGET, type="CNAME"))
+    cluster.apply(a(), a("invalid", ttl=None))
+    assert listed(cluster) == set()
+
+
+def test_refused_creation_keeps_its_entry_between_retries() -> None:
+    cluster = tracked()
+    cluster.service.rejections = {"www": INVALID}
+    cluster.apply(a())
+    before = revision(cluster)
+    run_for(cluster, 3600)
+    assert revision(cluster) == before
+
+
+def test_idle_zone_costs_no_ownership_requests() -> None:
+    cluster = tracked(a())
+    before = cluster.service.ownership.content.calls
+    delay_s = cluster.reconcile(2 * Intervals().resync_s)
+    assert cluster.service.ownership.content.calls == before
     assert delay_s is not None
     assert delay_s >= Intervals().resync_s
 
 
+def test_snapshot_is_split_without_an_entry_change() -> None:
+    cluster = Cluster(ownership=TRACKED)
+    run(write_standard_snapshot(cluster.service.ownership, ME, mail_entry(ME, DOMAIN)))
+    cluster.apply()
+    assert not state_of(cluster).needs_split(ME)
+
+
+# Trouble with a snapshot
+
+
+@pytest.mark.parametrize(
+    ("error", "reason", "reported"),
+    [
+        (RejectedError("denied"), Reason.PROVIDER_ACCESS_DENIED, TrackingFault.WRITE_REFUSED),
+        (QuotaError("full"), Reason.PROVIDER_INVALID_REQUEST, TrackingFault.WRITE_REFUSED),
+        (UnavailableError("timed out"), Reason.PROVIDER_UNAVAILABLE, None),
+    ],
+)
+def test_unwritable_snapshot_blocks_only_new_records(
+    error: Exception, reason: Reason, reported: TrackingFault | None
+) -> None:
+    cluster = tracked(a(), a("old"), a("lb"))
+    refuse_writes(cluster, error)
+    changed = [a("www", OTHER_ADDRESS), cname("alias", name="lb"), a("new")]
+    cluster.declare(*changed, a("old", deleting=True), a("lb", deleting=True))
+    run_for(cluster, 60)
+    assert (values(cluster), cluster.is_deleted("old")) == ([OTHER_ADDRESS, TARGET], True)
+    assert (cluster.condition("new").reason, fault(cluster)) == (reason, reported)
+    assert cluster.condition("new").message.startswith(TRACKING_BLOCKED)
+
+    allow_writes(cluster)
+    cluster.declare(*changed)
+    check_drift(cluster)
+    assert (listed(cluster), fault(cluster)) == ({f"www {OTHER_ADDRESS}", f"lb {TARGET}", f"new {ADDRESS}"}, None)
+
+
+def test_refused_entry_is_not_tried_again_before_each_edit() -> None:
+    cluster = tracked(a())
+    refusal = refuse_writes(cluster, RejectedError("denied"))
+    cluster.apply(a(), a("new"))
+    cluster.apply(a("www", OTHER_ADDRESS), a("new"))
+    assert (refusal.call_count, fault(cluster)) == (1, TrackingFault.WRITE_REFUSED)
+
+
+def test_new_zone_reports_that_it_cannot_track_and_names_the_fix() -> None:
+    cluster = Cluster(ownership=TRACKED)
+    refuse_writes(cluster, RejectedError("denied"))
+    cluster.reconcile()
+    problem = status(cluster).problem
+    assert problem is not None
+    assert owner_state_name(DOMAIN, ME) in problem.message
+    assert "ownership.mode: Disabled" in problem.message
+
+
+def test_service_that_drops_txt_records_is_reported() -> None:
+    cluster = Cluster(ownership=TRACKED)
+    cluster.service.ownership.add_txt = AsyncMock()  # type: ignore[method-assign]
+    cluster.reconcile()
+    assert fault(cluster) is TrackingFault.NOT_STORED
+    cluster.zone_class = zone_class()
+    cluster.apply(a())
+    assert cluster.unit.status.zone is not None
+    assert (cluster.names, cluster.unit.status.zone.ownership) == (["www"], None)
+
+
+@pytest.mark.parametrize("damage", ["lost page", "corrupt page", "corrupt manifest"])
+@pytest.mark.parametrize("restarts", [False, True])
+def test_own_damaged_snapshot_is_rewritten(damage: str, restarts: bool) -> None:
+    cluster = tracked(a())
+    before, texts = revision(cluster), cluster.service.ownership.content.texts
+    if damage == "lost page":
+        lose_pages(cluster, ME)
+    elif damage == "corrupt page":
+        texts[find_pages(cluster, ME)[0]] = {b"dnsweaver-page=v1:cut"}
+    else:
+        texts[owner_state_name(DOMAIN, ME)] = {b"dnsweaver-state=v1:cut"}
+    if restarts:
+        cluster.restart()
+    check_drift(cluster)
+    assert (listed(cluster), fault(cluster)) == ({f"www {ADDRESS}"}, None)
+    assert revision(cluster) == (1 if damage == "corrupt manifest" else before + 1)
+    assert not any(value.endswith(b":cut") for each in texts.values() for value in each)
+
+
+def test_unknown_value_at_our_manifest_name_is_kept_and_reported() -> None:
+    cluster = tracked(a())
+    cluster.service.ownership.content.put(owner_state_name(DOMAIN, ME), b"dnsweaver-state=v2:later")
+    cluster.apply(a("www", OTHER_ADDRESS), a("new"))
+    assert (values(cluster), fault(cluster)) == ([OTHER_ADDRESS], TrackingFault.UNREADABLE)
+
+
+def test_damaged_snapshot_of_another_owner_blocks_only_adoptions() -> None:
+    cluster = tracked(a(), a("old"))
+    publish_as(cluster, OTHER, build_entry(OTHER, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, ADDRESS)))
+    cluster.service.records.append(Record("theirs", name=f"theirs.{DOMAIN}"))
+    lose_pages(cluster, OTHER)
+    cluster.apply(a("www", OTHER_ADDRESS), a("old", deleting=True), a("new"), a("theirs", adoption={}))
+    assert (cluster.names, OTHER_ADDRESS in values(cluster)) == (["new", "theirs", "www"], True)
+    assert (cluster.condition("theirs").reason, fault(cluster)) == (Reason.PROVIDER_CONFLICT, TrackingFault.UNREADABLE)
+
+
+def test_share_is_still_known_after_its_page_is_lost() -> None:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER))
+    check_drift(cluster)
+    lose_pages(cluster, OTHER)
+    check_drift(cluster)
+    cluster.apply(a(deleting=True))
+    assert (cluster.names, cluster.is_deleted()) == (["www"], True)
+
+
+@pytest.mark.parametrize("owner", [ME, OTHER])
+def test_competing_histories_stop_the_zone(owner: OwnerID) -> None:
+    cluster = tracked(a(), a("old"))
+    publish_as(cluster, OTHER, entry(OTHER, "198.51.100.1"))
+    rival = next_snapshot(None, owner, [entry(owner, "198.51.100.2")], 3500)
+    cluster.service.ownership.content.put(owner_state_name(DOMAIN, owner), rival.encoded.value)
+    cluster.apply(a("www", OTHER_ADDRESS), a("old", deleting=True), a("new"))
+    assert (values(cluster), fault(cluster)) == ([ADDRESS, ADDRESS], TrackingFault.COMPETING_HISTORIES)
+    assert "own ownerID" in cluster.condition("new").message
+
+
+def test_unlisted_records_are_not_abandoned_while_ownership_is_unreadable() -> None:
+    cluster = tracked()
+    cluster.service.records.append(Record("unlisted"))
+    cluster.service.ownership.outcome = lambda _: CallOutcome.UNSENT
+    cluster.apply(a(deleting=True))
+    assert not cluster.is_deleted()
+    assert ("www", RETAINED) not in cluster.events
+
+
+# One entry fails alone
+
+
+def test_long_value_gets_a_digest_that_recovers_it() -> None:
+    def text(value: str) -> Item:
+        return item("key", type="TXT", txt={"values": [value]})
+
+    cluster = tracked(text("k" * 3000))
+    assert [each.startswith("key (sha256:") for each in listed(cluster)] == [True]
+    assert values(rebuild(cluster, text("new"))) == ["new"]
+
+
+def test_largest_tenant_is_refused_first() -> None:
+    def many(count: int) -> list[Item]:
+        return [a(f"h{number}", *addresses(50, 50 * number), **RIVAL) for number in range(count)]
+
+    cluster = Cluster(ownership=TRACKED)
+    cluster.service.ownership.txt_value_bytes = 700
+    cluster.apply(a(**SHOP))
+    cluster.declare(a(**SHOP), *many(20))
+    run_for(cluster, 60)
+    refused = [each.key.name for each in many(20) if cluster.condition(each.key.name).reason != Reason.PROGRAMMED]
+    assert 0 < len(refused) < 20
+    assert cluster.condition(refused[0]).reason == Reason.PROVIDER_INVALID_REQUEST
+
+    cluster.declare(a("www", OTHER_ADDRESS, **SHOP), a("new", **SHOP), *many(20))
+    run_for(cluster, 60)
+    assert {f"www {OTHER_ADDRESS}", f"new {ADDRESS}"} <= listed(cluster)
+    problem = status(cluster).problem
+    assert problem is not None
+    assert (problem.reason, "rival" in problem.message, "shop" in problem.message) == ("SnapshotFull", True, False)
+
+
+def test_growth_by_edits_cannot_fill_the_snapshot_either() -> None:
+    cluster = Cluster(ownership=TRACKED)
+    cluster.service.ownership.txt_value_bytes = 700
+    cluster.apply(*(a(f"h{number}", **RIVAL) for number in range(20)))
+    grown = [a(f"h{number}", *addresses(50, 50 * number), **RIVAL) for number in range(20)]
+    cluster.declare(*grown)
+    run_for(cluster, 3600)
+    cluster.apply(*grown, a(**SHOP))
+    assert (cluster.condition().reason, fault(cluster)) == (Reason.PROGRAMMED, TrackingFault.SNAPSHOT_FULL)
+
+
+def test_proxied_record_is_listed_and_recovered_without_its_origin() -> None:
+    cluster = tracked(a("www", ORIGIN), item("v6", name="www", type="AAAA", aaaa={"addresses": ["2001:db8::77"]}))
+    assert listed(cluster) == {"www (proxied)"}
+    assert OTHER_ORIGIN in values(rebuild(cluster, a("www", OTHER_ORIGIN)))
+
+
+def test_entry_without_a_value_recovers_only_proxied_records() -> None:
+    cluster = tracked(a("www", ORIGIN))
+    cluster.service.records[:] = [Record("by hand")]
+    assert rebuild(cluster, a("www", ORIGIN)).condition().reason == Reason.PROVIDER_CONFLICT
+
+
+def test_proxied_record_that_was_added_by_hand_is_not_ours() -> None:
+    cluster = tracked(a("www", ORIGIN))
+    cluster.service.records.append(Record("by hand", OTHER_ORIGIN))
+    check_drift(cluster)
+    assert (values(cluster), orphans(cluster)) == ([ORIGIN, OTHER_ORIGIN], [])
+    cluster.apply(a("www", ORIGIN, deleting=True))
+    cluster.apply()
+    check_drift(cluster)
+    assert (values(cluster), listed(cluster)) == ([OTHER_ORIGIN], set())
+
+
+# Other owners
+
+
+@pytest.mark.parametrize(
+    "declared",
+    [
+        a(),
+        a("www", OTHER_ADDRESS),
+        a("www", OTHER_ADDRESS, adoption={"may_update": True, "may_redirect": True}),
+        cname(),
+    ],
+)
+def test_conflict_names_the_other_owner(declared: Item) -> None:
+    cluster = tracked()
+    cluster.service.records.append(Record("theirs"))
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.apply(declared)
+    assert (cluster.condition().message.count("'other'"), listed(cluster), values(cluster)) == (1, set(), [ADDRESS])
+
+
+def test_equal_values_are_not_created_while_another_owner_lists_them() -> None:
+    cluster = tracked()
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.apply(a())
+    assert (cluster.condition().reason, cluster.names) == (Reason.PROVIDER_CONFLICT, [])
+
+
+@pytest.mark.parametrize("is_listed", [True, False])
+def test_creation_that_lost_the_race_does_not_get_the_equal_record(is_listed: bool) -> None:
+    cluster = tracked()
+    cluster.service.rejections = {"www": INVALID}
+    cluster.apply(a())
+    cluster.service.records.append(Record("theirs"))
+    publish_as(cluster, OTHER, *[entry(OTHER)] * is_listed)
+    check_drift(cluster)
+    assert (cluster.condition().reason, listed(cluster)) == (Reason.PROVIDER_CONFLICT, set())
+
+
+def test_adoption_shares_a_record_once_its_entry_is_visible() -> None:
+    cluster = tracked()
+    cluster.service.records.append(Record("theirs"))
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.declare(a(adoption={}))
+    cluster.reconcile()
+    assert (listed(cluster), cluster.condition().reason) == ({f"www {ADDRESS}"}, Reason.PROVIDER_CHANGE_PENDING)
+    cluster.service.records.clear()  # The other owner had decided to delete it.
+    cluster.settle()
+    assert (cluster.names, cluster.condition().reason) == (["www"], Reason.PROGRAMMED)
+
+
+def test_deletion_leaves_a_shared_record_to_the_other_owner() -> None:
+    cluster = tracked(a("www", ADDRESS, OTHER_ADDRESS))
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.declare(a(deleting=True))
+    run_for(cluster, 60)
+    assert (values(cluster), cluster.is_deleted(), listed(cluster)) == ([ADDRESS], True, set())
+
+
+@pytest.mark.parametrize("is_rebuilt", [False, True])
+def test_last_owner_to_withdraw_deletes_the_record_despite_crashes(is_rebuilt: bool) -> None:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster = rebuild(cluster) if is_rebuilt else cluster
+    cluster.declare(a(deleting=True))
+    while listed(cluster):
+        cluster.restart()
+        cluster.reconcile()
+    assert not cluster.is_deleted()
+    publish_as(cluster, OTHER)
+    cluster.restart()
+    cluster.settle()
+    assert (cluster.names, cluster.is_deleted()) == ([], True)
+
+
+def test_change_of_a_shared_record_waits_and_marks_its_entry() -> None:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.declare(a("www", OTHER_ADDRESS))
+    assert cluster.reconcile() == Intervals().change_poll_s
+    assert cluster.reconcile(Intervals().change_poll_s) == Intervals().rejection_retry_s
+    assert (values(cluster), cluster.condition().message.startswith(SHARED_RECORDS)) == ([ADDRESS], True)
+    assert [each.get(WITHDRAWN_KEY) for each in state_of(cluster).get_entries(ME)] == ["true"]
+    publish_as(cluster, OTHER, entry(OTHER, **{WITHDRAWN_KEY: "true"}))
+    check_drift(cluster)
+    assert (values(cluster), listed(cluster)) == ([OTHER_ADDRESS], {f"www {OTHER_ADDRESS}"})
+
+
+def test_successor_inherits_the_share_of_a_terminating_record_set() -> None:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.apply(a(deleting=True), a("successor", name="www"))
+    assert (cluster.is_deleted(), cluster.condition("successor").reason) == (True, Reason.PROGRAMMED)
+    assert ("apply" in cluster.service.calls, listed(cluster)) == (False, {f"www {ADDRESS}"})
+
+
+def test_terminating_zone_keeps_the_records_that_a_successor_took_over() -> None:
+    cluster = tracked(a())
+    cluster.declare(a(deleting=True), a("successor", name="www"))
+    cluster.reconcile()
+    cluster.delete_zone()
+    cluster.settle()
+    assert (cluster.names, listed(cluster), cluster.has_finalizer) == (["www"], {f"www {ADDRESS}"}, False)
+
+
+@pytest.mark.parametrize("declared", [a("www", OTHER_ADDRESS), a(deleting=True)])
+def test_marker_for_a_whole_name_protects_its_records(declared: Item) -> None:
+    cluster = tracked(a())
+    cluster.service.ownership.content.put(f"{MARKER_LABEL}.{WWW}", b"heritage=dnsweaver,instance=other")
+    cluster.apply(declared)
+    assert (values(cluster), cluster.condition().reason) == ([ADDRESS], Reason.PROVIDER_CONFLICT)
+
+
 def test_zone_with_another_owner_is_not_deleted() -> None:
-    cluster = published(ownership=TRACKED, zoneDeletionPolicy="Delete")
-    share_with_other_owner(cluster)
+    cluster = tracked(zoneDeletionPolicy="Delete")
+    publish_as(cluster, OTHER, entry(OTHER))
     cluster.delete_zone()
     cluster.settle()
     assert ("delete_zone" in cluster.service.calls, cluster.has_finalizer) == (False, True)
 
 
+# The owner ID
+
+
+@pytest.mark.parametrize("owners", [["eu"], ["eu", ME], [None, "eu"]])
+def test_editing_the_owner_id_is_harmless(owners: list[OwnerID | None]) -> None:
+    cluster = tracked(a(), a("old"))
+    for owner in owners:
+        cluster.zone_class = zone_class(ownership={"mode": "Snapshot", "ownerID": owner} if owner else {})
+        run_for(cluster, 60)
+    cluster.declare(a("www", OTHER_ADDRESS), a("old", deleting=True))
+    run_for(cluster, 60)
+    assert (values(cluster), fault(cluster)) == ([OTHER_ADDRESS], None)
+    assert [(each.owner, each.member.text) for each in state_of(cluster).claims] == [(owners[-1], OTHER_ADDRESS)]
+
+
+def test_second_cluster_with_our_id_is_reported_and_can_be_given_its_own() -> None:
+    first = tracked(a())
+    twin = rebuild(first, a("twin"))
+    check_drift(first)
+    assert fault(first) is TrackingFault.DUPLICATE_OWNER
+
+    twin.zone_class = zone_class(ownership={"mode": "Snapshot", "ownerID": OTHER})
+    twin.settle()
+    assert (listed(first), listed(first, OTHER)) == ({f"www {ADDRESS}"}, {f"twin {ADDRESS}"})
+    first.now += DUPLICATE_REPORT_S
+    check_drift(first)
+    assert fault(first) is None
+
+
+def test_second_cluster_that_deletes_our_record_is_reported() -> None:
+    first = tracked(a())
+    twin = rebuild(first, a())
+    twin.declare(a(deleting=True))
+    run_for(twin, 60)
+    check_drift(first)
+    assert (first.names, fault(first)) == (["www"], TrackingFault.DUPLICATE_OWNER)
+
+
+def test_own_write_with_a_lost_response_is_not_a_second_cluster() -> None:
+    for lost_from in range(12):
+        cluster = tracked(a())
+        backend = cluster.service.ownership
+        first_lost = backend.content.calls + lost_from
+        backend.outcome = lambda call, first=first_lost: CallOutcome.LOST if call >= first else CallOutcome.DONE  # type: ignore[misc]
+        cluster.apply(a(), a("new"))
+        backend.outcome = lambda _: CallOutcome.DONE
+        check_drift(cluster)
+        assert (cluster.names, fault(cluster)) == (["new", "www"], None)
+
+
+# Tenants
+
+
+@pytest.mark.parametrize(
+    "request_",
+    [
+        a("www", OTHER_ADDRESS, **RIVAL),
+        a("www", ADDRESS, **RIVAL),
+        cname(**RIVAL),
+        item("www", type="AAAA", aaaa={"addresses": ["2001:db8::66"]}, **RIVAL),
+        item("www", name="_acme-challenge.www", type="TXT", txt={"values": ["token"]}, **RIVAL),
+    ],
+)
+def test_hostname_does_not_go_to_another_tenant_in_a_rebuild(request_: Item) -> None:
+    cluster = rebuild(tracked(a(**SHOP)), request_)
+    assert (values(cluster), cluster.condition().reason) == ([ADDRESS], Reason.PROVIDER_CONFLICT)
+    assert orphans(cluster) == ["www A"]
+    cluster.apply(a("own", OTHER_ADDRESS, name="www", **SHOP))
+    assert (values(cluster), orphans(cluster)) == ([OTHER_ADDRESS], [])
+
+
+def test_deleted_request_of_another_tenant_deletes_nothing() -> None:
+    assert rebuild(tracked(a(**SHOP)), a(deleting=True, **RIVAL)).names == ["www"]
+
+
+@pytest.mark.parametrize("fields", [{}, {**RIVAL, "may_adopt": True}])
+def test_record_goes_to_a_tenant_that_may_adopt_it(fields: dict[str, Any]) -> None:
+    cluster = rebuild(tracked(a(**SHOP)), a(**fields))
+    tenant = fields.get("record_set_namespace", "team")
+    assert [each.get(TENANT_KEY) for each in state_of(cluster).claims] == [tenant_tag(DOMAIN, tenant)]
+
+
+def test_own_records_are_recovered_for_their_deletion() -> None:
+    assert rebuild(tracked(a(**SHOP)), a(deleting=True, **SHOP)).names == []
+
+
+# Orphans
+
+
+def test_orphans_are_listed_and_never_removed_unasked() -> None:
+    old = tracked(a(), a("gone"), a("edited"))
+    old.service.records = [each for each in old.service.records if not each.name.startswith("edited")]
+    old.service.records += [Record("1", OTHER_ADDRESS, f"edited.{DOMAIN}"), Record("2", name=f"foreign.{DOMAIN}")]
+    cluster = rebuild(old, a())
+    run_for(cluster, 7200)
+    assert (orphans(cluster), cluster.names) == (["gone A"], ["edited", "foreign", "gone", "www"])
+    assert listed(cluster) == {f"www {ADDRESS}", f"gone {ADDRESS}"}
+
+
+def test_listing_that_misses_an_orphan_once_does_not_disown_it() -> None:
+    old = tracked(a())
+    records, old.service.records = old.service.records, []
+    cluster = rebuild(old)
+    cluster.service.records = records
+    check_drift(cluster)
+    assert orphans(cluster) == ["www A"]
+
+
+@pytest.mark.parametrize(("before", "after"), [(cname(**SHOP), a(**SHOP)), (a(**SHOP), cname(**SHOP))])
+def test_orphan_in_the_way_of_its_tenant_is_replaced_in_one_batch(before: Item, after: Item) -> None:
+    cluster = rebuild(tracked(before), after)
+    run_for(cluster, 60)
+    assert (values(cluster), len(cluster.service.batches[-1])) == (list(after.desired), 2)
+    assert (listed(cluster), orphans(cluster)) == ({f"www {after.desired[0]}"}, [])
+
+
+def test_orphan_stays_if_its_replacement_is_refused() -> None:
+    old = tracked(cname(**SHOP))
+    old.service.rejections = {"www": INVALID}
+    cluster = rebuild(old, a(**SHOP))
+    run_for(cluster, 3600)
+    assert (values(cluster), orphans(cluster)) == ([TARGET], ["www CNAME"])
+
+
+def test_shared_orphan_is_neither_replaced_nor_deleted() -> None:
+    old = tracked(a())
+    publish_as(old, OTHER, entry(OTHER))
+    cluster = rebuild(old, cname())
+    confirm_removal(cluster, status(cluster).removal_token)
+    assert (values(cluster), listed(cluster), orphans(cluster)) == ([ADDRESS], set(), [])
+
+
+def test_confirmation_removes_exactly_the_listed_orphans() -> None:
+    cluster = rebuild(tracked(a(), a("late"), a("gone")), a())
+    outdated = status(cluster).removal_token
+    cluster.apply(a(), a("late"))
+    confirm_removal(cluster, outdated)
+    assert cluster.names == ["gone", "late", "www"]
+    confirm_removal(cluster, status(cluster).removal_token)
+    assert (cluster.names, listed(cluster)) == (["late", "www"], {f"www {ADDRESS}", f"late {ADDRESS}"})
+    assert (status(cluster).orphan_count, status(cluster).removal_token) == (None, None)
+
+
+def test_confirmation_does_not_apply_in_another_cluster() -> None:
+    first = rebuild(tracked(a()))
+    second = rebuild(first)
+    confirm_removal(second, status(first).removal_token)
+    assert second.names == ["www"]
+
+
+def test_removal_skips_retained_records_even_after_the_policy_has_changed() -> None:
+    old = tracked(a("kept"), a("gone"), recordDeletionPolicy="Retain")
+    old.apply(a("kept", deleting=True), a("gone"))
+    cluster = rebuild(old)
+    assert [(each.name, each.retained) for each in status(cluster).orphans] == [
+        (f"gone.{DOMAIN}", None),
+        (f"kept.{DOMAIN}", True),
+    ]
+    confirm_removal(cluster, status(cluster).removal_token)
+    assert (cluster.names, status(cluster).removal_token) == (["kept"], None)
+
+
+@pytest.mark.parametrize("declared", [a(ttl=None), a(allowed=False)])
+def test_record_whose_item_cannot_be_written_is_no_orphan(declared: Item) -> None:
+    cluster = rebuild(tracked(a()), declared)
+    check_drift(cluster)
+    assert (orphans(cluster), listed(cluster)) == ([], {f"www {ADDRESS}"})
+
+
+# Reserved names
+
+
 def test_record_set_cannot_write_at_a_reserved_name() -> None:
-    cluster = published(ownership=TRACKED)
+    cluster = tracked()
     cluster.apply(item("forged", name=f"{MARKER_LABEL}.www", type="TXT", txt={"values": ["forged"]}), a())
     assert (cluster.names, cluster.condition("forged").message) == (["www"], RESERVED_NAME.message)
 
 
-def test_snapshot_is_split_without_an_entry_change() -> None:
-    cluster = published(ownership=TRACKED)
-    run(write_standard_snapshot(cluster.service.ownership, ME, mail_entry(ME, DOMAIN), entry(ME)))
-    cluster.apply(a())
-    assert not run(read_ownership(cluster.service.ownership, ME)).state.needs_split(ME)
-
-
-def test_idle_zone_costs_no_ownership_requests() -> None:
-    backend = FakeBackend()
-    tracker = OwnershipTracker(backend, ME, CODEC, Listing([]))
-    invalid = [plan(a(ttl=None))]
-    assert run(tracker.publish(run(tracker.review(invalid, lambda *_: invalid, ())))) == invalid
-    assert backend.content.calls == 0
-
-
-def test_listing_yields_only_txt_records_at_manifest_names() -> None:
-    name = owner_state_name(DOMAIN, ME)
-    records = [Record("1", "manifest", name, "TXT"), Record("2", ADDRESS, name), Record("3", "text", WWW, "TXT")]
-    listed = _ListedRecords(FakeBackend(), CODEC, Listing(records))
-    assert run(listed.list_states([ME])) == [TxtRecord(name, b"manifest")]
-
-
-def test_unreadable_ownership_blocks_everything_that_depends_on_it() -> None:
-    cluster = published(a(), a("absent"), a("idle"), ownership=TRACKED)
-    cluster.service.records = [each for each in cluster.service.records if not each.name.startswith("absent")]
-    cluster.service.records.append(Record("foreign", name=f"taken.{DOMAIN}"))
-    cluster.service.ownership.outcome = lambda _: CallOutcome.UNSENT
-    cluster.apply(a(deleting=True), a("absent", deleting=True), a("taken"), a("idle"))
-    cluster.reconcile(Intervals().outage_s)  # a shorter outage is not reported
-    assert {cluster.condition(each).reason for each in ("www", "absent", "taken")} == {Reason.PROVIDER_UNAVAILABLE}
-    assert (cluster.condition("idle").reason, cluster.names) == (Reason.PROGRAMMED, ["idle", "taken", "www"])
-
-
-def test_failure_to_publish_blocks_only_the_changes_that_need_an_entry(monkeypatch: pytest.MonkeyPatch) -> None:
-    cluster = published(a(), ownership=TRACKED)
-    cluster.service.records.append(Record("foreign", name=f"adopted.{DOMAIN}"))
-    monkeypatch.setattr(cluster.service.ownership, "add_txt", AsyncMock(side_effect=UnavailableError("timed out")))
-    cluster.declare(a(deleting=True), a("new"), a("adopted", adoption={}))
-    cluster.reconcile()
-    assert (cluster.names, cluster.condition("adopted").reason) == (["adopted", "www"], Reason.PROGRAMMED)
-
-
-def test_full_snapshot_does_not_block_a_deletion(monkeypatch: pytest.MonkeyPatch) -> None:
-    cluster = published(a(), ownership=TRACKED)
-    update = Publisher.update
-
-    async def refuse_additions(publisher: Publisher, added: list[Entry], removed: list[Entry], _: object) -> object:
-        if added:
-            raise SnapshotTooLargeError("too many pages")
-        return await update(publisher, added, removed)
-
-    monkeypatch.setattr(Publisher, "update", refuse_additions)
-    cluster.apply(a(deleting=True))
-    assert (cluster.names, cluster.is_deleted(), own_entries(cluster)) == ([], True, set())
-
-
-def test_blocked_record_sets_publish_no_entries() -> None:
-    cluster = published(ownership=TRACKED)
-    cluster.service.records.append(Record("foreign", TARGET, type="CNAME"))
-    cluster.apply(a(), a("invalid", ttl=None))
-    assert own_entries(cluster) == set()
-
-
 def test_record_set_cannot_adopt_a_record_at_a_reserved_name() -> None:
-    cluster = published(ownership=TRACKED)
+    cluster = tracked()
     cluster.service.records.append(Record("foreign", name=f"{MARKER_LABEL}.{WWW}"))
     cluster.apply(a(name=f"{MARKER_LABEL}.www", adoption={}))
     assert cluster.condition().message == RESERVED_NAME.message
@@ -247,9 +766,3 @@ def test_record_at_a_reserved_name_that_predates_tracking_can_be_deleted() -> No
     cluster.zone_class = zone_class(ownership=TRACKED)
     cluster.apply(a(name=f"{MARKER_LABEL}.www", deleting=True))
     assert (cluster.names, cluster.is_deleted()) == ([], True)
-
-
-def test_invalid_record_set_at_a_reserved_name_keeps_its_own_error() -> None:
-    tracker = OwnershipTracker(FakeBackend(), ME, CODEC, Listing([]))
-    invalid = [plan(a(name=f"{MARKER_LABEL}.www", ttl=None))]
-    assert run(tracker.review(invalid, lambda *_: invalid, ())) == invalid

@@ -7,16 +7,17 @@ import pytest
 from tests.controllers.providers.shared.lifecycle.two_owners import Search
 from tests.effort import effort
 
-SAME_RECORDS = ("1 -", "1 -")
 SCRIPTS = (
-    SAME_RECORDS,
+    ("1a -", "1a -"),
+    ("1 -", "1a -"),
+    ("1 -", "1 -"),
     ("1 -", "2 -"),
-    ("1 -", "12 -"),
-    ("1 -", "1t -"),
-    ("1t", "1 1t"),
-    ("1 2", "1 -"),
-    ("1 2", "1 2"),
-    ("1 - 1", "1 -"),
+    ("1 -", "12a -"),
+    ("1 -", "1ta -"),
+    ("1ta", "1a 1ta"),
+    ("1a 2a", "1a -"),
+    ("1a 2a", "1a 2a"),
+    ("1a - 1a", "1a -"),
 )
 CASES = [(scripts, is_conditional) for scripts in SCRIPTS for is_conditional in (False, True)]
 

@@ -3,6 +3,9 @@
 Each owner runs the real `RecordSetSyncer`, with its planner, ownership tracker and policy. It is interrupted before
 every access to the zone or to its status, and there the other owner can act, a user can change a RecordSet, or the
 process can crash. A snapshot is read or replaced in one step; `tests/ownership` shows that `Publisher` achieves that.
+
+One assumption is about time: a sync that has read the entries ends before another owner, which has added an entry since, lists
+the zone again. The wait between those two is `Intervals.change_poll_s`.
 """
 
 from __future__ import annotations
@@ -17,10 +20,12 @@ from typing import Any, Final, NamedTuple, cast
 from unittest.mock import patch
 
 from controllers.api.condition import ConditionResult, Reason
-from controllers.providers.shared.lifecycle import ownership
 from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, Rejection
-from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone
+from controllers.providers.shared.lifecycle.model import Adoption, Change, Item, Listing, Receipt, RemoteZone
+from controllers.providers.shared.lifecycle.ownership import snapshot
+from controllers.providers.shared.lifecycle.ownership.snapshot import Entries, SnapshotMemory
+from controllers.providers.shared.lifecycle.ownership.tracker import Tracking
 from controllers.providers.shared.lifecycle.protocol import Backend
 from controllers.providers.shared.lifecycle.record_set import RecordSetSyncer
 from controllers.providers.shared.lifecycle.rrset import RRset, RRsetCodec, applied_receipt, merge_edits
@@ -29,7 +34,7 @@ from controllers.providers.shared.lifecycle.store import Result, Results
 from ownership import state
 from ownership.entry import Entry
 from ownership.naming import Layout, OwnerID
-from ownership.view import ZoneOwnership
+from ownership.view import RecordKey
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, a
 from tests.controllers.providers.shared.lifecycle.harness import Cluster
 from tests.controllers.providers.shared.planning import ZONE
@@ -37,16 +42,26 @@ from tests.ownership.fake_zone import FakeBackend, run
 
 OWNERS: Final = (OwnerID("blue"), OwnerID("green"))
 DELETE: Final = "-"
-"""A wish is this, or the last digits of some addresses. A final `t` stands for another TTL."""
+"""A wish is this, or the last digits of some addresses. A `t` stands for another TTL, and an `a` for an adoption."""
 _PROVIDER: Final = replace(Cluster().provider, codec=RRsetCodec())
 _STALE: Final = ChangeRejectedError(Rejection.STALE, Reason.PROVIDER_CONFLICT, "The records have changed.")
 
 
 @cache
 def _item(wish: str, deleting: bool = False) -> Item:
-    addresses = [f"192.0.2.{digit}" for digit in wish.removesuffix("t")]
-    source = a("www", *addresses, deleting=deleting, ttl=300 if wish.endswith("t") else 60).source
-    return _PROVIDER.codec.convert(source, DOMAIN)
+    addresses = [f"192.0.2.{digit}" for digit in wish if digit.isdigit()]
+    source = a("www", *addresses, deleting=deleting, ttl=300 if "t" in wish else 60).source
+    adoption = Adoption(may_update=True) if "a" in wish else None
+    return replace(_PROVIDER.codec.convert(source, DOMAIN), adoption=adoption)
+
+
+class Memory(NamedTuple):
+    """What a process keeps of `SnapshotMemory`. The clock stands still, so `due` is either None or in the future."""
+
+    pending: tuple[tuple[RecordKey, Entries], ...] = ()
+    due: float | None = None
+    unproven: Entries = frozenset()
+    absent: frozenset[RecordKey] = frozenset()
 
 
 class Zone(NamedTuple):
@@ -62,13 +77,15 @@ class Inputs(NamedTuple):
     deleting: bool
     state: RecordSetState
     was_programmed: bool
+    memory: Memory
 
 
 class Request(NamedTuple):
-    """The next access of a sync. `finish` is its last, and saves the result like `save`."""
+    """The next access of a sync. `finish` is its last. It saves the result like `save`, and has the memory."""
 
     action: str
     argument: Any = None
+    memory: Memory = Memory()
 
 
 class _Interrupt(BaseException):
@@ -101,12 +118,14 @@ class _Replay(Backend):
             raise _STALE
         return applied_receipt(changes)
 
-    def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> FakeBackend:
+    def ownership_backend(self, zone: RemoteZone) -> FakeBackend:
         return FakeBackend()
 
-    async def read_ownership(self, source: object, owner: OwnerID, names: object = ()) -> ZoneOwnership:
-        entries = self.ask("read") if isinstance(source, FakeBackend) else self.listed
-        return ZoneOwnership(_zone_state(entries), owner)
+    async def read_listed(self, *_: object) -> state.ZoneState:
+        return _zone_state(self.listed)
+
+    async def read_again(self, *_: object, **__: object) -> state.ZoneState:
+        return _zone_state(self.ask("read"))
 
     async def update(self, added: Iterable[Entry], removed: Iterable[Entry], _: object) -> object:
         self.ask("publish", (frozenset(added), frozenset(removed)))
@@ -120,27 +139,40 @@ class _Replay(Backend):
 def _zone_state(entries: frozenset[Entry]) -> state.ZoneState:
     snapshots: dict[tuple[OwnerID, Layout], Any] = {}
     for owner in OWNERS:
-        snapshot = SimpleNamespace(entries=[each for each in entries if each.owner == owner])
-        snapshots[owner, Layout.STANDARD] = SimpleNamespace(snapshot=snapshot)
+        own = SimpleNamespace(owner=owner, entries=[each for each in entries if each.owner == owner])
+        snapshots[owner, Layout.STANDARD] = SimpleNamespace(snapshot=own, chain=SimpleNamespace(predecessors=()))
     return state.ZoneState(DOMAIN, snapshots, (), ())
 
 
 @contextmanager
 def _replacing_snapshots(replay: _Replay) -> Iterator[None]:
     with (
-        patch.object(ownership, "read_ownership", replay.read_ownership),
-        patch.object(ownership, "Publisher", lambda *_: replay),
+        patch.object(snapshot, "assemble_state", replay.read_listed),
+        patch.object(snapshot, "refresh_state", replay.read_again),
+        patch.object(snapshot, "find_excess", lambda *_: ()),
+        patch.object(snapshot, "Publisher", lambda *_: replay),
     ):
         yield
 
 
 def next_request(inputs: Inputs, replies: tuple[object, ...]) -> Request:
     """Run a sync from its start. A coroutine cannot be copied, but it is determined by its inputs and replies."""
-    item, replay = _item(inputs.wish, inputs.deleting), _Replay(replies)
+    items = [_item(inputs.wish, inputs.deleting)] if inputs.wish else []
+    replay, kept = _Replay(replies), inputs.memory
+    memory = SnapshotMemory(
+        ZONE.id,
+        inputs.owner,
+        pending=dict(kept.pending),
+        due=kept.due,
+        unproven={*kept.unproven},
+        absent={*kept.absent},
+    )
+    tracking = Tracking(memory, "platform", items, now=lambda: 0.0)
     store = SimpleNamespace(
         zone=ZoneState(),
-        items=[item],
-        record_sets={item.key: inputs.state},
+        items=items,
+        record_sets={item.key: inputs.state for item in items},
+        ownership=None,
         ttl_adjustments={},
         observe_ttls=lambda _: None,
         was_programmed=lambda _: inputs.was_programmed,
@@ -149,13 +181,15 @@ def next_request(inputs: Inputs, replies: tuple[object, ...]) -> Request:
     events = SimpleNamespace(on_record_set=lambda *_: None)
     backoff = ChangeBackoff(_PROVIDER, lambda: 0.0)
     syncer = RecordSetSyncer(
-        _PROVIDER, replay, ZONE, DOMAIN, inputs.owner, cast(Any, store), backoff, cast(Any, events), replay.save_results
+        _PROVIDER, replay, ZONE, DOMAIN, tracking, cast(Any, store), backoff, cast(Any, events), replay.save_results
     )
     try:
         with _replacing_snapshots(replay):
-            return Request("finish", run(syncer.sync([item], None)).results[item.key])
+            results = run(syncer.sync(items, None)).results
     except _Interrupt as interrupt:
         return cast(Request, interrupt.args[0])
+    kept = Memory(tuple(memory.pending.items()), memory.due, frozenset(memory.unproven), frozenset(memory.absent))
+    return Request("finish", next(iter(results.values()), None), kept)
 
 
 @dataclass(eq=False, slots=True)
@@ -181,6 +215,7 @@ class Owner(NamedTuple):
         script: What its user has yet to do.
         wish: What its RecordSet declares, or "" if it has none.
         relies: The RecordSet has been Programmed, and has not been deleted or lost a conflict since.
+        waits: It has added an entry during the other owner's present sync.
     """
 
     script: tuple[str, ...]
@@ -190,6 +225,8 @@ class Owner(NamedTuple):
     programmed: bool = False
     relies: bool = False
     sync: Progress | None = None
+    memory: Memory = Memory()
+    waits: bool = False
 
     @property
     def wanted(self) -> RRset | None:
@@ -204,6 +241,10 @@ class World(NamedTuple):
         owners = list(self.owners)
         owners[index] = owners[index]._replace(**changes)
         return World(self.zone, tuple(owners))
+
+
+def _end_sync(world: World, index: int, memory: Memory) -> World:
+    return world.with_owner(index, sync=None, memory=memory).with_owner(1 - index, waits=False)
 
 
 class Search:
@@ -243,16 +284,28 @@ class Search:
             # A sync reads the RecordSet once, so a change during a sync equals one after it.
             if owner.script and not owner.deleting and owner.sync is None:
                 yield f"{name} declares {owner.script[0]}", self._declare(world, index)
-            if not owner.wish:
+            if owner.sync is None and owner.memory != Memory():
+                yield f"{name} restarts", world.with_owner(index, memory=Memory())
+            if owner.sync is None and owner.memory.due is not None:
+                yield f"{name}'s revision is due", world.with_owner(index, memory=owner.memory._replace(due=None))
+            if owner.sync is None and (owner.waits or self._is_idle(world, index)):
                 continue
             step = f"{name}: {owner.sync.request.action if owner.sync else 'list'}"
             after = self._advance(world, index)
             while (sync := after.owners[index].sync) is not None:
-                yield f"{step}, crash", after.with_owner(index, sync=None)
+                yield f"{step}, crash", _end_sync(after, index, Memory())
                 if sync.request.action not in ("save", "finish"):
                     break
                 step, after = f"{step}, {sync.request.action}", self._advance(after, index)
             yield step, after
+
+    def _is_idle(self, world: World, index: int) -> bool:
+        owner = world.owners[index]
+        return (
+            not owner.wish
+            and not owner.memory.pending
+            and all(each.owner != OWNERS[index] for each in world.zone.entries)
+        )
 
     def _declare(self, world: World, index: int) -> World:
         wish, *rest = world.owners[index].script
@@ -263,9 +316,9 @@ class Search:
     def _advance(self, world: World, index: int) -> World:
         owner, zone = world.owners[index], world.zone
         sync = owner.sync or self._begin(
-            Inputs(OWNERS[index], owner.wish, owner.deleting, owner.state, owner.programmed)
+            Inputs(OWNERS[index], owner.wish, owner.deleting, owner.state, owner.programmed, owner.memory)
         )
-        action, argument = sync.request
+        action, argument, memory = sync.request
         reply: object = None
         if action == "list":
             reply = zone
@@ -274,14 +327,19 @@ class Search:
         elif action == "publish":
             added, removed = argument
             zone = zone._replace(entries=zone.entries - removed | added)
+            if added and world.owners[1 - index].sync is not None:
+                world = world.with_owner(index, waits=True)
         elif action == "apply":
             # Every service refuses to create what exists.
             is_checked = self._is_conditional or argument.old is None
             reply = not is_checked or zone.records == argument.old
             zone = zone._replace(records=argument.new) if reply else zone
-        else:
+        elif argument is not None:
             world = self._save(world, index, argument)
-        return World(zone, world.owners).with_owner(index, sync=None if action == "finish" else sync.after(reply))
+        world = World(zone, world.owners)
+        return (
+            _end_sync(world, index, memory) if action == "finish" else world.with_owner(index, sync=sync.after(reply))
+        )
 
     def _begin(self, inputs: Inputs) -> Progress:
         if inputs not in self._syncs:
@@ -304,17 +362,18 @@ class Search:
                 assert owner.wanted is not None
                 is_served = records is not None and set(owner.wanted.values) <= set(records.values)
                 self._require(is_served, world, f"{OWNERS[index]} is Programmed, but its values are gone")
-            has_entry = any(each.owner == OWNERS[index] for each in world.zone.entries)
             if owner.relies and self._is_compatible:
-                self._require(records is not None and has_entry, world, f"{OWNERS[index]} has lost the name")
+                self._require(records is not None, world, f"{OWNERS[index]} has lost the name")
         if records is not None:
-            self._require(bool(world.zone.entries), world, "the records have no owner")
+            is_in_status = any(each.state.may_own_records for each in world.owners)
+            self._require(is_in_status or bool(world.zone.entries), world, "the records have no owner")
 
     @property
     def _is_compatible(self) -> bool:
         """Whether the owners ask for the same records in the same order, so that neither can lose a conflict."""
         first, second = sorted(
-            ([each for each in owner.script if each != DELETE] for owner in self._start.owners), key=len
+            ([each.replace("a", "") for each in owner.script if each != DELETE] for owner in self._start.owners),
+            key=len,
         )
         return len({*first, *second}) == 1 or first == second[:1]
 
@@ -327,12 +386,13 @@ class Search:
             seen.add(world)
             before, writes = world, 0
             for index in range(len(OWNERS)):
-                while world.owners[index].wish:
+                world = world.with_owner(index, memory=world.owners[index].memory._replace(due=None))
+                while not self._is_idle(world, index) or world.owners[index].sync is not None:
                     sync = world.owners[index].sync
                     writes += sync is not None and sync.request.action in ("publish", "apply")
                     world = self._advance(world, index)
                     if sync is not None and sync.request.action == "finish":
-                        conditions[index] = sync.request.argument.condition
+                        conditions[index] = sync.request.argument and sync.request.argument.condition
                         break
         self._require(world == before and not writes, origin, "the owners never stop writing")
         self._check_rest(world, conditions, lambda holds, problem: self._require(holds, origin, f"{problem}: {world}"))
@@ -347,7 +407,7 @@ class Search:
         for index, owner in enumerate(world.owners):
             if not owner.wish:
                 require(all(each.owner != OWNERS[index] for each in world.zone.entries), "an entry is left behind")
-            elif len(wanted) == 1:
+            elif len(wanted) == 1 and (owner.state.ids or "a" in owner.wish):
                 require(owner.programmed and world.zone.records in wanted, "the owners agree, but are not served")
             elif not owner.programmed:
                 require(repr(OWNERS[1 - index]) in conditions[index].message, "a conflict does not name the other")

@@ -1,0 +1,69 @@
+"""The entries that a record set should have, given its plans and the listed records. This module does no I/O.
+
+An entry never lists a value that someone else has put in our record, so that a rebuilt cluster recovers exactly.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from controllers.providers.shared.lifecycle.ownership.claims import Claims, held_records, key_of, merge
+from controllers.providers.shared.lifecycle.ownership.review import Review
+from controllers.providers.shared.lifecycle.plan import Plan
+from ownership.entry import Entry
+from ownership.member import Member
+from ownership.policy import mark_withdrawn
+from ownership.view import RecordKey
+
+
+def compute_entries(review: Review, key: RecordKey, plans: Sequence[Plan]) -> frozenset[Entry]:
+    """Return the entries for the final plans of one name and type. Raises FormatError."""
+    entries = _keep_unowned(review.claims, key, plans)
+    # The successor goes last, because it may take over a value for another tenant.
+    for plan in sorted(plans, key=lambda plan: not plan.item.deleting):
+        if plan.item.deleting:
+            entries |= _keep_held(review.claims, plan)
+            left = review.left.get(plan.key, ())
+            entries = {member: entry for member, entry in entries.items() if member not in left}
+        else:
+            entries |= _follow_item(review, plan)
+    return frozenset(entries.values())
+
+
+def _keep_unowned(claims: Claims, key: RecordKey, plans: Sequence[Plan]) -> dict[Member, Entry]:
+    """Return the entries of records that none of the plans has. They wait for their tenant, or become orphans."""
+    held_ids = {record.id for plan in plans for record in held_records(plan)}
+    unowned = [record for record in claims.records(key) if record.id not in held_ids]
+    if not unowned:
+        return {}
+    members = set(merge(claims.units(key, unowned)))
+    for plan in plans:
+        members.intersection_update(merge(claims.unlisted_units(plan, unowned)))
+    return {entry.member: entry for entry in claims.policy(key).own if entry.member in members}
+
+
+def _keep_held(claims: Claims, plan: Plan) -> dict[Member, Entry]:
+    key = key_of(plan.item)
+    existing = merge(claims.units(key, held_records(plan)))
+    return {entry.member: entry for entry in claims.memory.get_entries(key) if entry.member in existing}
+
+
+def _follow_item(review: Review, plan: Plan) -> dict[Member, Entry]:
+    claims, item = review.claims, plan.item
+    policy, desired = claims.policy_of(item), claims.desired_members(item)
+    if plan.is_done:
+        return policy.build_entries(desired, claims.claimant(item))
+
+    held = held_records(plan)
+    entries = _keep_held(claims, plan)
+    if not plan.foreign:
+        # A change that is held back keeps its entries, or each retry would cost two revisions.
+        entries |= {entry.member: entry for entry in policy.own if entry.member in desired}
+    if not plan.foreign and not held:
+        # A listing can miss records. A later one must still be able to recover them.
+        entries |= {entry.member: entry for entry in claims.policy(key_of(item)).own}
+    written = desired if plan.change is not None else desired & merge(claims.units(key_of(item), held))
+    entries |= policy.build_entries(written, claims.claimant(item))
+    if plan.key in review.opposed:
+        return {member: mark_withdrawn(entry) for member, entry in entries.items()}
+    return entries

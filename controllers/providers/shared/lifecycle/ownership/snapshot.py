@@ -1,0 +1,420 @@
+"""Reading and writing one owner's snapshot across syncs, and the problems that this reveals."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import Final
+
+from controllers.api.ownership import TrackingFault, TrackingProblem
+from controllers.providers.shared.lifecycle.model import Listing
+from controllers.providers.shared.lifecycle.protocol import Codec
+from kube.text import format_list
+from ownership.backends.protocol import Backend, TxtRecord, delete_all_and_verify
+from ownership.capacity import EntryChange, find_excess
+from ownership.entry import TENANT_KEY, Entry
+from ownership.errors import (
+    AmbiguousError,
+    FormatError,
+    NotStoredError,
+    OwnershipError,
+    QuotaError,
+    RejectedError,
+    SnapshotTooLargeError,
+)
+from ownership.legacy import LegacyMarker, fetch_markers, parse_markers
+from ownership.naming import Layout, OwnerID, is_marker_name, is_ownership_name, owner_hash, quote, state_hash
+from ownership.publish import Publisher
+from ownership.state import ZoneState, assemble_state, confirm_state, list_states, read_state, refresh_state
+from ownership.view import RecordKey, ZoneOwnership
+from zonemodel.name import Fqdn
+from zonemodel.records import RecordType
+
+REVISION_DELAY_S: Final = 30.0
+"""How long the snapshot may lag behind an edit. All edits of that time share one revision."""
+DUPLICATE_REPORT_S: Final = 86_400.0
+"""How long a second writer with our ID is reported after its last revision. An idle one leaves no trace."""
+MAX_NAMED_TENANTS: Final = 3
+TURN_OFF: Final = "turn tracking off (`ownership.mode: Disabled` in the ZoneClass)"
+PERMANENT_ERRORS: Final = (RejectedError, AmbiguousError, SnapshotTooLargeError, FormatError)
+
+Entries = frozenset[Entry]
+
+
+class Freshness(Enum):
+    """How much a sync must know about the ownership records."""
+
+    REMEMBERED = auto()  # nothing is changed, so the last read will do
+    KNOWN_OWNERS = auto()  # an edit or a creation
+    ALL_OWNERS = auto()  # a deletion or an adoption, which must not harm an owner that is new
+
+
+@dataclass(slots=True)
+class SnapshotMemory:
+    """What is kept between syncs. After a restart, the first complete listing restores all that matters.
+
+    Attributes:
+        view: The last read, or None before the first.
+        pending: The entries that record sets get with the next revision.
+        due: When that revision is written, in monotonic seconds. None means at once.
+        refusals: The entries that could not precede their records, and why. They are not tried again before `retry_at`.
+        unconfirmed: The entries in writes that failed, which may have been applied all the same.
+        unproven: The entries of records that are not created yet, or already deleted. Equal records are someone else's.
+        absent: The undeclared record sets that the last complete listing did not have.
+        orphan_names: The names of the orphans in the last complete listing.
+        write_problem: Why the last revision was not written, or not all of it.
+        duplicate_seen_at: When a revision of another writer with our ID last appeared, in monotonic seconds.
+    """
+
+    zone_id: str
+    owner: OwnerID
+    view: ZoneOwnership | None = None
+    has_markers: bool = False
+    pending: dict[RecordKey, Entries] = field(default_factory=dict)
+    due: float | None = None
+    refusals: dict[tuple[RecordKey, Entries], OwnershipError] = field(default_factory=dict)
+    retry_at: float = 0.0
+    unconfirmed: set[Entry] = field(default_factory=set)
+    unproven: set[Entry] = field(default_factory=set)
+    absent: set[RecordKey] = field(default_factory=set)
+    orphan_names: set[Fqdn] = field(default_factory=set)
+    write_problem: TrackingProblem | None = None
+    duplicate_seen_at: float | None = None
+
+    def get_published(self, key: RecordKey) -> Entries:
+        return self.view.published.get(key, frozenset()) if self.view is not None else frozenset()
+
+    def get_entries(self, key: RecordKey) -> Entries:
+        """Return a record set's entries as the next revision will have them."""
+        return self.pending.get(key, self.get_published(key))
+
+    def set_entries(self, key: RecordKey, entries: Entries) -> None:
+        if entries == self.get_published(key):
+            self.pending.pop(key, None)
+        else:
+            self.pending[key] = entries
+
+    def list_keys(self) -> list[RecordKey]:
+        """Return the sorted record sets that have entries."""
+        published = self.view.published if self.view is not None else {}
+        return sorted(key for key in {*published, *self.pending} if self.get_entries(key))
+
+    def retry_now(self) -> None:
+        self.due = None
+        self.refusals = {}
+
+
+@dataclass(slots=True)
+class SnapshotKeeper:
+    """The ownership requests of one sync.
+
+    Attributes:
+        is_complete: The listing has the whole zone, and therefore its ownership records.
+        declared: The record sets that the zone's items declare.
+        namespaces: The namespace of each tenant tag, for messages.
+        retry_s: The delay after a revision was refused.
+    """
+
+    backend: Backend
+    memory: SnapshotMemory
+    codec: Codec
+    listing: Listing
+    is_complete: bool
+    declared: Collection[RecordKey]
+    namespaces: Mapping[str, str]
+    now: Callable[[], float]
+    retry_s: float
+    _is_fresh: bool = False
+    _has_failed: bool = False
+
+    @property
+    def view(self) -> ZoneOwnership:
+        assert self.memory.view is not None, "a read has succeeded"
+        return self.memory.view
+
+    # Reading
+
+    async def read(self, freshness: Freshness, names: Collection[Fqdn]) -> ZoneOwnership:
+        """Read the ownership records, including the legacy markers of `names`. Raises BackendError."""
+        known = self.memory.view
+        if self.is_complete:
+            state = await self._read_listed(freshness)
+            markers = parse_markers(self._listed.find_txt(is_marker_name))
+            self.memory.has_markers = bool(markers)
+        elif known is not None and freshness is Freshness.REMEMBERED:
+            return known
+        else:
+            searches = freshness is Freshness.ALL_OWNERS
+            state = await self._refresh(searches=searches)
+            markers = await fetch_markers(self.backend, names) if searches or self.memory.has_markers else ()
+        self._observe(state, markers)
+        return self.view
+
+    @property
+    def _listed(self) -> _ListedRecords:
+        return _ListedRecords(self.backend, self.codec, self.listing)
+
+    async def _read_listed(self, freshness: Freshness) -> ZoneState:
+        owner, known = self.memory.owner, self._known_state()
+        if any(is_ownership_name(Fqdn(name), self.backend.zone) for name, _ in self.listing.unverified_sets):
+            return await read_state(self.backend, (owner,), known)  # The backend knows whether to trust the listing.
+        listed = await assemble_state(self._listed, await list_states(self._listed, ()), known)
+        state = await confirm_state(self.backend, owner, listed, known)
+        # The listing of a large zone takes long, and its pages can miss a manifest that is being replaced.
+        if freshness is Freshness.ALL_OWNERS and self.backend.enumerates and state is listed:
+            return await refresh_state(self.backend, owner, state, searches=True)
+        return state
+
+    async def _refresh(self, *, searches: bool) -> ZoneState:
+        known = self._known_state()
+        if known is None:
+            return await read_state(self.backend, (self.memory.owner,))
+        return await refresh_state(self.backend, self.memory.owner, known, searches=searches)
+
+    def _known_state(self) -> ZoneState | None:
+        return self.memory.view.state if self.memory.view is not None else None
+
+    def _observe(self, state: ZoneState, markers: Sequence[LegacyMarker] = ()) -> None:
+        memory = self.memory
+        before, memory.view = memory.view, ZoneOwnership(state, memory.owner, markers)
+        self._is_fresh = True
+        if before is not None and self._has_another_writer(before, memory.view):
+            memory.duplicate_seen_at = self.now()
+        for key, entries in list(memory.pending.items()):
+            memory.set_entries(key, entries)
+
+    def _has_another_writer(self, before: ZoneOwnership, after: ZoneOwnership) -> bool:
+        """Return whether a revision that this process did not write looks like that of a controller."""
+        if before.published == after.published:
+            return False
+        # Entries also come and go when a snapshot is deleted or damaged by hand.
+        layouts = [each for each in Layout if self._is_intact(before, each) and self._is_intact(after, each)]
+        old, new = _select_entries(before, layouts), _select_entries(after, layouts)
+        added, removed = new - old - self.memory.unconfirmed, old - new - self.memory.unconfirmed
+        # `dns-api ownership` adds entries without a tenant, and releases records that nothing declares.
+        has_added = any(entry.get(TENANT_KEY) for entry in added)
+        return has_added or any((entry.fqdn, entry.record_type) in self.declared for entry in removed)
+
+    def _is_intact(self, view: ZoneOwnership, layout: Layout) -> bool:
+        return (self.memory.owner, layout) in view.state.snapshots
+
+    # Writing
+
+    def expect_edit(self) -> None:
+        """Delay the next revision, so that it does not hold up this edit and also covers those that follow."""
+        latest = self.now() + REVISION_DELAY_S
+        wait_s = self.next_revision_s()
+        if wait_s is None or wait_s > REVISION_DELAY_S:
+            self.memory.due = latest
+
+    def next_revision_s(self) -> float | None:
+        """Return the time until a revision is due, which is not positive if it is. None if none is needed."""
+        memory, state = self.memory, self.view.state
+        # Even an empty first snapshot is written, to learn at once whether the credentials and the service allow it.
+        is_missing = (memory.owner, Layout.STANDARD) not in state.snapshots
+        is_damaged = any(each.is_repairable_by(memory.owner) for each in state.ambiguities)
+        if not (memory.pending or is_missing or is_damaged or state.needs_split(memory.owner)):
+            return None
+        return 0.0 if memory.due is None else memory.due - self.now()
+
+    async def write_first(self, urgent: Mapping[RecordKey, Entries]) -> dict[RecordKey, OwnershipError]:
+        """Write entries that changes wait for. Return the error for each record set that did not get its entries."""
+        memory = self.memory
+        # Repeating a refused write in every sync would delay the edits of that sync.
+        if self.now() < memory.retry_at and all(each in memory.refusals for each in urgent.items()):
+            self._has_failed = True
+            return {key: memory.refusals[key, entries] for key, entries in urgent.items()}
+        failures = {key: error for key, error in (await self.write(urgent)).items() if key in urgent}
+        is_refused = len(failures) == len(urgent) and all(
+            isinstance(each, PERMANENT_ERRORS) for each in failures.values()
+        )
+        if is_refused:
+            memory.refusals = {(key, urgent[key]): error for key, error in failures.items()}
+            memory.retry_at = self.now() + self.retry_s
+        return failures
+
+    async def write(self, urgent: Mapping[RecordKey, Entries]) -> dict[RecordKey, OwnershipError]:
+        """Write a revision with these entries and all pending ones. Return the error for each that it does not have."""
+        wanted = {**self.memory.pending, **urgent}
+        try:
+            failures = await self._write(wanted)
+        except OwnershipError as error:
+            self._record_failure(error, ())
+            return dict.fromkeys(wanted, error)
+        for key in wanted.keys() - failures.keys():
+            self.memory.pending.pop(key, None)
+        self.memory.retry_now()  # The revision may have made room.
+        if failures:
+            tenants = {entry.get(TENANT_KEY) for key in failures for entry in wanted[key]}
+            self._record_failure(next(iter(failures.values())), tenants)
+        return failures
+
+    async def _write(self, wanted: Mapping[RecordKey, Entries]) -> dict[RecordKey, OwnershipError]:
+        if not self._is_fresh:
+            self._observe(await self._refresh(searches=False))
+        state = await self._prepare_repair()
+        changes = {}
+        for key, entries in wanted.items():
+            published = self.memory.get_published(key)
+            changes[key] = EntryChange(entries - published, published - entries)
+        excess = set(find_excess(state, self.memory.owner, list(changes.values()), self.backend.txt_value_bytes))
+        full = SnapshotTooLargeError("the snapshot is nearly full, and this namespace has one of the largest shares")
+        failures: dict[RecordKey, OwnershipError] = {key: full for key, each in changes.items() if each in excess}
+        try:
+            await self._commit(state, changes, failures)
+        except QuotaError as error:
+            # Without the new entries, the revision needs no more records than the one that it replaces.
+            growing = {key: error for key, each in changes.items() if each.grows and key not in failures}
+            if not growing:
+                raise
+            failures |= growing
+            await self._commit(state, changes, failures)
+        return failures
+
+    async def _prepare_repair(self) -> ZoneState:
+        """Return the state to write from, in which a damaged snapshot of our own is the current one."""
+        state, owner = self.view.state, self.memory.owner
+        repairable = [each for each in state.ambiguities if each.is_repairable_by(owner)]
+        if debris := [text for each in repairable for text in each.debris]:
+            await delete_all_and_verify(self.backend, debris)
+        return state.for_repair(owner)
+
+    async def _commit(
+        self, state: ZoneState, changes: Mapping[RecordKey, EntryChange], refused: Collection[RecordKey]
+    ) -> None:
+        added = {entry for key, each in changes.items() if key not in refused for entry in each.added}
+        removed = {entry for each in changes.values() for entry in each.removed}
+        self.memory.unconfirmed |= added | removed
+        result = await Publisher(self.backend, self.memory.owner).update(added, removed, state)
+        self._observe(result.state)
+        self.memory.unconfirmed.clear()
+
+    async def release_former(self, former: OwnerID, keys: Collection[RecordKey]) -> bool:
+        """Remove an earlier owner ID's entries for these record sets. Return whether none is left."""
+        released = [entry for key in keys for entry in self.view.foreign_entries(key) if entry.owner == former]
+        if not released:
+            return True
+        try:
+            result = await Publisher(self.backend, former).update((), released, self.view.state)
+        except OwnershipError:
+            return False  # The entries are ignored until the next drift check tries again.
+        self._observe(result.state)
+        return True
+
+    # Problems
+
+    def _record_failure(self, error: OwnershipError, tenant_tags: Collection[str]) -> None:
+        self._has_failed = True
+        problem = self._explain_failure(error, tenant_tags)
+        self.memory.due = self.now() + (REVISION_DELAY_S if problem is None else self.retry_s)
+        self.memory.write_problem = problem or self.memory.write_problem
+
+    def forget_solved_problem(self) -> None:
+        """Call this at the end of a sync. Records that wait for a write are part of every sync."""
+        if not self._has_failed and self.next_revision_s() is None:
+            self.memory.write_problem = None
+            self.memory.refusals = {}
+
+    def _explain_failure(self, error: OwnershipError, tenant_tags: Collection[str]) -> TrackingProblem | None:
+        """Return the problem, or None if a retry may overcome the error."""
+        match error:
+            case QuotaError():
+                reason = TrackingFault.WRITE_REFUSED
+                cause = "The zone is at its record quota, and the ownership records need more room"
+                fix = "Delete some records, or raise the quota"
+            case RejectedError():
+                reason = TrackingFault.WRITE_REFUSED
+                cause = f"The provider refuses to write the ownership records: {str(error).removesuffix('.')}"
+                fix = f"Allow the credentials to change TXT records at {self._describe_names()}, or {TURN_OFF}"
+            case NotStoredError():
+                reason = TrackingFault.NOT_STORED
+                cause = f"The provider accepts ownership records, but does not list them: {error}"
+                fix = f"If it cannot store TXT records, {TURN_OFF}"
+            case SnapshotTooLargeError():
+                reason = TrackingFault.SNAPSHOT_FULL
+                namespaces = sorted(self.namespaces[tag] for tag in tenant_tags if tag in self.namespaces)
+                cause = f"The ownership snapshot has no more room for {format_list(namespaces, MAX_NAMED_TENANTS) or 'entries'}"
+                fix = "Delete some of those records, or move them to another zone"
+            case AmbiguousError() | FormatError():
+                reason = TrackingFault.UNREADABLE
+                cause = f"The ownership records cannot be updated: {error}"
+                fix = "Run `dns-api ownership verify`, and delete the value that it reports"
+            case _:
+                return None
+        effect = "New records wait, and a rebuilt cluster may not recover edited ones"
+        return TrackingProblem(reason=reason, message=f"{cause}. {effect}. {fix}.")
+
+    def _describe_names(self) -> str:
+        zone, owner_label = self.backend.zone, f"{owner_hash(self.memory.owner)}."
+        manifests = [f"{each.state_label}.{owner_label if self.backend.enumerates else ''}{zone}" for each in Layout]
+        pages = [f"{each.page_label}.{owner_label}*.{zone}" for each in Layout]
+        return ", ".join((*manifests, *pages))
+
+    def find_problem(self) -> TrackingProblem | None:
+        """Return the most serious reason why tracking does not work, if there is one."""
+        memory, ambiguities = self.memory, self.view.state.ambiguities
+        if competing := describe_competing_histories(self.view):
+            message = f"All changes in the zone wait, because {competing}"
+            return TrackingProblem(reason=TrackingFault.COMPETING_HISTORIES, message=message)
+        if memory.write_problem is not None:
+            return memory.write_problem
+        if memory.duplicate_seen_at is not None and self.now() - memory.duplicate_seen_at < DUPLICATE_REPORT_S:
+            message = (
+                f"Another writer has changed the snapshot of owner {quote(memory.owner)} within the last day. A second "
+                "cluster with this ID takes these records for its own. Stop it, or give it another ownerID."
+            )
+            return TrackingProblem(reason=TrackingFault.DUPLICATE_OWNER, message=message)
+        if unreadable := [each for each in ambiguities if not each.is_repairable_by(memory.owner)]:
+            message = (
+                f"Some ownership records are unreadable, so adoptions wait: {unreadable[0]}. Another dns-api cluster "
+                "repairs its own at its next drift check. Otherwise, delete that owner's manifest."
+            )
+            return TrackingProblem(reason=TrackingFault.UNREADABLE, message=message)
+        return None
+
+
+def describe_competing_histories(view: ZoneOwnership) -> str:
+    """Return the cause and the fix if an owner's manifests compete, or "" if none do."""
+    for each in view.state.ambiguities:
+        if each.reason.is_about_history:
+            return (
+                f"two writers have used one owner ID, and ownership is ambiguous: {each}. Give each its own ownerID, "
+                "and delete the wrong manifest. `dns-api ownership verify` lists them."
+            )
+    return ""
+
+
+def _select_entries(view: ZoneOwnership, layouts: Collection[Layout]) -> set[Entry]:
+    return {entry for entries in view.published.values() for entry in entries if entry.layout in layouts}
+
+
+class _ListedRecords:
+    """An ownership backend that reads from a listing. Writes go to the real backend."""
+
+    def __init__(self, backend: Backend, codec: Codec, listing: Listing) -> None:
+        self.zone = backend.zone
+        self.txt_value_bytes = backend.txt_value_bytes
+        self.enumerates = backend.enumerates
+        self.add_txt = backend.add_txt
+        self.delete_txt = backend.delete_txt
+        self._codec = codec
+        self._listing = listing
+
+    async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
+        return self.find_txt(lambda name, zone: state_hash(name, zone) is not None)
+
+    async def list_markers(self) -> Sequence[TxtRecord]:
+        return self.find_txt(is_marker_name)
+
+    async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
+        records = [record for record in self._listing.at_name(name) if record.type == RecordType.TXT]
+        return [value for record in records for value in self._codec.txt_values(record)]
+
+    def find_txt(self, is_wanted: Callable[[Fqdn, Fqdn], bool]) -> list[TxtRecord]:
+        found = []
+        for record in self._listing.records:
+            name = Fqdn(record.name)
+            if record.type == RecordType.TXT and is_wanted(name, self.zone):
+                found += [TxtRecord(name, value) for value in self._codec.txt_values(record)]
+        return found

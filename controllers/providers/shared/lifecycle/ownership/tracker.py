@@ -1,0 +1,376 @@
+"""Ownership tracking during one sync."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.ownership import MAX_LISTED_ORPHANS, OwnershipStatus
+from controllers.providers.shared.lifecycle.model import Item
+from controllers.providers.shared.lifecycle.ownership.claims import Claims, held_records, key_of, merge
+from controllers.providers.shared.lifecycle.ownership.entries import compute_entries
+from controllers.providers.shared.lifecycle.ownership.orphans import (
+    Orphan,
+    compute_removal_token,
+    find_obstructing,
+    find_orphans,
+    is_orphan,
+    select_removable,
+)
+from controllers.providers.shared.lifecycle.ownership.review import (
+    CHECKING_OWNERS,
+    Replan,
+    Review,
+    block_reserved_name,
+    depends_on_ownership,
+)
+from controllers.providers.shared.lifecycle.ownership.snapshot import (
+    PERMANENT_ERRORS,
+    Entries,
+    Freshness,
+    SnapshotKeeper,
+    SnapshotMemory,
+    describe_competing_histories,
+)
+from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
+from controllers.providers.shared.ownership import ownership_error_condition
+from kube import system
+from ownership.backends.protocol import Backend
+from ownership.errors import FormatError, OwnershipError
+from ownership.naming import OwnerID, tenant_tag
+from ownership.policy import RecordSetPolicy, check_zone_deletion, mark_retained
+from ownership.view import RecordKey, read_ownership
+
+
+@dataclass(frozen=True, slots=True)
+class Tracking:
+    """How a zone tracks ownership.
+
+    Attributes:
+        zone_namespace: The namespace that may adopt any record.
+        items: All items of the zone, even those that get no plan in this sync.
+        former_owners: Earlier owner IDs that may still have entries for the records in the status.
+        retains_records: Deleting a RecordSet leaves its records.
+        only_deletes: The zone is terminating or paused, so its other items have no real plans, and a later sync may not come.
+        unit_uid: The UID of the ZoneUnit.
+        removal_token: The user's confirmation that orphans may be deleted.
+    """
+
+    memory: SnapshotMemory
+    zone_namespace: str
+    items: Sequence[Item]
+    former_owners: tuple[OwnerID, ...] = ()
+    retains_records: bool = False
+    only_deletes: bool = False
+    unit_uid: str = ""
+    removal_token: str | None = None
+    now: Callable[[], float] = system.monotonic
+
+    def needs_complete_listing(self, names: Collection[str]) -> bool:
+        """Return whether a sync of these names is the first, or may involve orphans."""
+        memory = self.memory
+        if memory.view is None or not memory.orphan_names.isdisjoint(names):
+            return True
+        declared = set(map(key_of, self.items))
+        return any(key[0] in names and key not in declared for key in memory.list_keys())
+
+
+async def check_other_owners(backend: Backend, owner: OwnerID) -> ConditionResult | None:
+    """Return why ownership records forbid deleting the zone, or None if they do not."""
+    try:
+        view = await read_ownership(backend, owner)
+    except OwnershipError as error:
+        return ownership_error_condition(error)
+    problem = check_zone_deletion(view)
+    return condition_false(Reason.PROVIDER_CONFLICT, problem) if problem else None
+
+
+class OwnershipTracker:
+    """One owner's view of the ownership records during one sync. Call `review`, `publish` and, after sending, `follow`.
+
+    Attributes:
+        transient_error: A failure that blocks changes, and that a retry may overcome.
+    """
+
+    def __init__(self, tracking: Tracking, backend: Backend, planner: Planner, *, is_complete: bool = True) -> None:
+        """`is_complete` means that the planner's listing has the whole zone."""
+        self._tracking = tracking
+        self._memory = tracking.memory
+        self._planner = planner
+        self._is_complete = is_complete
+        self._keeper = SnapshotKeeper(
+            backend=backend,
+            memory=tracking.memory,
+            codec=planner.provider.codec,
+            listing=planner.listing,
+            is_complete=is_complete,
+            declared=set(map(key_of, tracking.items)),
+            namespaces={tenant_tag(planner.domain, each): each for each in {i.source.tenant for i in tracking.items}},
+            now=tracking.now,
+            retry_s=planner.provider.intervals.rejection_retry_s,
+        )
+        self._review: Review | None = None
+        self._orphans: list[Orphan] | None = None
+        self._needs_listing = False
+        self._needs_operator = False
+        self.transient_error: OwnershipError | None = None
+        self._former_owners = tracking.former_owners
+
+    # Review
+
+    async def review(self, plans: Sequence[Plan], replan: Replan, saved: States) -> list[Plan]:
+        """Recover records, block what would harm another owner or tenant, and add the deletions of orphans. This only reads."""
+        plans = [block_reserved_name(plan, self._planner.domain) for plan in plans]
+        names = {plan.item.name for plan in plans if depends_on_ownership(plan)}
+        try:
+            view = await self._keeper.read(_required_freshness(plans), names)
+        except OwnershipError as error:
+            condition = self._record_error(error)
+            return [plan.block(condition) if depends_on_ownership(plan) else plan for plan in plans]
+        claims = Claims(
+            view=view,
+            memory=self._memory,
+            codec=self._planner.provider.codec,
+            listing=self._planner.listing,
+            items=self._tracking.items,
+            saved=saved,
+            zone_namespace=self._tracking.zone_namespace,
+            former_owners=self._tracking.former_owners,
+        )
+        self._review = Review(claims)
+        plans = self._review.check(plans, replan)
+        if self._is_stopped or self._tracking.only_deletes:
+            return plans
+        if self._tracking.retains_records:
+            self._mark_retained(claims, plans)
+        return [*plans, *self._plan_orphans(claims, plans)] if self._is_complete else plans
+
+    @property
+    def _is_stopped(self) -> bool:
+        return self._review is None or bool(describe_competing_histories(self._keeper.view))
+
+    def _mark_retained(self, claims: Claims, plans: Sequence[Plan]) -> None:
+        """Mark the entries that nothing declares, so that they stay exempt from removal under another policy."""
+        in_use = {*claims.live_items, *(key_of(plan.item) for plan in plans)}
+        for key in self._memory.list_keys():
+            if key not in in_use:
+                self._memory.set_entries(key, frozenset(map(mark_retained, self._memory.get_entries(key))))
+
+    def _plan_orphans(self, claims: Claims, plans: Sequence[Plan]) -> list[Plan]:
+        """Find the orphans, and return the deletions of those that are in the way or whose removal is confirmed."""
+        self._drop_absent(claims, plans)
+        orphans = find_orphans(claims, plans)
+        removed = {orphan.key: orphan for orphan in find_obstructing(claims, orphans, plans)}
+        removable = select_removable(orphans)
+        if removable and self._tracking.removal_token == compute_removal_token(removable, self._tracking.unit_uid):
+            removed |= {orphan.key: orphan for orphan in removable}
+        self._orphans = orphans
+        self._memory.orphan_names = {orphan.key[0] for orphan in orphans}
+        self._memory.absent.update(removed)
+        deletions = []
+        for key, orphan in removed.items():
+            if orphan.is_shared:
+                self._memory.set_entries(key, self._memory.get_entries(key) - orphan.entries)
+                self._needs_listing = True
+            else:
+                deletions.append(orphan.plan_deletion(claims.codec, self._planner.domain))
+        return deletions
+
+    def _drop_absent(self, claims: Claims, plans: Sequence[Plan]) -> None:
+        """Drop the entries that have neither an item nor records. One listing can be wrong, so that takes two."""
+        assert self._review is not None
+        planned = {key_of(plan.item) for plan in plans}
+        absent = set()
+        for key in self._memory.list_keys():
+            if key in planned or key in self._planner.listing.unverified_sets:
+                continue
+            entries = compute_entries(self._review, key, ())
+            if entries == self._memory.get_entries(key):
+                continue
+            if key in self._memory.absent:
+                self._memory.set_entries(key, entries)
+            else:
+                absent.add(key)
+        self._memory.absent = absent
+
+    # Entries
+
+    async def publish(self, plans: Sequence[Plan]) -> list[Plan]:
+        """Write the entries that must precede these final plans, and block the plans that cannot proceed in this sync."""
+        review = self._review
+        if review is None or self._is_stopped:
+            return list(plans)
+        urgent: dict[RecordKey, Entries] = {}
+        following: dict[RecordKey, Entries] = {}
+        failures: dict[RecordKey, OwnershipError] = {}
+        live_names = _find_live_names(review.claims, plans)
+        for key, group in self._group_by_key(review.claims, plans).items():
+            try:
+                entries = compute_entries(review, key, group)
+            except FormatError as error:
+                failures[key] = error
+                continue
+            if self._must_precede(review.claims, group, entries, live_names):
+                urgent[key] = entries
+            else:
+                following[key] = entries
+        if any(plan.change is not None and key_of(plan.item) in following for plan in plans):
+            self._keeper.expect_edit()
+        for key, entries in following.items():
+            self._memory.set_entries(key, entries)
+
+        shared = {key for key, entries in urgent.items() if _is_shared(review.claims.policy(key), entries)}
+        joining = {key for key in shared if self._adds_values(key, urgent[key])}
+        self._note_unproven(plans, urgent)
+        if urgent:
+            failures |= await self._keeper.write_first(urgent)
+        # Another owner may have acted on the entries that these replace.
+        self._needs_listing |= bool(shared - failures.keys()) or any(plan.blocked is CHECKING_OWNERS for plan in plans)
+        return [self._after_publishing(review.name_other_owners(plan), failures, joining) for plan in plans]
+
+    def _group_by_key(self, claims: Claims, plans: Sequence[Plan]) -> dict[RecordKey, list[Plan]]:
+        """Return the plans of each record set whose records and items this sync has seen in full."""
+        groups: dict[RecordKey, list[Plan]] = {}
+        for plan in plans:
+            if not is_orphan(plan):
+                groups.setdefault(key_of(plan.item), []).append(plan)
+        seen = {}
+        for key, group in groups.items():
+            lacks_live_item = key in claims.live_items and all(plan.item.deleting for plan in group)
+            if not lacks_live_item and not any(plan.blocked is UNVERIFIED for plan in group):
+                seen[key] = group
+        return seen
+
+    def _must_precede(self, claims: Claims, plans: Sequence[Plan], entries: Entries, live_names: set[str]) -> bool:
+        """Return whether a record set's entries must be written now, instead of following its records."""
+        item = plans[-1].item
+        published = self._memory.get_published(key_of(item))
+        if entries == published:
+            return False
+        if _is_shared(claims.policy_of(item), entries | published):
+            return True
+        if entries <= published:
+            return False
+        for plan in plans:
+            # Another type at a name that is live is an edit to its tenant, although it takes another RecordSet.
+            is_edit = claims.is_in_status(plan.item) or (plan.is_atomic and plan.item.name in live_names)
+            if plan.change is not None and not plan.item.deleting and (plan.adopts or not is_edit):
+                return True
+        return False
+
+    def _adds_values(self, key: RecordKey, entries: Entries) -> bool:
+        return not {each.member for each in entries} <= {each.member for each in self._memory.get_published(key)}
+
+    def _note_unproven(self, plans: Sequence[Plan], urgent: Mapping[RecordKey, Entries]) -> None:
+        """Remember the entries that are written ahead of a creation, until the RecordSet has its records."""
+        memory = self._memory
+        with_records = {key_of(plan.item) for plan in plans if held_records(plan)}
+        memory.unproven = {
+            entry
+            for entry in memory.unproven
+            if (key := (entry.fqdn, entry.record_type)) not in with_records and entry in memory.get_entries(key)
+        }
+        for key in urgent.keys() - with_records:
+            known = {entry.member for entry in memory.get_entries(key)}
+            memory.unproven.update(entry for entry in urgent[key] if entry.member not in known)
+
+    def _after_publishing(
+        self, plan: Plan, failures: Mapping[RecordKey, OwnershipError], joining: Collection[RecordKey]
+    ) -> Plan:
+        key = key_of(plan.item)
+        error = failures.get(key)
+        is_joining = key in joining and plan.is_done and not plan.item.deleting
+        if error is None and is_joining:
+            # The other owner may be deleting the records. The status lists them, so that they are then created again.
+            return replace(plan.block(CHECKING_OWNERS), state=add_ids(plan.state, plan.owned_ids))
+        if error is None:
+            return plan
+        is_unprotected = isinstance(error, FormatError) and plan.is_done and not plan.item.deleting
+        if plan.change is not None or plan.adopts or plan.blocked is CHECKING_OWNERS or is_unprotected:
+            return plan.block(self._record_error(error))
+        return plan
+
+    async def follow(self, accepted: Sequence[Plan]) -> None:
+        """Take note of the changes that the service has accepted, and write the next revision if it is due."""
+        if self._review is None or self._is_stopped:
+            return
+        claims = self._review.claims
+        for plan in accepted:
+            key = key_of(plan.item)
+            if plan.item.deleting and key not in claims.live_items:
+                deleted = merge(claims.units(key, plan.owned))
+                self._memory.unproven.update(each for each in self._memory.get_entries(key) if each.member in deleted)
+        wait_s = self._keeper.next_revision_s()
+        is_due = bool(self._memory.pending) if self._tracking.only_deletes else wait_s is not None and wait_s <= 0
+        if is_due:
+            had_refusals = bool(self._memory.refusals)
+            await self._keeper.write({})
+            self._needs_listing |= had_refusals and not self._memory.refusals
+        self._keeper.forget_solved_problem()
+        if self._is_complete and not self._memory.pending:
+            await self._release_former_owners(claims)
+
+    async def _release_former_owners(self, claims: Claims) -> None:
+        if not self._former_owners:
+            return
+        keys = {key_of(item) for item in self._tracking.items if claims.may_have_records(item)}
+        self._former_owners = tuple(
+            [former for former in self._former_owners if not await self._keeper.release_former(former, keys)]
+        )
+
+    # Results
+
+    @property
+    def owner_ids(self) -> tuple[OwnerID, ...]:
+        """The IDs that may have entries for the records in the status."""
+        return *self._former_owners, self._memory.owner
+
+    def get_status(self, previous: OwnershipStatus | None) -> OwnershipStatus | None:
+        """Return the Zone's status. What this sync has not observed is taken from the `previous` one."""
+        if self._review is None:
+            return previous
+        status = previous or OwnershipStatus(owner_id=self._memory.owner)
+        update: dict[str, object] = {"owner_id": self._memory.owner, "problem": self._keeper.find_problem()}
+        if self._orphans is not None:
+            update["orphan_count"] = len(self._orphans) or None
+            update["orphans"] = tuple(orphan.describe() for orphan in self._orphans[:MAX_LISTED_ORPHANS])
+            update["removal_token"] = compute_removal_token(select_removable(self._orphans), self._tracking.unit_uid)
+        return status.model_copy(update=update)
+
+    def waits_s(self) -> list[float]:
+        """Return the delays after which there may be more to do."""
+        intervals = self._planner.provider.intervals
+        waits_s = []
+        if self._needs_listing:
+            waits_s.append(intervals.change_poll_s)
+        if self._needs_operator or (self._review is not None and (self._review.awaits_others or self._is_stopped)):
+            waits_s.append(intervals.rejection_retry_s)
+        if not self._is_stopped and not self._tracking.only_deletes:
+            revision_s = self._keeper.next_revision_s()
+            if revision_s is not None:
+                waits_s.append(revision_s if revision_s > 0 else intervals.change_poll_s)
+        return waits_s
+
+    def _record_error(self, error: OwnershipError) -> ConditionResult:
+        if isinstance(error, PERMANENT_ERRORS):
+            self._needs_operator = True
+        else:
+            self.transient_error = error
+        return ownership_error_condition(error)
+
+
+def _required_freshness(plans: Sequence[Plan]) -> Freshness:
+    dependent = [plan for plan in plans if depends_on_ownership(plan)]
+    if any(plan.item.deleting or plan.adopts for plan in dependent):
+        return Freshness.ALL_OWNERS
+    return Freshness.KNOWN_OWNERS if dependent else Freshness.REMEMBERED
+
+
+def _find_live_names(claims: Claims, plans: Sequence[Plan]) -> set[str]:
+    """Return the names at which a replacement deletes records that the status lists."""
+    return {plan.item.name for plan in plans if plan.replaced_by is not None and claims.is_in_status(plan.item)}
+
+
+def _is_shared(policy: RecordSetPolicy, entries: Entries) -> bool:
+    return bool(policy.owners_of({entry.member for entry in entries}))
