@@ -85,11 +85,12 @@ def parse_marker(value: str) -> Marker | AmbiguousMarker | None:
     if heritage != _HERITAGE:
         return None
     fields: dict[str, str] = {}
-    problem = None
+    problem = stray = None
     for part in rest.split(",") if comma else ():
         key, equals, text = part.partition("=")
         # dnsweaver does not escape commas in metadata values. What follows one can look like anything.
         if not equals or not key:
+            stray = part
             continue
         if key in fields and key in _RESERVED:
             problem = f"duplicate key {quote(key)}"
@@ -100,7 +101,7 @@ def parse_marker(value: str) -> Marker | AmbiguousMarker | None:
     if problem is not None:
         return AmbiguousMarker(owner, problem)
     if "record-version" not in fields:
-        return AmbiguousMarker(owner, _UNVERSIONED)
+        return AmbiguousMarker(owner, _UNVERSIONED if stray is None else f"expected key=value, got {quote(stray)}")
     try:
         member = replace(_parse_member(fields), set_tag=fields.get(_SET_KEY, ""))
     except ValueError as error:

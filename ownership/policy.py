@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Set
 from dataclasses import dataclass
+from typing import Final
 
 from ownership.entry import ALIAS_KEY, RETAINED_KEY, TENANT_KEY, WITHDRAWN_KEY, Entry, build_entry
 from ownership.member import Member
@@ -40,6 +41,9 @@ class Claimant:
         return self.may_adopt or entry.get(TENANT_KEY) == self.tenant_tag
 
 
+ANY_TENANT: Final = Claimant("", may_adopt=True)
+
+
 @dataclass(frozen=True, slots=True)
 class RecordSetPolicy:
     """The ownership rules for the records of one name and type.
@@ -61,8 +65,16 @@ class RecordSetPolicy:
         return tuple(unit_id for unit_id, members in units.items() if members and members <= listed)
 
     def find_shared(self, units: Units) -> tuple[str, ...]:
-        """Return the IDs of the units that a deletion must leave, because another owner lists one of their values."""
-        return tuple(unit_id for unit_id, members in units.items() if self.owners_of(members))
+        """Return the IDs of the units that a deletion must leave to another owner."""
+        return tuple(unit_id for unit_id, members in units.items() if self._may_be_foreign(members))
+
+    def _may_be_foreign(self, members: Members) -> bool:
+        if self.owners_of(members):
+            return True
+        # A value that we did not write may be the edit of an owner whose entries have not followed it yet.
+        unknown = members - {entry.member for entry in self.own}
+        set_tags = {member.set_tag for member in unknown if member is not None}
+        return any(entry.member.set_tag in set_tags for entry in self._foreign_entries())
 
     def owners_of(self, members: Members) -> list[OwnerID]:
         """Return the sorted IDs of the other owners that list any of these values."""

@@ -53,7 +53,7 @@ async def clean_up(backend: Backend, state: ZoneState, owner: OwnerID, layout: L
     found = state.snapshots.get((owner, layout))
     if found is None or not found.chain.predecessors:
         return CleanupResult()
-    if any(each.affects(owner) for each in state.ambiguities):
+    if any(each.affects(owner) or each.reason.is_about_history for each in state.ambiguities):
         return CleanupResult(incomplete_reason=state.deletion_blocked_reason)
     manifests = pages = 0
     for predecessor in found.chain.predecessors:

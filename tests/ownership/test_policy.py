@@ -105,6 +105,11 @@ def test_shared_records_change_only_if_the_other_owner_agrees(
     assert policy("1", theirs).find_opponents(observed(existing), members(desired)) == [OTHER] * is_opposed
 
 
+@pytest.mark.parametrize(("theirs", "kept"), [("1", ("2",)), ("", ())])
+def test_deletion_leaves_a_value_that_another_owner_may_have_just_written(theirs: str, kept: tuple[str, ...]) -> None:
+    assert policy("1", theirs).find_shared(units("2")) == kept
+
+
 def test_former_id_is_not_another_owner() -> None:
     assert not replace(policy("", "1"), former_owners=[OTHER]).owners_of(observed("1"))
 

@@ -380,7 +380,7 @@ AMBIGUOUS_MANIFESTS = {
 
 @pytest.mark.parametrize(("reason", "manifests"), AMBIGUOUS_MANIFESTS.items(), ids=AMBIGUOUS_MANIFESTS)
 @pytest.mark.parametrize("enumerates", [True, False])
-def test_ambiguity_blocks_owners_publish_and_all_deletions(
+def test_ambiguity_blocks_its_owners_publish(
     reason: AmbiguityReason, manifests: tuple[bytes, ...], enumerates: bool
 ) -> None:
     zone = FakeZone()
@@ -400,8 +400,10 @@ def test_ambiguity_blocks_owners_publish_and_all_deletions(
         return  # An invalid manifest at the shared name could belong to any owner.
     commit = run(Publisher(own, TEST).publish(make_entries(TEST, [1])))
     assert other_owner_entries(own) == make_entries(TEST, [1])
-    assert "are blocked by ambiguous ownership" in commit.cleanup.incomplete_reason
-    assert all(values <= zone.texts[name] for name, values in before.texts.items())
+    # Damage to one owner's snapshot does not keep another from removing its own old revisions.
+    assert ("are blocked by ambiguous ownership" in commit.cleanup.incomplete_reason) is reason.is_about_history
+    kept = all(values <= zone.texts[name] for name, values in before.texts.items())
+    assert kept is reason.is_about_history
 
 
 def other_owner_entries(one: FakeBackend) -> tuple[Entry, ...]:

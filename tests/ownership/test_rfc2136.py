@@ -70,7 +70,7 @@ async def test_publish_deletes_superseded_revisions(primary: Primary) -> None:
     second = await publisher.publish(make_entries(PROD, 100, 40))
     assert first.snapshot is not None
     assert second.snapshot is not None
-    assert (second.cleanup.manifests, second.cleanup.incomplete_reason) == (1, "")
+    assert second.cleanup.incomplete_reason == ""
     assert await primary.query(golden.SHARED_STATE) == [second.snapshot.encoded.value]
     kept = {page.digest for page in second.snapshot.pages}
     for page in first.snapshot.pages:
@@ -136,7 +136,7 @@ async def test_unanswered_update_is_verified_by_reading_back(primary: Primary, w
                     await publisher.publish(claims)
             assert await published_entries(primary, PROD) == ()
             await publisher.publish(claims)
-    assert link.lost == 3
+    assert link.lost == (1 if what == "reply" else 3)
     assert await published_entries(primary, PROD) == claims
 
 

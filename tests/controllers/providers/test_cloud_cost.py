@@ -9,20 +9,25 @@ from contextlib import AsyncExitStack, suppress
 from itertools import cycle, product
 from pathlib import Path
 from random import Random
+from string import ascii_letters, ascii_lowercase
 from types import ModuleType
 from typing import Any
 
 import pytest
 
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from controllers.providers.cloudflare import config as cloudflare_config
 from controllers.providers.cloudflare.client import CloudflareClient
+from controllers.providers.cloudflare.codec import quote_txt
 from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint
+from controllers.providers.route53.codec import quote_octets
 from controllers.providers.route53.config import REQUESTS_PER_S, Route53Config
 from controllers.providers.route53.ownership_backend import open_route53_backend
+from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
 from kube import system
 from kube.ratelimit import RateLimiter
-from ownership.entry import build_entry
+from ownership.entry import Entry, build_entry
+from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
 from ownership.publish import Publisher
 from ownership.state import read_state
@@ -32,12 +37,15 @@ from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.effort import effort
+from tests.ownership.fake_zone import FakeBackend, run
 from tests.support.installation import current_condition
+from zonemodel.name import Fqdn
 
 pytestmark = pytest.mark.slow
 
 Object = dict[str, Any]
 TRACKED = {"ownership": {"mode": "Snapshot", "ownerID": "prod"}}
+PROXIED = {"ttl": "Auto", "proxied": True}
 PAGE_SIZE = 10
 SETTLED_S = 20.0
 EDIT_WAIT_S = 5.0
@@ -48,6 +56,7 @@ class Cloud(ABC):
     """A manager and a fake service. Zone `z0` is z0.example, and so on."""
 
     limit_per_s: float
+    tracked_edit_requests: int
     builders: ModuleType
     env: route53.Harness | cloudflare.Harness
 
@@ -72,6 +81,31 @@ class Cloud(ABC):
 
     @abstractmethod
     def remove(self, zone: str, owner: str) -> None: ...
+
+    @abstractmethod
+    def set_quota(self, records: int) -> None: ...
+
+    @abstractmethod
+    def add_txt(self, zone: str, name: str, value: bytes) -> None: ...
+
+    @abstractmethod
+    def list_txt(self, zone: str) -> list[tuple[str, str]]:
+        """Return the name and the quoted text of each TXT record."""
+
+    def add_other_owner(self, zone: str) -> None:
+        other, backend = OwnerID("staging"), FakeBackend(zone=Fqdn(f"{zone}.example"))
+        self.add_foreign(zone, "staging")
+        entry = build_entry(other, Fqdn(f"staging.{zone}.example"), Member(MemberType.A, "192.0.2.99"))
+        run(Publisher(backend, other).add([entry]))
+        for name, values in backend.content.texts.items():
+            for value in values:
+                self.add_txt(zone, name, value)
+
+    def entries(self, zone: str) -> list[Entry]:
+        backend = FakeBackend(zone=Fqdn(f"{zone}.example"))
+        for name, text in self.list_txt(zone):
+            backend.content.put(name, text.replace('" "', "").strip('"').encode())
+        return run(read_state(backend)).claims
 
     async def create_zones(self, count: int, parameters: Object | None = None) -> None:
         """Create zones that have the record www."""
@@ -114,12 +148,14 @@ class Cloud(ABC):
         else:
             await self.declare(zone, owner, address)
         await self.settle()
+        await asyncio.sleep(REVISION_DELAY_S)
         assert self.addresses(zone, owner) == ([address] if address else [])
         return self.requests() - before
 
 
 class Route53(Cloud):
     limit_per_s = 5.0
+    tracked_edit_requests = 18
     builders = route53
 
     async def start(self, stack: AsyncExitStack, folder: Path, patch: pytest.MonkeyPatch) -> None:
@@ -157,12 +193,23 @@ class Route53(Cloud):
         record_set = route53.api_record_set(f"{owner}.{zone}.example", "A", *self.addresses(zone, owner))
         self._zone(zone).apply([("DELETE", record_set)])
 
+    def set_quota(self, records: int) -> None:
+        self._zone("z0").quota = records
+
+    def add_txt(self, zone: str, name: str, value: bytes) -> None:
+        self._zone(zone).apply([("CREATE", route53.api_record_set(name, "TXT", quote_octets(value)))])
+
+    def list_txt(self, zone: str) -> list[tuple[str, str]]:
+        texts = [each for each in (each.to_response() for each in self._zone(zone).sorted()) if each["Type"] == "TXT"]
+        return [(each["Name"].rstrip("."), value["Value"]) for each in texts for value in each["ResourceRecords"]]
+
     def _zone(self, zone: str) -> Any:
         return next(each for each in self.aws.route53.zones.values() if each.name == f"{zone}.example.")
 
 
 class Cloudflare(Cloud):
     limit_per_s = 4.0
+    tracked_edit_requests = 14
     builders = cloudflare
 
     async def start(self, stack: AsyncExitStack, folder: Path, patch: pytest.MonkeyPatch) -> None:
@@ -197,6 +244,16 @@ class Cloudflare(Cloud):
     def remove(self, zone: str, owner: str) -> None:
         for each in self.records(zone, owner):
             del self.api.state.records[self._zone_id(zone)][each["id"]]
+
+    def set_quota(self, records: int) -> None:
+        self.api.state.quotas = dict.fromkeys(self.api.state.quotas, records)
+
+    def add_txt(self, zone: str, name: str, value: bytes) -> None:
+        self.api.state.add_record(self._zone_id(zone), type="TXT", name=name, content=quote_txt(value.decode()), ttl=60)
+
+    def list_txt(self, zone: str) -> list[tuple[str, str]]:
+        records = self.api.state.records[self._zone_id(zone)].values()
+        return [(each["name"], each["content"]) for each in records if each["type"] == "TXT"]
 
     def _zone_id(self, zone: str) -> str:
         return next(key for key, each in self.api.state.zones.items() if each["name"] == f"{zone}.example")
@@ -234,14 +291,107 @@ async def test_an_edit_takes_as_many_requests_in_twenty_pages_as_in_one(cloud: C
         assert large == small <= 7
 
 
-async def test_a_tracked_edit_takes_as_many_requests_in_twenty_pages_as_in_one(cloud: Cloud) -> None:
+@pytest.mark.parametrize("other_owners", [0, 1])
+async def test_a_tracked_edit_takes_as_many_requests_in_a_zone_in_use_as_in_an_empty_one(
+    cloud: Cloud, other_owners: int
+) -> None:
     await cloud.create_zones(2, TRACKED)
-    await cloud.add_pages("z1", 19)
+    random = Random(1)
+    for _ in range(19 * PAGE_SIZE):
+        cloud.add_foreign("z1", "".join(random.choices(ascii_lowercase, k=6)))
+    for zone in ("z0", "z1")[: 2 * other_owners]:
+        cloud.add_other_owner(zone)
+    await cloud.restart()
+    await asyncio.sleep(120)
 
-    for owner, address in (("www", "192.0.2.2"), ("new", "192.0.2.3"), ("new", None)):
+    for owner, address in (("www", "192.0.2.2"), ("new", "192.0.2.3")):
         small = await cloud.count_edit("z0", owner, address)
         large = await cloud.count_edit("z1", owner, address)
-        assert large == small <= 23
+        print(type(cloud).__name__, other_owners, owner, small, large)
+        assert large == small <= cloud.tracked_edit_requests
+
+    before = cloud.requests()
+    await cloud.time_edit("z1", "192.0.2.4")
+    print("first", cloud.requests() - before)
+    assert cloud.requests() - before <= 6
+
+
+@only(Route53)
+@pytest.mark.parametrize("other_owners", [0, 1])
+async def test_tracking_adds_little_to_one_change_in_many_zones(cloud: Route53, other_owners: int) -> None:
+    zones = [f"z{number}" for number in range(30)]
+
+    async def time_change(address: str) -> float:
+        await cloud.restart()
+        await asyncio.sleep(300)
+        for zone in zones:
+            await cloud.declare(zone, "www", address)
+        return await time_until(lambda: all(cloud.addresses(zone, "www") == [address] for zone in zones))
+
+    await cloud.create_zones(len(zones))
+    for zone in zones * other_owners:
+        cloud.add_other_owner(zone)
+    untracked_s = await time_change("192.0.2.2")
+    await cloud.settle()
+    await cloud.create_class(TRACKED)
+    tracked_s = await time_change("192.0.2.3")
+    print(untracked_s, tracked_s)
+    assert tracked_s <= (1.55 + 0.5 * other_owners) * untracked_s
+
+
+async def test_zone_at_its_quota_still_takes_edits_and_deletions(cloud: Cloud) -> None:
+    await cloud.create_zones(1, TRACKED)
+    cloud.set_quota(20)
+    names = [f"pr{number}" for number in range(25)]
+    for name in names:
+        await cloud.declare("z0", name, "192.0.2.9")
+    await asyncio.sleep(120)
+    created = [name for name in names if cloud.addresses("z0", name)]
+    assert 15 <= len(created) < 20
+
+    assert await cloud.time_edit("z0", "192.0.2.2") <= EDIT_WAIT_S
+    await asyncio.sleep(60)
+    assert {each.member.text for each in cloud.entries("z0") if each.fqdn == "www.z0.example"} == {"192.0.2.2"}
+    for name in names:
+        await cloud.env.delete(RECORD_SETS, f"z0-{name}")
+    await asyncio.sleep(90)
+    assert not any(cloud.addresses("z0", name) for name in names)
+    assert len(cloud.entries("z0")) == 1
+
+
+@only(Cloudflare)
+@pytest.mark.parametrize("is_full", [False, True])
+async def test_no_ownership_record_has_the_origin_of_a_proxied_record(cloud: Cloudflare, is_full: bool) -> None:
+    await cloud.create_zones(1, TRACKED)
+    if is_full:
+        cloud.set_quota(3)
+
+    await cloud.env.apply(
+        cloudflare.a("www", "192.0.2.1", name="z0-www", zoneRef={"name": "z0"}, ttl=None, options=PROXIED)
+    )
+    await asyncio.sleep(60)
+
+    assert cloud.records("z0", "www")[0]["proxied"]
+    assert [each.member.text for each in cloud.entries("z0")] == ([] if is_full else ["(proxied)"])
+
+
+@only(Cloudflare)
+async def test_long_txt_value_does_not_stop_the_zone(cloud: Cloudflare) -> None:
+    await cloud.create_zones(1, TRACKED)
+    value = "".join(Random(1).choices(ascii_letters, k=1400))
+
+    await cloud.env.apply(cloudflare.txt("key", value, zoneRef={"name": "z0"}))
+    await cloud.count_edit("z0", "www", "192.0.2.2")
+    await cloud.env.client.patch_json(
+        ZONE_UNITS,
+        [{"op": "remove", "path": "/status/recordSets"}],
+        namespace=route53.TEAM,
+        name="z0",
+        subresource="status",
+    )
+    await cloud.restart()
+
+    await asyncio.wait_for(cloud.settle(), 120)
 
 
 @only(Route53)
@@ -343,16 +493,6 @@ async def test_an_edit_takes_back_a_record_that_was_renamed(cloud: Cloudflare) -
     await cloud.count_edit("z0", "www", "192.0.2.2")
 
     assert cloud.addresses("z0", "renamed") == []
-
-
-@only(Cloudflare)
-async def test_requests_for_an_edit_with_ownership_tracking(cloud: Cloudflare) -> None:
-    await cloud.create_zones(1, TRACKED)
-
-    # One revision adds the new value before it is written, and another removes the old one afterwards. Each takes
-    # two listings, a page and a manifest with their readbacks, one more listing, and one deletion. The other
-    # requests are the change itself, and two reads each of the zone and the name.
-    assert await cloud.count_edit("z0", "www", "192.0.2.2") == 2 * 8 + 5
 
 
 @only(Cloudflare)

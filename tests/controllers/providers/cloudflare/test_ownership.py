@@ -36,7 +36,7 @@ from tests.controllers.providers.cloudflare.harness import (
     cname,
     txt,
 )
-from tests.ownership.contract import BackendContract, mail_entry, write_standard_snapshot
+from tests.ownership.contract import BackendContract
 from zonemodel.name import Fqdn
 
 pytestmark = pytest.mark.slow
@@ -94,18 +94,6 @@ async def test_ownership_is_published_before_write_and_removed_after_delete(env:
     assert addresses(env) == set()
     await asyncio.sleep(REVISION_DELAY_S + 5)
     assert not await owns_www(env)
-
-
-async def test_existing_snapshot_is_split_without_an_entry_change(env: Harness) -> None:
-    await env.ready_zone(parameters=PARAMETERS)
-    backend, client = await backend_of(env)
-    await write_standard_snapshot(
-        backend, ME, mail_entry(ME, DOMAIN), build_entry(ME, WWW, Member(MemberType.A, "192.0.2.1"))
-    )
-    await env.publish(a("www", "192.0.2.1"))
-    state = (await read_ownership(backend, ME)).state
-    await client.close()
-    assert (state.needs_split(ME), len(state.claims)) == (False, 2)
 
 
 async def test_owned_records_are_recovered_after_status_loss(env: Harness) -> None:

@@ -42,7 +42,6 @@ from tests.controllers.providers.route53.harness import (
     zone,
     zone_class,
 )
-from tests.ownership.contract import mail_entry, write_standard_snapshot
 from tests.support.objects import Object
 from tools.polling import wait_until
 from zonemodel.name import Fqdn
@@ -146,17 +145,6 @@ async def test_new_cluster_recovers_only_its_own_record_sets(tmp_path: Path, aws
         assert list(user_records(env)) == [(f"theirs.{DOMAIN}.", "A"), (f"unowned.{DOMAIN}.", "A")]
         await asyncio.sleep(REVISION_DELAY_S + 5)
     assert await owned_names(aws) == set()
-
-
-async def test_existing_snapshot_is_split_without_an_entry_change(env: Harness, aws: FakeAws) -> None:
-    await env.set_up(parameters=SNAPSHOT)
-    async with backend_of(aws) as backend:
-        www = build_entry(ME, Fqdn(f"www.{DOMAIN}"), Member(MemberType.A, "192.0.2.1"))
-        await write_standard_snapshot(backend, ME, mail_entry(ME, DOMAIN), www)
-    await env.apply(a("www", "192.0.2.1"))
-    await env.wait_until_programmed(RECORD_SETS, "www")
-    state = (await ownership_of(aws)).state
-    assert (state.needs_split(ME), len(state.claims)) == (False, 2)
 
 
 async def test_ownership_entries_track_create_update_and_delete(env: Harness, aws: FakeAws) -> None:

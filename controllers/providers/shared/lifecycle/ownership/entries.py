@@ -12,7 +12,7 @@ from controllers.providers.shared.lifecycle.ownership.review import Review
 from controllers.providers.shared.lifecycle.plan import Plan
 from ownership.entry import Entry
 from ownership.member import Member
-from ownership.policy import mark_withdrawn
+from ownership.policy import ANY_TENANT, mark_withdrawn
 from ownership.view import RecordKey
 
 
@@ -36,10 +36,14 @@ def _keep_unowned(claims: Claims, key: RecordKey, plans: Sequence[Plan]) -> dict
     unowned = [record for record in claims.records(key) if record.id not in held_ids]
     if not unowned:
         return {}
-    members = set(merge(claims.units(key, unowned)))
+    policy, units = claims.policy(key), claims.units(key, unowned)
     for plan in plans:
-        members.intersection_update(merge(claims.unlisted_units(plan, unowned)))
-    return {entry.member: entry for entry in claims.policy(key).own if entry.member in members}
+        identified = claims.unlisted_units(plan, unowned)
+        units = {record_id: members for record_id, members in units.items() if record_id in identified}
+    # A record set that has other values too can never be recovered. Its entries must not hold up another owner.
+    own_ids = policy.find_own(units, ANY_TENANT)
+    kept = merge({each: members for each, members in units.items() if each in own_ids or not policy.owners_of(members)})
+    return {entry.member: entry for entry in policy.own if entry.member in kept}
 
 
 def _keep_held(claims: Claims, plan: Plan) -> dict[Member, Entry]:

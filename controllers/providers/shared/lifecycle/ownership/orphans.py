@@ -20,12 +20,11 @@ from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import Codec
 from controllers.providers.shared.lifecycle.state import RecordSetState
 from ownership.entry import RETAINED_KEY, Entry
-from ownership.policy import Claimant
+from ownership.policy import ANY_TENANT
 from ownership.view import RecordKey
 from zonemodel.name import Fqdn, relative_to
 
 _TOKEN_DIGITS: Final = 16
-_ANY_TENANT: Final = Claimant("", may_adopt=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +77,7 @@ def find_orphans(claims: Claims, plans: Sequence[Plan]) -> list[Orphan]:
         if not undeclared:
             continue
         policy, units = claims.policy(key), claims.units(key, undeclared)
-        own_ids = policy.find_own(units, _ANY_TENANT)
+        own_ids = policy.find_own(units, ANY_TENANT)
         members = merge({record_id: units[record_id] for record_id in own_ids})
         entries = frozenset(entry for entry in policy.own if entry.member in members)
         if entries:

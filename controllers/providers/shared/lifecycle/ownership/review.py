@@ -18,7 +18,7 @@ from kube.objects import ObjectKey
 from ownership.entry import Entry
 from ownership.errors import FormatError
 from ownership.naming import is_ownership_name
-from ownership.policy import Claimant, Members, format_owners
+from ownership.policy import ANY_TENANT, Claimant, Members, format_owners
 from ownership.view import RecordKey
 from zonemodel.hostname import hostnames_of, is_challenge
 from zonemodel.name import Fqdn, relative_to
@@ -189,7 +189,7 @@ class Review:
         # ours, the two would share the record. If both entries exist already, the service decides who creates it.
         policy = claims.policy_of(item)
         unlisted = claims.desired_members(item) - {entry.member for entry in policy.own}
-        if item.adoption is None and policy.owners_of(unlisted):
+        if policy.owners_of(unlisted):
             return self._wait(plan, self._describe_other_owners(item, unlisted))
         return plan
 
@@ -199,7 +199,7 @@ class Review:
         units, policy = claims.unlisted_units(plan, plan.foreign), claims.policy(key)
         if policy.owners_of(merge(units)):
             return self._wait(plan, self._describe_other_owners(plan.item, merge(units)))
-        if len(policy.find_own(units, Claimant("", may_adopt=True))) == len(plan.foreign):
+        if len(policy.find_own(units, ANY_TENANT)) == len(plan.foreign):
             return self._wait(plan, f"{plan.item.name} {_ANOTHER_TENANT}")
         if doubt := claims.view.find_doubt(key):
             return self._wait_for_doubt(plan, doubt)

@@ -27,6 +27,7 @@ from controllers.providers.shared.lifecycle.ownership.review import (
 )
 from controllers.providers.shared.lifecycle.ownership.snapshot import (
     PERMANENT_ERRORS,
+    REVISION_DELAY_S,
     Entries,
     Freshness,
     SnapshotKeeper,
@@ -39,7 +40,7 @@ from kube import system
 from ownership.backends.protocol import Backend
 from ownership.errors import FormatError, OwnershipError
 from ownership.naming import OwnerID, tenant_tag
-from ownership.policy import RecordSetPolicy, check_zone_deletion, mark_retained
+from ownership.policy import check_zone_deletion, mark_retained
 from ownership.view import RecordKey, read_ownership
 
 
@@ -70,7 +71,7 @@ class Tracking:
     def needs_complete_listing(self, names: Collection[str]) -> bool:
         """Return whether a sync of these names is the first, or may involve orphans."""
         memory = self.memory
-        if memory.view is None or not memory.orphan_names.isdisjoint(names):
+        if memory.view is None or memory.absent or not memory.orphan_names.isdisjoint(names):
             return True
         declared = set(map(key_of, self.items))
         return any(key[0] in names and key not in declared for key in memory.list_keys())
@@ -167,7 +168,6 @@ class OwnershipTracker:
             removed |= {orphan.key: orphan for orphan in removable}
         self._orphans = orphans
         self._memory.orphan_names = {orphan.key[0] for orphan in orphans}
-        self._memory.absent.update(removed)
         deletions = []
         for key, orphan in removed.items():
             if orphan.is_shared:
@@ -205,7 +205,8 @@ class OwnershipTracker:
         following: dict[RecordKey, Entries] = {}
         failures: dict[RecordKey, OwnershipError] = {}
         live_names = _find_live_names(review.claims, plans)
-        for key, group in self._group_by_key(review.claims, plans).items():
+        groups = self._group_by_key(review.claims, plans)
+        for key, group in groups.items():
             try:
                 entries = compute_entries(review, key, group)
             except FormatError as error:
@@ -220,7 +221,7 @@ class OwnershipTracker:
         for key, entries in following.items():
             self._memory.set_entries(key, entries)
 
-        shared = {key for key, entries in urgent.items() if _is_shared(review.claims.policy(key), entries)}
+        shared = {key for key, entries in urgent.items() if _may_be_shared(review.claims, groups[key], entries)}
         joining = {key for key in shared if self._adds_values(key, urgent[key])}
         self._note_unproven(plans, urgent)
         if urgent:
@@ -248,7 +249,7 @@ class OwnershipTracker:
         published = self._memory.get_published(key_of(item))
         if entries == published:
             return False
-        if _is_shared(claims.policy_of(item), entries | published):
+        if _may_be_shared(claims, plans, entries):
             return True
         if entries <= published:
             return False
@@ -298,6 +299,8 @@ class OwnershipTracker:
         claims = self._review.claims
         for plan in accepted:
             key = key_of(plan.item)
+            if is_orphan(plan):
+                self._memory.absent.add(key)
             if plan.item.deleting and key not in claims.live_items:
                 deleted = merge(claims.units(key, plan.owned))
                 self._memory.unproven.update(each for each in self._memory.get_entries(key) if each.member in deleted)
@@ -347,6 +350,8 @@ class OwnershipTracker:
         if self._needs_operator or (self._review is not None and (self._review.awaits_others or self._is_stopped)):
             waits_s.append(intervals.rejection_retry_s)
         if not self._is_stopped and not self._tracking.only_deletes:
+            if self._memory.absent:
+                waits_s.append(REVISION_DELAY_S)
             revision_s = self._keeper.next_revision_s()
             if revision_s is not None:
                 waits_s.append(revision_s if revision_s > 0 else intervals.change_poll_s)
@@ -372,5 +377,12 @@ def _find_live_names(claims: Claims, plans: Sequence[Plan]) -> set[str]:
     return {plan.item.name for plan in plans if plan.replaced_by is not None and claims.is_in_status(plan.item)}
 
 
-def _is_shared(policy: RecordSetPolicy, entries: Entries) -> bool:
-    return bool(policy.owners_of({entry.member for entry in entries}))
+def _may_be_shared(claims: Claims, plans: Sequence[Plan], entries: Entries) -> bool:
+    """Return whether another owner may act on a record set that is getting these entries."""
+    # The entries of another owner can lag behind its edits, so an adopted record may be its without one.
+    has_other_owners = any(owner != claims.view.owner_id for owner in claims.view.state.owners)
+    if has_other_owners and any(plan.adopts for plan in plans):
+        return True
+    item = plans[-1].item
+    members = {entry.member for entry in entries | claims.memory.get_published(key_of(item))}
+    return bool(claims.policy_of(item).owners_of(members))

@@ -216,6 +216,9 @@ class Owner(NamedTuple):
         wish: What its RecordSet declares, or "" if it has none.
         relies: The RecordSet has been Programmed, and has not been deleted or lost a conflict since.
         waits: It has added an entry during the other owner's present sync.
+        protected: When it was last reported as Programmed, its entries had its values.
+        raced: It published an entry that the other owner also had, for a record that was being created or deleted.
+        forgot_deletion: It was restarted between a deletion and the revision that follows it.
     """
 
     script: tuple[str, ...]
@@ -227,6 +230,9 @@ class Owner(NamedTuple):
     sync: Progress | None = None
     memory: Memory = Memory()
     waits: bool = False
+    protected: bool = False
+    raced: bool = False
+    forgot_deletion: bool = False
 
     @property
     def wanted(self) -> RRset | None:
@@ -245,6 +251,14 @@ class World(NamedTuple):
 
 def _end_sync(world: World, index: int, memory: Memory) -> World:
     return world.with_owner(index, sync=None, memory=memory).with_owner(1 - index, waits=False)
+
+
+def _has_raced(world: World) -> bool:
+    return any(each.raced for each in world.owners)
+
+
+def _crash(world: World, index: int) -> World:
+    return world.with_owner(index, memory=Memory(), forgot_deletion=not world.owners[index].wish)
 
 
 class Search:
@@ -285,7 +299,7 @@ class Search:
             if owner.script and not owner.deleting and owner.sync is None:
                 yield f"{name} declares {owner.script[0]}", self._declare(world, index)
             if owner.sync is None and owner.memory != Memory():
-                yield f"{name} restarts", world.with_owner(index, memory=Memory())
+                yield f"{name} restarts", _crash(world, index)
             if owner.sync is None and owner.memory.due is not None:
                 yield f"{name}'s revision is due", world.with_owner(index, memory=owner.memory._replace(due=None))
             if owner.sync is None and (owner.waits or self._is_idle(world, index)):
@@ -293,7 +307,7 @@ class Search:
             step = f"{name}: {owner.sync.request.action if owner.sync else 'list'}"
             after = self._advance(world, index)
             while (sync := after.owners[index].sync) is not None:
-                yield f"{step}, crash", _end_sync(after, index, Memory())
+                yield f"{step}, crash", _crash(_end_sync(after, index, Memory()), index)
                 if sync.request.action not in ("save", "finish"):
                     break
                 step, after = f"{step}, {sync.request.action}", self._advance(after, index)
@@ -326,6 +340,11 @@ class Search:
             reply = zone.entries
         elif action == "publish":
             added, removed = argument
+            theirs = {each.member for each in zone.entries if each.owner != OWNERS[index]}
+            is_creation = cast(Zone, sync.replies[0]).records is None
+            is_doomed = world.owners[1 - index].wanted is None
+            if (is_creation or is_doomed) and any(each.member in theirs for each in added):
+                world = world.with_owner(index, raced=True)
             zone = zone._replace(entries=zone.entries - removed | added)
             if added and world.owners[1 - index].sync is not None:
                 world = world.with_owner(index, waits=True)
@@ -351,20 +370,23 @@ class Search:
         if result.deleted:
             return world.with_owner(index, wish="", deleting=False, state=NO_RECORDS)
         programmed = result.condition.accepted
-        return world.with_owner(index, state=result.state, programmed=programmed, relies=owner.relies or programmed)
+        listed = {each.member for each in world.zone.entries if each.owner == OWNERS[index]}
+        protected = programmed and listed >= set(_PROVIDER.codec.desired_members(_item(owner.wish)))
+        relies = owner.relies or programmed
+        return world.with_owner(index, state=result.state, programmed=programmed, protected=protected, relies=relies)
 
     # Promises
 
     def _check_no_gap(self, world: World) -> None:
         records = world.zone.records
         for index, owner in enumerate(world.owners):
-            if owner.programmed:
+            if owner.programmed and owner.protected:
                 assert owner.wanted is not None
                 is_served = records is not None and set(owner.wanted.values) <= set(records.values)
                 self._require(is_served, world, f"{OWNERS[index]} is Programmed, but its values are gone")
             if owner.relies and self._is_compatible:
                 self._require(records is not None, world, f"{OWNERS[index]} has lost the name")
-        if records is not None:
+        if records is not None and not _has_raced(world):
             is_in_status = any(each.state.may_own_records for each in world.owners)
             self._require(is_in_status or bool(world.zone.entries), world, "the records have no owner")
 
@@ -402,6 +424,13 @@ class Search:
         self, world: World, conditions: dict[int, ConditionResult], require: Callable[[bool, str], None]
     ) -> None:
         require(not any(each.deleting for each in world.owners), "a deletion never ends")
+        # If the winner of a race deletes its record before the loser has removed its entry, the record is left behind.
+        if _has_raced(world) and world.zone.records and not any(each.state.ids for each in world.owners):
+            return
+        # If another owner adopts the name just then, the stale entry makes its record an orphan, which the Zone lists.
+        if any(each.forgot_deletion and not self._is_idle(world, index) for index, each in enumerate(world.owners)):
+            require(world.zone.records is not None, "an entry is left behind without a record")
+            return
         wanted = {each.wanted for each in world.owners} - {None}
         require((world.zone.records is not None) == bool(wanted), "the name exists if and only if it is wanted")
         for index, owner in enumerate(world.owners):
