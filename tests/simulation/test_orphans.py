@@ -1,4 +1,4 @@
-"""Zones whose provider has records that the cluster does not know: after a rebuild, and at the destination of a move."""
+"""Ownership as users see it: refused requests and orphans after a rebuild or in a move, and problems with tracking."""
 
 from __future__ import annotations
 
@@ -8,10 +8,17 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Final
 
+import dns.message
+import dns.zone
 import pytest
+from dns.rcode import Rcode
 
 from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, REMOVE_ORPHANS, ZONE_UNITS, ZONES
+from controllers.runtime.recorder import EVENTS
+from tests.conformance.existing_zones import HOST, KEY_NAME, SECRET
 from tests.product.harness import condition
+from tests.simulation import primary
+from tests.simulation.backends import RFC2136_PORT
 from tests.simulation.cluster import Cluster, Features, Object, run_cluster
 from tests.simulation.paths import PATHS
 from tests.simulation.promises import create_at_provider
@@ -107,15 +114,21 @@ def programmed_reasons(cluster: Cluster, *namespaces: str) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("provider", "holder", "path"),
-    [("route53", PLATFORM, "recordset"), ("cloudflare", SHOP, "ingress"), ("rfc2136", SHOP, "recordset")],
+    ("provider", "holder", "path", "rdtype"),
+    [
+        ("route53", PLATFORM, "recordset", "A"),
+        ("cloudflare", SHOP, "ingress", "A"),
+        ("rfc2136", SHOP, "recordset", "AAAA"),
+    ],
 )
-def test_name_returns_to_its_tenant_although_squatters_were_first(provider: str, holder: str, path: str) -> None:
+def test_name_returns_to_its_tenant_although_squatters_were_first(
+    provider: str, holder: str, path: str, rdtype: str
+) -> None:
     with run_tracked_zone(provider) as (site, zone):
         cluster = site.cluster
         before = publish(site, holder, "sso")
         rebuild(site, zone)
-        INGRESS.publish(site, site.change(RIVAL, "sso"))
+        INGRESS.publish(site, site.change(RIVAL, "sso", rdtype))
         cluster.apply(site.public.record_set(Change(OUTSIDER, "sso", "attacker.example.net", "CNAME")))
         cluster.world.sleep(SETTLE_S)
         assert site.public.answers("sso") == only(before.value)
@@ -251,3 +264,52 @@ def test_move_back_waits_until_the_records_that_were_deleted_meanwhile_are_remov
         zone.wait_for("Finished")
         assert site.public.answers("old") == only()
         assert all(site.public.answers(each.label) == only(each.value) for each in kept)
+
+
+def test_move_waits_for_a_retained_record_which_no_confirmation_removes() -> None:
+    with run_tracked_zone("route53") as (site, manifest):
+        cluster, zone = site.cluster, MovingZone(site.public, manifest)
+        policies = {"recordDeletionPolicy": "Retain", "zoneDeletionPolicy": "Retain"}
+        cluster.patch(site.public.zone_class(), {"spec": {"parameters": policies}})
+        retained = publish(site, SHOP, "retained")
+        cluster.delete(site.public.record_set(retained))
+        cluster.world.sleep(SETTLE_S)
+        zone.start(zone.destination(HOSTED), step="Finish")
+        zone.wait_for("Finished")
+
+        zone.start(site.public, step="Finish", adoption=manifest["spec"]["adoption"])
+        cluster.world.sleep(SETTLE_S)
+        cluster.cli.ok("zone", "confirm", ZONE, "--remove-orphans", "--yes")
+        cluster.world.sleep(SETTLE_S)
+
+        assert zone.status["phase"] == "Publishing"
+        assert f"retained.{site.domain} A (retained)" in zone.status["problems"][0]
+        cluster.apply(site.public.record_set(retained))
+        zone.wait_for("Finished")
+
+
+# Problems
+
+
+def test_zone_create_reports_a_key_that_cannot_write_ownership_records(monkeypatch: pytest.MonkeyPatch) -> None:
+    apply_update = primary._apply_update
+
+    def allow_only_apps(zone: dns.zone.Zone, update: dns.message.Message) -> Rcode:
+        is_allowed = all(".apps." in str(each.name) for each in update.authority)
+        return apply_update(zone, update) if is_allowed else Rcode.REFUSED
+
+    monkeypatch.setattr(primary, "_apply_update", allow_only_apps)
+    with run_cluster(Features(providers=("rfc2136",))) as cluster:
+        cluster.backends["rfc2136"].prepare_zone("example.test")
+        key_file = cluster.folder / "key"
+        key_file.write_text(f'key "{KEY_NAME}" {{ algorithm hmac-sha256; secret "{SECRET}"; }};')
+        connection = ("--provider", "rfc2136", "--primary", f"{HOST}:{RFC2136_PORT}", "--tsig-keys", str(key_file))
+
+        created = cluster.cli.run("zone", "create", "example.test", *connection)
+
+        assert (created.code, "WriteRefused" in created.stderr) == (0, True), created
+        for command in (("zone", "list"), ("zone", "show", "example.test")):
+            assert "WriteRefused" in cluster.cli.run(*command).output
+        assert [each["result"] for each in findings(cluster)] == ["failed"]
+        cluster.world.sleep(SETTLE_S)
+        assert ("Warning", "WriteRefused") in {(each["type"], each["reason"]) for each in cluster.list(EVENTS)}
