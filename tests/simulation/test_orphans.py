@@ -15,7 +15,7 @@ from dns.rcode import Rcode
 
 from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, REMOVE_ORPHANS, ZONE_UNITS, ZONES
 from controllers.runtime.recorder import EVENTS
-from tests.conformance.existing_zones import HOST, KEY_NAME, SECRET
+from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
 from tests.product.harness import condition
 from tests.simulation import primary
 from tests.simulation.backends import RFC2136_PORT
@@ -37,6 +37,7 @@ from tests.simulation.site import (
     wait_until_programmed,
 )
 from tests.simulation.test_moves import MovingZone
+from tests.support.name_servers import HOST
 
 pytestmark = pytest.mark.slow
 
