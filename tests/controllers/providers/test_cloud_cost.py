@@ -301,18 +301,17 @@ async def test_a_tracked_edit_takes_as_many_requests_in_a_zone_in_use_as_in_an_e
         cloud.add_foreign("z1", "".join(random.choices(ascii_lowercase, k=6)))
     for zone in ("z0", "z1")[: 2 * other_owners]:
         cloud.add_other_owner(zone)
-    await cloud.restart()
-    await asyncio.sleep(120)
 
     for owner, address in (("www", "192.0.2.2"), ("new", "192.0.2.3")):
+        await cloud.restart()  # The drift checks are then over, and the next ones are far away.
+        await asyncio.sleep(60)
         small = await cloud.count_edit("z0", owner, address)
         large = await cloud.count_edit("z1", owner, address)
-        print(type(cloud).__name__, other_owners, owner, small, large)
-        assert large == small <= cloud.tracked_edit_requests
+        assert small <= large <= cloud.tracked_edit_requests
+        assert small == large or other_owners, "one page can replace the requests for other owners, but no others"
 
     before = cloud.requests()
     await cloud.time_edit("z1", "192.0.2.4")
-    print("first", cloud.requests() - before)
     assert cloud.requests() - before <= 6
 
 
@@ -335,8 +334,8 @@ async def test_tracking_adds_little_to_one_change_in_many_zones(cloud: Route53, 
     await cloud.settle()
     await cloud.create_class(TRACKED)
     tracked_s = await time_change("192.0.2.3")
-    print(untracked_s, tracked_s)
-    assert tracked_s <= (1.55 + 0.5 * other_owners) * untracked_s
+    # Each zone takes three requests instead of two. The confirmations of the first zones get in the way of the last.
+    assert tracked_s <= 1.5 * untracked_s + 2 / REQUESTS_PER_S
 
 
 async def test_zone_at_its_quota_still_takes_edits_and_deletions(cloud: Cloud) -> None:

@@ -267,9 +267,13 @@ class Steps:
         if self.memory.backoff.awaits_room() or self._is_removal_confirmed():
             return None
         names = NameSelector(self.provider, syncer.domain, self.store, baseline).select(items)
-        if names is not None and syncer.tracking is not None and syncer.tracking.needs_complete_listing(names):
+        if names is None or syncer.tracking is None:
+            return names
+        if syncer.tracking.needs_complete_listing(names):
             return None
-        return names
+        # Reading another owner's manifests takes a request, and so does a page of the listing, which has everything.
+        lookups = syncer.tracking.count_lookups(syncer.backend.ownership_backend(syncer.zone))
+        return None if baseline.size < lookups * (self.provider.records_per_page or 0) else names
 
     def _forget_observations(self, items: Sequence[Item], names: set[str] | None) -> None:
         """Stop relying on the records that a sync may change, because it can be interrupted at any point."""

@@ -129,7 +129,8 @@ class Claims:
         """Like `units`, for records beside the plan's own. It omits those that an entry cannot tell from the plan's."""
         units = self.units(key_of(plan.item), records)
         # An entry without a value matches every proxied record, including one that was added by hand.
-        has_known_records = bool(plan.owned) or (plan.item.deleting and self.is_in_status(plan.item))
+        has_records = any(record.id in plan.state.ids for record in plan.owned)
+        has_known_records = has_records or (plan.item.deleting and self.is_in_status(plan.item))
         if not has_known_records:
             return units
         proxied = proxied_member(plan.item.source.type)

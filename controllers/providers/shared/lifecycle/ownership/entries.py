@@ -60,10 +60,11 @@ def _follow_item(review: Review, plan: Plan) -> dict[Member, Entry]:
 
     held = held_records(plan)
     entries = _keep_held(claims, plan)
-    if not plan.foreign:
+    has_lost_to_others = bool(plan.foreign) or len(held) < len(plan.owned)
+    if not has_lost_to_others:
         # A change that is held back keeps its entries, or each retry would cost two revisions.
         entries |= {entry.member: entry for entry in policy.own if entry.member in desired}
-    if not plan.foreign and not held:
+    if not has_lost_to_others and not held:
         # A listing can miss records. A later one must still be able to recover them.
         entries |= {entry.member: entry for entry in claims.policy(key_of(item)).own}
     written = desired if plan.change is not None else desired & merge(claims.units(key_of(item), held))

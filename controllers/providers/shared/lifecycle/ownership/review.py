@@ -99,7 +99,9 @@ class Review:
         claims, item = self.claims, plan.item
         if item.deleting and key_of(item) in claims.live_items:
             return ()  # The records are the concern of the RecordSet that remains.
-        records = [*plan.foreign, *self._find_obstructing_peers(plan)]
+        # Records that are ours already need no adoption, which could not ask another owner to change them.
+        adopted = [record for record in plan.owned if plan.adopts and record.id not in plan.state.ids]
+        records = [*plan.foreign, *adopted] or self._find_obstructing_peers(plan)
         if not records:
             return ()
         recovered = claims.policy(key_of(item)).find_own(claims.unlisted_units(plan, records), claims.claimant(item))

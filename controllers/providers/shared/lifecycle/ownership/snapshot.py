@@ -346,10 +346,12 @@ class SnapshotKeeper:
         return TrackingProblem(reason=reason, message=f"{cause}. {effect}. {fix}.")
 
     def _describe_names(self) -> str:
-        zone, owner_label = self.backend.zone, f"{owner_hash(self.memory.owner)}."
-        manifests = [f"{each.state_label}.{owner_label if self.backend.enumerates else ''}{zone}" for each in Layout]
-        pages = [f"{each.page_label}.{owner_label}*.{zone}" for each in Layout]
-        return ", ".join((*manifests, *pages))
+        zone, owner_label = self.backend.zone, f"{owner_hash(self.memory.owner)}." if self.backend.enumerates else ""
+        manifests = " and ".join(f"{each.state_label}.{owner_label}{zone}" for each in Layout)
+        pages = " or ".join(f"{each.page_label}." for each in Layout)
+        # The label next to the zone is a page's digest, so a policy for subdomains cannot name these.
+        policy = "" if self.backend.enumerates else " (for BIND, `grant KEY zonesub TXT;`)"
+        return f"{manifests}, and at the names in the zone that start with {pages}{policy}"
 
     def find_problem(self) -> TrackingProblem | None:
         """Return the most serious reason why tracking does not work, if there is one."""

@@ -37,7 +37,7 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import (
 from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
 from controllers.providers.shared.ownership import ownership_error_condition
 from kube import system
-from ownership.backends.protocol import Backend
+from ownership.backends.protocol import Backend, StateLookup
 from ownership.errors import FormatError, OwnershipError
 from ownership.naming import OwnerID, tenant_tag
 from ownership.policy import check_zone_deletion, mark_retained
@@ -75,6 +75,13 @@ class Tracking:
             return True
         declared = set(map(key_of, self.items))
         return any(key[0] in names and key not in declared for key in memory.list_keys())
+
+    def count_lookups(self, backend: Backend) -> int:
+        """Return the requests that the other owners add to a sync that does not list the zone."""
+        view = self.memory.view
+        if view is None or not isinstance(backend, StateLookup):
+            return 0
+        return sum(owner != self.memory.owner for owner in view.state.owners)
 
 
 async def check_other_owners(backend: Backend, owner: OwnerID) -> ConditionResult | None:

@@ -217,7 +217,7 @@ class Owner(NamedTuple):
         relies: The RecordSet has been Programmed, and has not been deleted or lost a conflict since.
         waits: It has added an entry during the other owner's present sync.
         protected: When it was last reported as Programmed, its entries had its values.
-        raced: It published an entry that the other owner also had, for a record that was being created or deleted.
+        raced: It published an entry that the other owner also had, while that one was creating, changing or deleting the record.
         forgot_deletion: It was restarted between a deletion and the revision that follows it.
     """
 
@@ -341,9 +341,9 @@ class Search:
         elif action == "publish":
             added, removed = argument
             theirs = {each.member for each in zone.entries if each.owner != OWNERS[index]}
-            is_creation = cast(Zone, sync.replies[0]).records is None
-            is_doomed = world.owners[1 - index].wanted is None
-            if (is_creation or is_doomed) and any(each.member in theirs for each in added):
+            other = world.owners[1 - index]
+            is_joining = not owner.state.ids and any(each.member in theirs for each in added)
+            if is_joining and not (other.programmed and other.protected):
                 world = world.with_owner(index, raced=True)
             zone = zone._replace(entries=zone.entries - removed | added)
             if added and world.owners[1 - index].sync is not None:
@@ -384,11 +384,15 @@ class Search:
                 assert owner.wanted is not None
                 is_served = records is not None and set(owner.wanted.values) <= set(records.values)
                 self._require(is_served, world, f"{OWNERS[index]} is Programmed, but its values are gone")
-            if owner.relies and self._is_compatible:
+            if owner.relies and self._is_compatible and not (_has_raced(world) and self._has_edits):
                 self._require(records is not None, world, f"{OWNERS[index]} has lost the name")
         if records is not None and not _has_raced(world):
             is_in_status = any(each.state.may_own_records for each in world.owners)
             self._require(is_in_status or bool(world.zone.entries), world, "the records have no owner")
+
+    @property
+    def _has_edits(self) -> bool:
+        return any(len(set(owner.script) - {DELETE}) > 1 for owner in self._start.owners)
 
     @property
     def _is_compatible(self) -> bool:
