@@ -2,7 +2,8 @@
 
 The unit of packing is a group: one RecordSet's change, or all changes of a replacement. A rejected batch is bisected
 until the groups at fault are alone, so that one tenant's mistake does not block the others. The number of refused
-requests is limited, because the service may be refusing everything.
+requests is limited, because the service may be refusing everything. Edits and deletions of live records go first and
+have a limit of their own, so that no number of refused new records or retries can delay them.
 """
 
 from __future__ import annotations
@@ -22,16 +23,15 @@ from kube.objects import ObjectKey
 MAX_RETRIES_PER_SYNC: Final = 1000
 """Bounds the requests and the saved intents of one sync."""
 MAX_REFUSALS_PER_SYNC: Final = 64
-"""After this many refused requests, the rest waits for the next sync, which also picks up new edits."""
+"""After this many refused requests in a `_Queue`, its rest waits for the next sync, which also picks up new edits."""
 MAX_UNSPECIFIC_REFUSALS_PER_SYNC: Final = 16
-"""Enough to find one forbidden change in a full batch. It is also all that a revoked permission costs."""
+"""All that a revoked permission costs, apart from the first attempt at urgent changes."""
+MAX_FRUITLESS_BISECTIONS: Final = 11
+"""Enough to find one forbidden change in a full batch. More refusals without a success mean that many are forbidden."""
 ALL_REFUSED: Final = (
     "The provider refused every request that contained this change, along with others. "
     "Check that the ZoneClass's credentials may change these records."
 )
-
-Group = tuple[Plan, ...]
-Batch = tuple[Group, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +47,26 @@ class History:
     interruptions: int = 0
 
 
+@dataclass(frozen=True, slots=True)
+class Group:
+    """Changes that are sent in one request. `has_failed` is set if an earlier attempt at one of them did."""
+
+    plans: tuple[Plan, ...]
+    has_failed: bool
+
+    @property
+    def is_live(self) -> bool:
+        """Whether it edits, replaces or deletes records that the service has accepted from us before."""
+        return any(plan.item.deleting or (plan.owned and not plan.adopts) for plan in self.plans)
+
+    @property
+    def is_urgent(self) -> bool:
+        return self.is_live and not self.has_failed
+
+
+Batch = tuple[Group, ...]
+
+
 def select_batches(
     plans: Iterable[Plan], limits: BatchLimits, history_of: Callable[[ObjectKey], History]
 ) -> list[Batch]:
@@ -56,10 +76,11 @@ def select_batches(
     """
     first_attempts, rejected, suspected = [], [], []
     interrupted: dict[int, list[Group]] = defaultdict(list)
-    for group in _group(plans):
-        histories = [history_of(plan.key) for plan in group]
+    for members in _group(plans):
+        histories = [history_of(plan.key) for plan in members]
         rejections = {each.rejection for each in histories if each.rejection is not None}
         interruptions = max(each.interruptions for each in histories)
+        group = Group(members, has_failed=bool(rejections or interruptions))
         if interruptions:
             interrupted[interruptions].append(group)
         elif Rejection.UNSPECIFIC in rejections:
@@ -69,6 +90,7 @@ def select_batches(
         else:
             first_attempts.append(group)
 
+    first_attempts.sort(key=lambda group: not group.is_live)
     batches = _pack(first_attempts, limits.target)[: limits.batches_per_sync]
     # A batch for each saves bisecting a shared one again.
     batches += [(group,) for group in rejected[:MAX_RETRIES_PER_SYNC]]
@@ -85,9 +107,16 @@ def _separate_interrupted(groups_by_count: dict[int, list[Group]], limits: Batch
     """
     batches: list[Batch] = []
     for _, groups in sorted(groups_by_count.items()):
-        for batch in _pack(groups, limits.target)[: limits.batches_per_sync]:
-            batches += _split_by_kind(batch) or _halve(batch)
+        # Steps are slow, so separating the live records does not get one of its own.
+        for part in _split_live(groups):
+            for batch in _pack(part, limits.target)[: limits.batches_per_sync]:
+                batches += _split_by_kind(batch) or _halve(batch)
     return batches
+
+
+def _split_live(groups: Sequence[Group]) -> tuple[Batch, Batch]:
+    """Return the groups with live records, and those with new ones."""
+    return tuple(group for group in groups if group.is_live), tuple(group for group in groups if not group.is_live)
 
 
 def _halve(batch: Batch) -> list[Batch]:
@@ -96,12 +125,15 @@ def _halve(batch: Batch) -> list[Batch]:
 
 
 def _split_by_kind(batch: Batch) -> list[Batch]:
-    """Divide a batch between namespaces or record types. Return no parts if it has only one of each.
+    """Divide a batch between live and new records, or else namespaces or types. Return no parts if it has one kind.
 
-    Refused changes tend to share one of the two, so this frees the others in a few requests, however many are refused.
+    Refused changes tend to be of one kind, so this frees the others in a few requests, however many are refused.
     """
-    namespaces = [group[0].key.namespace for group in batch]
-    types = [str(group[0].item.source.type) for group in batch]
+    live, new = _split_live(batch)
+    if live and new:
+        return [live, new]
+    namespaces = [group.plans[0].key.namespace for group in batch]
+    types = [str(group.plans[0].item.source.type) for group in batch]
     mixed = [labels for labels in (namespaces, types) if len(set(labels)) > 1]
     if not mixed:
         return []
@@ -114,10 +146,10 @@ def _split_by_kind(batch: Batch) -> list[Batch]:
 
 
 def plans_of(batches: Iterable[Batch]) -> list[Plan]:
-    return [plan for batch in batches for group in batch for plan in group]
+    return [plan for batch in batches for group in batch for plan in group.plans]
 
 
-def _group(plans: Iterable[Plan]) -> list[Group]:
+def _group(plans: Iterable[Plan]) -> list[tuple[Plan, ...]]:
     """Group the plans that have a change. Deletions come first, because they make room in a zone at its quota."""
     changing = [plan for plan in plans if plan.change is not None]
     groups: dict[str | ObjectKey, list[Plan]] = {}
@@ -131,10 +163,10 @@ def _pack(groups: Iterable[Group], limit: BatchSize) -> list[Batch]:
     batches: list[list[Group]] = []
     size = BatchSize()
     for group in groups:
-        size += total_size(group)
+        size += total_size(group.plans)
         if not batches or not size.fits(limit):
             batches.append([])
-            size = total_size(group)
+            size = total_size(group.plans)
         batches[-1].append(group)
     return [tuple(batch) for batch in batches]
 
@@ -164,47 +196,85 @@ class _QuotaLimit:
     error: ChangeRejectedError
 
 
+class _Queue:
+    """Batches that remain to be sent, and that share a limit on refused requests."""
+
+    def __init__(self, max_unspecific_refusals: int) -> None:
+        self.batches: deque[Batch] = deque()
+        self.halves: list[Batch] = []
+        """These go last, so that one tenant's many refused changes cannot use up the requests before the others' turn."""
+        self.refusals: list[Rejection] = []
+        self.has_succeeded = False
+        self._max_unspecific_refusals = max_unspecific_refusals
+
+    @property
+    def may_refuse_everything(self) -> bool:
+        return self.refusals.count(Rejection.UNSPECIFIC) >= self._max_unspecific_refusals
+
+    def pop(self) -> Batch | None:
+        """Return the next batch, or None if there is none or too many were refused."""
+        if self.may_refuse_everything or len(self.refusals) >= MAX_REFUSALS_PER_SYNC:
+            return None
+        if not self.batches and not self.halves:
+            return None
+        # Among many forbidden changes, an allowed one succeeds only alone. Bisection would not get that far.
+        if len(self.refusals) >= MAX_FRUITLESS_BISECTIONS and not self.has_succeeded:
+            return self._pop_one_group()
+        return self.batches.popleft() if self.batches else self.halves.pop()
+
+    def _pop_one_group(self) -> Batch:
+        """Take a group from each of the remaining batches in turn."""
+        self.batches += self.halves
+        self.halves.clear()
+        batch = self.batches.popleft()
+        if len(batch) > 1:
+            self.batches.append(batch[1:])
+        return batch[:1]
+
+
 class _Search:
     """The batches that remain to be sent, as refusals divide them."""
 
     def __init__(self, batches: Sequence[Batch]) -> None:
-        self._batches = deque(batches)
-        # These go last, so that one tenant's many refused changes cannot use up the requests before the others' turn.
-        self._halves: list[Batch] = []
-        self._refusals: list[Rejection] = []
-        self._has_isolated = False
+        self._urgent = _Queue(MAX_REFUSALS_PER_SYNC)
+        self._others = _Queue(MAX_UNSPECIFIC_REFUSALS_PER_SYNC)
+        for batch in batches:
+            self._queue_of(batch).batches.append(batch)
         self.unresolved: dict[ObjectKey, ChangeRejectedError] = {}
         """The last refusal of each RecordSet that has not been sent again in a smaller batch."""
 
     def next_batch(self) -> Batch | None:
-        """Return the next batch, or None if there is none or too many were refused."""
-        if self.may_refuse_everything:
-            return None
-        # Without an isolated change, the next sync would only repeat this one.
-        if len(self._refusals) >= MAX_REFUSALS_PER_SYNC and self._has_isolated:
-            return None
-        if self._batches:
-            return self._batches.popleft()
-        return self._halves.pop() if self._halves else None
-
-    @property
-    def may_refuse_everything(self) -> bool:
-        return self._refusals.count(Rejection.UNSPECIFIC) >= MAX_UNSPECIFIC_REFUSALS_PER_SYNC
-
-    def record_refusal(self, batch: Batch, rejection: ChangeRejectedError) -> None:
-        self._refusals.append(rejection.kind)
-        if len(batch) == 1:
-            self._has_isolated = True
-            return
-        self.unresolved.update({plan.key: rejection for plan in plans_of([batch])})
-        if parts := _split_by_kind(batch):
-            self._batches += parts
-        else:
-            self._halves += reversed(_halve(batch))
+        return self._urgent.pop() or self._others.pop()
 
     def record_attempt(self, batch: Batch) -> None:
         for plan in plans_of([batch]):
             self.unresolved.pop(plan.key, None)
+
+    def record_success(self, batch: Batch) -> None:
+        self._queue_of(batch).has_succeeded = True
+
+    def record_refusal(self, batch: Batch, rejection: ChangeRejectedError) -> None:
+        queue = self._queue_of(batch)
+        queue.refusals.append(rejection.kind)
+        if len(batch) == 1:
+            return
+        self.unresolved.update({plan.key: rejection for plan in plans_of([batch])})
+        parts = _split_by_kind(batch)
+        for part in parts:
+            self._queue_of(part).batches.append(part)
+        if not parts:
+            queue.halves += reversed(_halve(batch))
+
+    def find_hopeless(self) -> set[ObjectKey]:
+        """Return the RecordSets that are left in a queue of which the service has refused everything."""
+        keys = set[ObjectKey]()
+        for queue in (self._urgent, self._others):
+            if queue.may_refuse_everything and not queue.has_succeeded:
+                keys.update(plan.key for plan in plans_of([*queue.batches, *queue.halves]))
+        return keys
+
+    def _queue_of(self, batch: Batch) -> _Queue:
+        return self._urgent if any(group.is_urgent for group in batch) else self._others
 
 
 async def submit(backend: Backend, zone: RemoteZone, batches: Sequence[Batch]) -> Submission:
@@ -235,6 +305,7 @@ async def submit(backend: Backend, zone: RemoteZone, batches: Sequence[Batch]) -
             if rejection.kind is Rejection.QUOTA and _growth(batch) > 0:
                 quota = _QuotaLimit(_growth(batch), rejection)
         else:
+            search.record_success(batch)
             submission.accepted.update(dict.fromkeys(keys, receipt))
     _record_unresolved(search, submission)
     return submission
@@ -243,13 +314,13 @@ async def submit(backend: Backend, zone: RemoteZone, batches: Sequence[Batch]) -
 def _record_unresolved(search: _Search, submission: Submission) -> None:
     """Record the changes that were refused only along with others.
 
-    If the service accepted any change, the next sync continues the search. Otherwise they all back off.
+    If the service accepted any change of their queue, the next sync continues the search. Otherwise they all back off.
     """
-    refuses_everything = search.may_refuse_everything and not submission.accepted
+    hopeless = search.find_hopeless()
     for key, rejection in search.unresolved.items():
         if rejection.is_partial:
             submission.possibly_applied.add(key)
-        if refuses_everything and rejection.kind is Rejection.UNSPECIFIC:
+        if key in hopeless and rejection.kind is Rejection.UNSPECIFIC:
             # The service's own message may be about another tenant's record.
             submission.rejected[key] = ChangeRejectedError(rejection.kind, rejection.reason, ALL_REFUSED)
 
@@ -259,7 +330,7 @@ def _reject_over_quota(batch: Batch, quota: _QuotaLimit, submission: Submission)
     remaining = []
     for group in batch:
         if _growth((group,)) >= quota.growth:
-            submission.rejected.update({plan.key: quota.error for plan in group})
+            submission.rejected.update({plan.key: quota.error for plan in group.plans})
         else:
             remaining.append(group)
     return tuple(remaining)

@@ -17,7 +17,8 @@ from controllers.providers.shared.lifecycle.model import BatchLimits, BatchSize,
 from controllers.providers.shared.lifecycle.plan import Plan, total_size
 from controllers.providers.shared.lifecycle.state import NO_RECORDS
 from kube.objects import ObjectKey
-from tests.controllers.providers.shared.lifecycle.fake import INVALID, OVER_QUOTA, FakeService, Record, a
+from tests.controllers.providers.shared.lifecycle.fake import INVALID, OTHER_ADDRESS, OVER_QUOTA, FakeService, Record, a
+from tests.controllers.providers.shared.lifecycle.harness import published
 from tests.controllers.providers.shared.planning import ZONE
 from tests.ownership.fake_zone import run
 
@@ -205,3 +206,102 @@ def test_changes_of_a_partly_applied_request_may_have_been_applied(is_partial: b
     plans = creations("team", 100)
     error = ChangeRejectedError(Rejection.UNSPECIFIC, Reason.PROVIDER_INVALID_REQUEST, "Failed.", is_partial=is_partial)
     assert bool(send(refusing(plans, error), select(plans)).possibly_applied) is is_partial
+
+
+DENIED = DeniedError("Denied.")
+
+
+def as_edits(plans: Iterable[Plan]) -> list[Plan]:
+    return [replace(each, owned=[Record(each.key.name)]) for each in plans]
+
+
+def one_per_namespace(count: int) -> list[Plan]:
+    return [each for number in range(count) for each in creations(f"team{number}-", 1)]
+
+
+def test_edits_and_new_records_share_a_request() -> None:
+    service = FakeService()
+    send(service, select([creation("new"), *as_edits([creation("www")]), deletion("gone")]))
+    assert service.batches == [["gone", "www", "new"]]
+
+
+@pytest.mark.parametrize("error", [DENIED, INVALID, OVER_QUOTA])
+@pytest.mark.parametrize("refused", [creations("team", 16), creations("team", 1500), one_per_namespace(400)])
+@pytest.mark.parametrize("live", [as_edits([creation("www")]), [deletion("gone")], replacement()])
+def test_live_change_is_the_second_request_beside_refused_new_records(
+    error: ProviderError, refused: list[Plan], live: list[Plan]
+) -> None:
+    service = refusing(refused, error)
+    send(service, select([*refused, *live], per_sync=1))
+    assert set(service.batches[1]) == names_of(each.key for each in live)
+
+
+def test_refused_adoptions_count_as_new_records() -> None:
+    adoptions = [replace(each, adopts=True) for each in as_edits(creations("team", 400))]
+    service = refusing(adoptions, DENIED)
+    send(service, select([*adoptions, *as_edits([creation("www")])]))
+    assert service.batches[1] == ["www"]
+
+
+def test_retries_of_refused_edits_do_not_delay_a_first_attempt() -> None:
+    retries, first_attempts = as_edits(creations("team", 400)), as_edits(map(creation, ("bad", "www")))
+    service = refusing([*retries, first_attempts[0]], INVALID)
+    send(service, select([*retries, *first_attempts], failed=names_of(each.key for each in retries)))
+    assert service.batches[:3] == [["bad", "www"], ["bad"], ["www"]]
+
+
+@pytest.mark.parametrize("denied", [creations("team", 50), one_per_namespace(50)])
+def test_allowed_edit_is_found_at_once_among_fifty_denied_ones(denied: list[Plan]) -> None:
+    new = creations("guest", 100)
+    for position in range(len(denied) + 1):
+        edits = as_edits([*denied[:position], creation("www"), *denied[position:]])
+        assert names_of(send(refusing([*denied, *new], DENIED), select([*new, *edits])).accepted) == {"www"}
+
+
+def test_denied_edits_do_not_use_up_the_requests_of_new_records() -> None:
+    edits = as_edits(creations("guest", 400))
+    submission = send(refusing(edits, DENIED), select([*edits, creation("new")]))
+    assert (names_of(submission.accepted), len(submission.rejected)) == ({"new"}, 400)
+
+
+def test_revoked_permission_costs_more_only_at_the_first_attempt_of_edits() -> None:
+    items = [a(f"live{number}") for number in range(100)]
+    cluster = published(*items)
+    changed = [a(name, OTHER_ADDRESS) for number in range(100) for name in (f"live{number}", f"new{number}")]
+    cluster.service.rejections = {each.key.name: DENIED for each in changed}
+    cluster.apply(*changed)
+    assert cluster.service.calls.count("apply") == 64 + 16
+    cluster.service.calls.clear()
+    for _ in range(10):
+        cluster.reconcile(60.0)
+    assert cluster.service.calls.count("apply") == 2 * 16
+
+
+@pytest.mark.parametrize("denied", [creations("team", 40), one_per_namespace(40)])
+def test_retries_find_an_allowed_new_record_among_denied_ones(denied: list[Plan]) -> None:
+    limits = BatchLimits(BatchSize(1000), BatchSize(1000), "")
+    plans = [*denied, creation("www")]
+    # Each retry sends at least 5 of the 41 alone, so 200 of them all miss it with a probability below 1e-11.
+    retries = (select_batches(plans, limits, lambda _: History(Rejection.UNSPECIFIC)) for _ in range(200))
+    assert any(send(refusing(denied, DENIED), batches).accepted for batches in retries)
+
+
+@pytest.mark.parametrize("count", [16, 40, 400])
+def test_edit_after_denied_new_records_is_programmed_at_the_next_poll(count: int) -> None:
+    cluster = published(a("www"))
+    denied = [a(f"bad{number}") for number in range(count)]
+    cluster.service.rejections = {each.key.name: DENIED for each in denied}
+    start = cluster.now
+    for address in (OTHER_ADDRESS, "192.0.2.3"):
+        cluster.apply(*denied, a("www", address))
+        assert [record.value for record in cluster.service.records] == [address]
+        assert cluster.condition("www").reason == "Programmed"
+    assert cluster.now - start == 4 * cluster.provider.intervals.change_poll_s
+    # The shared request, one for each edit, and the search among the new records.
+    assert cluster.service.calls.count("apply") == 1 + 2 + batch.MAX_UNSPECIFIC_REFUSALS_PER_SYNC
+
+
+def test_edit_goes_first_after_a_shared_request_had_an_unknown_outcome() -> None:
+    limits = BatchLimits(BatchSize(1000), BatchSize(1000), "")
+    plans = [*creations("team", 40), *as_edits([creation("www")])]
+    assert names(select_batches(plans, limits, lambda _: History(interruptions=1)))[0] == ["www"]
