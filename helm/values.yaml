@@ -2,7 +2,8 @@
 zones:
   # hosted, route53, cloudflare, rfc2136 or webhook. It must be enabled under `providers`.
   provider: ""
-  # Marks this cluster's records at the provider. Give each cluster its own. Required, except for hosted zones.
+  # Marks this cluster's records at the provider. Give each cluster its own. `off` turns ownership tracking off, which is the
+  # default for webhooks. Required for the other providers, except hosted.
   ownerID: ""
   # The spec of the provider's identity, such as {accountID: "123456789012"} for Route 53, where the region defaults to us-east-1.
   identity: {}

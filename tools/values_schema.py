@@ -42,7 +42,8 @@ def _zones_schema() -> Schema:
     )
     zones = _closed_object(
         provider={"enum": ["", *WRITABLE_PROVIDERS]},
-        ownerID={"type": "string"},
+        # YAML reads an unquoted `off` as false.
+        ownerID={"anyOf": [{"type": "string"}, {"const": False}]},
         identity={"type": "object"},
         parameters={"type": "object"},
         changeGuard=specs["ZoneClass"]["properties"]["changeGuard"] | {"type": ["object", "null"]},
@@ -72,7 +73,7 @@ def _provider_rule(name: str, specs: dict[str, Schema]) -> Schema:
     values = {"parameters": parameters}
     if ownership := parameters["properties"].get("ownership"):
         # The template explains a missing owner ID.
-        values["ownerID"] = {"if": {"minLength": 1}, "then": ownership["properties"]["ownerID"]}
+        values["ownerID"] = {"if": {"type": "string", "minLength": 1}, "then": ownership["properties"]["ownerID"]}
     if "identity" in version:
         values["identity"] = specs[version["identity"]["resource"]["kind"]]
     adoption = version["zone"]["schemas"]["adoption"]["openAPIV3Schema"]

@@ -77,6 +77,29 @@ def test_change_guard_is_set_on_the_class(tmp_path: Path, guard: str) -> None:
     assert find_object(manifests, "ZoneClass", "route53")["spec"].get("changeGuard") == yaml.safe_load(guard)
 
 
+WEBHOOK = "provider: webhook, identity: {}, parameters: {endpoint: pdns}, domains: [{name: a.test}]"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("preset", "zones", "owner"),
+    [
+        ("route53", "", "prod"),
+        ("route53", "ownerID: off", None),
+        ("cloudflare", "ownerID: 'off'", None),
+        ("hosted", "ownerID: off", None),
+        ("route53", f"{WEBHOOK}, ownerID: ''", None),
+        ("route53", f"{WEBHOOK}, ownerID: blue", "blue"),
+    ],
+)
+def test_owner_id_decides_whether_ownership_is_tracked(
+    tmp_path: Path, preset: str, zones: str, owner: str | None
+) -> None:
+    (zone_class,) = (each for each in parse(template(tmp_path, preset, zones)) if each["kind"] == "ZoneClass")
+    expected = {"mode": "Snapshot", "ownerID": owner} if owner else None
+    assert zone_class["spec"]["parameters"].get("ownership") == expected
+
+
 def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
     own = "zoneID: Z1, adoptRecords: true, allowedRecordSets: [], sources: {excludeNetworks: [private]}"
     own += ", moves: [{zoneClassRef: {name: next}, provider: {name: hosted.dns.appthrust.io, version: v1alpha1}}]"
@@ -98,6 +121,8 @@ def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
     [
         ("route53", "provider: ''", "zones.provider: is required"),
         ("route53", "ownerID: ''", "zones.ownerID: is required"),
+        ("cloudflare", "ownerID: null", "no other cluster uses in these zones, or set it to off"),
+        ("route53", "ownerID: on", "/zones/ownerID"),
         ("route53", "ownerID: 'a=b'", "/zones/ownerID"),
         ("route53", "identity: {}", "accountID"),
         ("route53", "identity: {accountID: 123456789012}", "/zones/identity/accountID"),

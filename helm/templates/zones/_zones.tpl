@@ -28,6 +28,11 @@ annotations:
 {{- toJson $declared }}
 {{- end }}
 
+{{/* The owner ID, or nothing if ownership is not tracked. Takes `zones`. YAML reads an unquoted `off` as false. */}}
+{{- define "dns-api.owner-id" -}}
+{{- if and .ownerID (ne (toString .ownerID) "off") }}{{ .ownerID }}{{ end }}
+{{- end }}
+
 {{/* Reject the mistakes in `zones` that values.schema.json cannot find or explain. No webhook runs on a first install. */}}
 {{- define "dns-api.check-zones" -}}
 {{- $zones := .Values.zones }}
@@ -38,14 +43,16 @@ annotations:
 {{- if not (get .Values.providers $provider).enabled }}
 {{- fail (printf "zones.provider: %s is disabled; set providers.%s.enabled" $provider $provider) }}
 {{- end }}
-{{- if and (eq $provider "hosted") $zones.ownerID }}
+{{- if and (eq $provider "hosted") (include "dns-api.owner-id" $zones) }}
 {{- fail "zones.ownerID: must not be set for the hosted provider, whose zones have no other writers" }}
 {{- end }}
-{{- if and (ne $provider "hosted") (not $zones.ownerID) }}
-{{- fail "zones.ownerID: is required; choose a name that no other cluster uses in these zones, such as the --txt-owner-id of external-dns" }}
+{{- /* Many services behind a webhook cannot store the ownership records, so there tracking is off by default. */}}
+{{- $isUndecided := and (not $zones.ownerID) (not (kindIs "bool" $zones.ownerID)) }}
+{{- if and $isUndecided (not (has $provider (list "hosted" "webhook"))) }}
+{{- fail "zones.ownerID: is required; choose a name that no other cluster uses in these zones, or set it to off to turn ownership tracking off" }}
 {{- end }}
 {{- if ($zones.parameters).ownership }}
-{{- fail "zones.parameters.ownership: is managed by the chart; set zones.ownerID instead" }}
+{{- fail "zones.parameters.ownership: is managed by the chart; set zones.ownerID instead, to an ID or to off" }}
 {{- end }}
 {{- include "dns-api.check-grants" (list "zones" $zones) }}
 {{- $seen := list }}

@@ -21,7 +21,7 @@ spec:
 {{- end }}
 
 {{- $parameters := deepCopy ($zones.parameters | default dict) }}
-{{- with $zones.ownerID }}{{ $_ := set $parameters "ownership" (dict "mode" "Snapshot" "ownerID" .) }}{{ end }}
+{{- with include "dns-api.owner-id" $zones }}{{ $_ := set $parameters "ownership" (dict "mode" "Snapshot" "ownerID" .) }}{{ end }}
 ---
 apiVersion: dns.appthrust.io/v1alpha1
 kind: ZoneClass

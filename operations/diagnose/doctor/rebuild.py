@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterator
+from typing import Final
 
-from controllers.api.group import ZONE_CLASSES, ZONES
+from controllers.api.group import GROUP, ZONE_CLASSES, ZONES
 from controllers.api.zone import count_switched
 from kube.objects import ObjectKey
 from operations.diagnose.doctor.report import ok, warning
@@ -15,6 +16,8 @@ from operations.read.providers import find_registration
 from operations.read.reader import Reader
 from operations.read.scan import scan
 from operations.read.setting import OFF, OWNER_ID
+
+_WEBHOOK: Final = f"webhook.{GROUP}"
 
 
 async def check_rebuild(reader: Reader) -> AsyncIterator[Finding]:
@@ -38,9 +41,15 @@ def _check_ownership(subject: str, zone: StoredZone, class_spec: Manifest) -> It
         return
     problem = f"ZoneClass {zone.class_key} does not track ownership, so a rebuilt cluster could not update its records"
     remedy = (
-        "add `ownership: {mode: Snapshot, ownerID: ID}` to its spec.parameters, or run `dns-api zone set ZONE --owner-id ID`; "
+        "set the chart's zones.ownerID, add `ownership: {mode: Snapshot, ownerID: ID}` to the class's spec.parameters, "
+        "or run `dns-api zone set ZONE --owner-id ID`; "
         "choose an ID that no other cluster uses, and keep it when you rebuild this one"
     )
+    if zone.spec.provider.name == _WEBHOOK:
+        remedy = (
+            "run `dns-api backup` regularly, or turn tracking on if the service stores TXT values of 3,500 octets: "
+            f"{remedy}"
+        )
     yield warning("rebuild", subject, problem, remedy)
 
 
