@@ -32,9 +32,7 @@ async def choose_owner_id(client: Client, namespace: str) -> OwnerID:
     return OwnerID(f"dns-api-{owner_hash(OwnerID(uid))}")
 
 
-def derive_owner_id(name: str) -> OwnerID:
-    """Return a valid owner ID for a name from another system. Different names get different IDs."""
-    if len(name) <= MAX_OWNER_OCTETS and not _UNSAFE.search(name):
-        return OwnerID(name)
-    suffix = f"-{owner_hash(OwnerID(name))}"
+def derive_owner_id(name: str, cluster_uid: str) -> OwnerID:
+    """Return a valid owner ID for a name from another system. It differs for each name and for each cluster."""
+    suffix = "-" + owner_hash(OwnerID(f"{cluster_uid}/{name}"))
     return OwnerID(_UNSAFE.sub("-", name)[: MAX_OWNER_OCTETS - len(suffix)] + suffix)

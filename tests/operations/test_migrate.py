@@ -31,6 +31,8 @@ from operations.imports.external_dns.values import (
 )
 from operations.output.errors import CommandError
 from operations.read.manifests import dump_yaml
+from operations.read.tracking import derive_owner_id
+from ownership.naming import OwnerID, parse_writer_id
 from tools.chart import CHART, NAMESPACE, helm
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
@@ -98,14 +100,23 @@ def test_parent_zone_is_left_out_if_the_filter_names_its_child() -> None:
     assert not settings.is_only_parent("example.com", {"example.com"})
 
 
-def test_chart_creates_the_objects_that_the_trial_assumes(tmp_path: Path) -> None:
+def test_owner_id_is_valid_and_differs_by_name_and_cluster() -> None:
+    names = ("default", "off", "größe=1", "größe,1", "x" * 100, "x" * 101)
+    owners = {parse_writer_id(derive_owner_id(name, uid)) for name in names for uid in ("first", "second")}
+    assert len(owners) == 2 * len(names)
+
+
+@pytest.mark.parametrize("owner", [OwnerID("prod"), None])
+def test_chart_creates_the_objects_that_the_trial_assumes(tmp_path: Path, owner: OwnerID | None) -> None:
     settings = settings_of(
-        *("--policy=upsert-only", "--txt-owner-id=größe=1", "--exclude-target-net=10.0.0.0/8"),
+        *("--policy=upsert-only", "--exclude-target-net=10.0.0.0/8"),
         *("--source=service", "--source=istio-gateway", "--ingress-class=public", "--label-filter=dns in (a,b)"),
     )
     identity = {"accountID": "012345678901", "region": "eu-west-1", "credentials": {"runtime": {}}}
     grants = build_grants(ZONE.domain, [GrantedName("shop", "*.apps", ("A",))], is_open=True)
-    values = build_values(settings, Account(MagicMock(), [], "", identity), [build_domain(settings, ZONE, grants)])
+    values = build_values(
+        settings, Account(MagicMock(), [], "", identity), [build_domain(settings, ZONE, grants)], owner
+    )
     (file := tmp_path / "values.yaml").write_text(dump_yaml([values]))
     done = helm("template", "dns-api", str(CHART), "-n", NAMESPACE, "-f", str(file))
     assert done.returncode == 0, done.stderr

@@ -12,13 +12,16 @@ import pytest
 import yaml
 
 from controllers.api.group import ZONES
+from operations.read.tracking import derive_owner_id
 from tests.cli.command import Cli, Result
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
+from tests.simulation.backends import WEBHOOK_PORT
 from tests.simulation.cluster import Cluster, Object, run_cluster
 from tests.simulation.promises import QUIET_S
 from tests.simulation.site import PLATFORM, RIVAL, SHOP, View, create_namespaces
 from tests.simulation.test_lifecycle import features
+from tests.support.objects import new_namespace
 
 pytestmark = pytest.mark.slow
 
@@ -84,6 +87,9 @@ class Migration:
             f"{each['name'].removesuffix(f'.{DOMAIN}')} {each['setIdentifier']}".strip(): each["outcome"]
             for each in json.loads(result.stdout)["results"]
         }
+
+    def owner_id(self) -> str:
+        return str(yaml.safe_load(self.run("-o", "values").stdout)["zones"]["ownerID"])
 
     def switch(self, *options: str, flags: tuple[str, ...] = ()) -> None:
         _, *declared = yaml.safe_load_all(self.run("-o", "manifests", *options, flags=flags).stdout)
@@ -208,9 +214,41 @@ def test_type_that_external_dns_ignores_earns_no_grant() -> None:
         assert zone.outcomes(flags=(*sources, "--managed-record-types=MX")) == {DOMAIN: "would be created"}
 
 
-@pytest.mark.parametrize(("claimant", "address"), [("weaver", OLD), ("blue", NEW)])
-def test_unversioned_marker_blocks_only_other_owners(claimant: str, address: str) -> None:
+def test_owner_id_depends_on_the_cluster_but_not_on_the_installation() -> None:
     with migrating() as zone:
+        system = zone.cluster.get(new_namespace("kube-system")) or {}
+        before = zone.owner_id()
+        zone.switch()
+        assert before == zone.owner_id() == derive_owner_id("blue", system["metadata"]["uid"])
+
+
+@pytest.mark.parametrize("registry", ["noop", "txt"])
+def test_names_are_published_through_a_webhook_that_drops_txt_records(registry: str) -> None:
+    with run_cluster(features("webhook")) as cluster:
+        create_namespaces(cluster)
+        backend, view = cast(Any, cluster.backends["webhook"]), View(cluster, "webhook", DOMAIN, "webhook")
+        backend.prepare_zone(DOMAIN)
+        backend.set_addresses(DOMAIN, f"web.{DOMAIN}", OLD)
+        backend.hidden = lambda name: "_" in name
+        cluster.apply(ingress("web", OLD))
+        flags = ("--provider=webhook", "--source=ingress", f"--domain-filter={DOMAIN}", f"--registry={registry}")
+        options = ("-n", PLATFORM, "--adopt", f"*.{DOMAIN}", "-o", "manifests")
+        url = f"--webhook-provider-url=http://127.0.0.1:{WEBHOOK_PORT}"
+        result = cluster.cli.run("migrate", "external-dns", *options, "--", *flags, url)
+        assert "ownership tracking is off" in result.stderr
+
+        cluster.apply(*yaml.safe_load_all(result.stdout))
+        cluster.world.sleep(QUIET_S)
+        cluster.apply(ingress("web", NEW), ingress("new", NEW))
+        view.wait_for("web", NEW)
+        view.wait_for("new", NEW)
+        assert "if the service stores TXT values" in cluster.cli.run("doctor").stdout
+
+
+@pytest.mark.parametrize(("is_ours", "address"), [(False, OLD), (True, NEW)])
+def test_unversioned_marker_blocks_only_other_owners(is_ours: bool, address: str) -> None:
+    with migrating() as zone:
+        claimant = zone.owner_id() if is_ours else "weaver"
         zone.add("www", OLD, "blue")
         zone._add_record(f"_dnsweaver.www.{DOMAIN}", "TXT", f'"heritage=dnsweaver,instance={claimant}"', {})
         zone.apply(ingress("www", OLD))

@@ -35,7 +35,7 @@ from operations.change.predict.dry_run import parse_state
 from operations.change.predict.sources import SourcePrediction, predict_endpoints, predict_record_sets
 from operations.imports.external_dns.registry import HOST_TYPES, Registry
 from operations.imports.external_dns.report import MAX_LISTED_HOSTNAMES, Result, TrialReport, ZoneResults
-from operations.imports.external_dns.settings import DEFAULT_OWNER_ID, Settings, describe_unread, parse_settings
+from operations.imports.external_dns.settings import Settings, describe_unread, parse_settings
 from operations.imports.external_dns.values import (
     GrantedName,
     build_domain,
@@ -46,10 +46,13 @@ from operations.imports.external_dns.values import (
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
 from operations.read.tracking import derive_owner_id
+from ownership.naming import OwnerID
 from zonemodel.extras import missing_extra_message
 from zonemodel.name import OwnerName, owner_fqdn
 from zonemodel.records import RecordType
 
+_CLUSTER_NAMESPACE: Final = "kube-system"
+"""It cannot be deleted, so its UID identifies a cluster. The release's namespace may not exist yet."""
 _LEGACY_TRAEFIK_GROUP: Final = "traefik.containo.us"
 _GRANT_EVERYTHING: Final = {
     "namespaces": {"from": "All"},
@@ -74,9 +77,22 @@ async def run_trial(client: Client, flags: ExternalDnsFlags, namespace: str, ado
         module = import_module(f"controllers.providers.{settings.provider}.account")
     except ModuleNotFoundError as error:
         raise CommandError(missing_extra_message("This migration", settings.provider)) from error
+    namespaces = (await client.list(NAMESPACES)).items
+    # The ID of external-dns alone does not qualify: clusters often share it, and would overwrite each other's snapshot.
+    owner = derive_owner_id(settings.owner_id, _find_cluster_uid(namespaces))
     async with module.open_account(flags, namespace) as account:
-        report = await Trial(client, settings, account, namespace, adopted).run()
+        report = await Trial(client, settings, account, namespace, namespaces, owner, adopted).run()
     return replace(report, warnings=[*settings.warnings, *describe_unread(flags), *report.warnings])
+
+
+def _find_cluster_uid(namespaces: Sequence[Manifest]) -> str:
+    for each in namespaces:
+        if each["metadata"]["name"] == _CLUSTER_NAMESPACE:
+            return str(each["metadata"]["uid"])
+    raise CommandError(
+        f"the owner ID is derived from the namespace {_CLUSTER_NAMESPACE}, which the cluster does not list",
+        "use credentials that may list all namespaces",
+    )
 
 
 async def describe_legacy_routes(client: Client) -> list[str]:
@@ -108,18 +124,26 @@ class _Zone:
 
 @dataclass(frozen=True, slots=True)
 class Trial:
-    """The inputs of a trial. See `run_trial`."""
+    """The inputs of a trial. `cluster_owner` is an ID that no other cluster has. For the others, see `run_trial`."""
 
     client: Client
     settings: Settings
     account: Account
     namespace: str
+    namespaces: Sequence[Manifest]
+    cluster_owner: OwnerID
     adopted: Sequence[str] = ()
+
+    @property
+    def owner(self) -> OwnerID | None:
+        """The owner ID in the values, or None if they leave ownership tracking off."""
+        # Even a TXT registry does not show that a webhook's service stores values as long as a snapshot's.
+        return None if self.settings.provider == "webhook" else self.cluster_owner
 
     async def run(self) -> TrialReport:
         supported, unsupported = self._select_zones()
         zones = await self._read_zones(supported)
-        empty = await self._read_cluster()
+        empty = self._build_empty_state()
         endpoints = await predict_endpoints(self.client, self.settings.apps, empty, {})
 
         unrestricted = self._build_values(zones, {domain: [_GRANT_EVERYTHING] for domain in zones})
@@ -167,15 +191,15 @@ class Trial:
     def _read_registry(self, records: Sequence[RemoteRecord]) -> Registry:
         return Registry(self.account.provider.codec, records, self.settings.affix, self.settings.owner_id, self.adopted)
 
-    async def _read_cluster(self) -> ClusterState:
+    def _build_empty_state(self) -> ClusterState:
         """Return the state after an installation without Zones."""
-        namespaces = [{"metadata": {"name": self.namespace}}, *(await self.client.list(NAMESPACES)).items]
+        namespaces = [{"metadata": {"name": self.namespace}}, *self.namespaces]
         providers = [each.provider_manifest() for each in REGISTRATIONS if each.name == self.settings.provider]
         return parse_state({NAMESPACES: namespaces, PROVIDERS: providers})
 
     def _build_values(self, zones: Mapping[str, _Zone], grants: Mapping[str, list[Manifest]]) -> Manifest:
         domains = [build_domain(self.settings, zone.found, grants[domain]) for domain, zone in zones.items()]
-        return build_values(self.settings, self.account, domains)
+        return build_values(self.settings, self.account, domains, self.owner)
 
     def _install(self, state: ClusterState, values: Manifest, zones: Mapping[str, _Zone]) -> ClusterState:
         """Add the objects of the values, as they are once the provider has adopted the zones."""
@@ -255,12 +279,12 @@ class Trial:
         provider = replace(self.account.provider, checks_type_conflicts=True)
         domain, listed = zone.found.domain, zone.listed
         items = await listed.adjust([provider.codec.convert(each, domain) for each in composed])
-        owner = derive_owner_id(self.settings.owner_id)
+        owner = self.owner
         return await plan_and_review(
             Planner(provider, listed.remote, domain, listed.listing),
             items,
             {item.key: RecordSetState() for item in items},
-            OwnershipTracker(listed.ownership, owner, provider.codec, listed.listing),
+            OwnershipTracker(listed.ownership, owner, provider.codec, listed.listing) if owner is not None else None,
             desired={item.name_and_type for item in items},
         )
 
@@ -283,8 +307,13 @@ class Trial:
             yield f"external-dns has filters within {', '.join(closed)}, so new names there need a grant in allowedRecordSets"
         if any(each.spec.name.startswith("*") for each in generated.record_sets.values()):
             yield "the values grant only the present wildcards, so new ones need a pattern in allowedRecordSets"
-        if self.settings.owner_id == DEFAULT_OWNER_ID:
-            yield f"the owner ID is `{DEFAULT_OWNER_ID}`; if another cluster uses it in these zones, give each its own ownerID"
+        if self.owner is None:
+            yield (
+                "ownership tracking is off; if the service stores TXT values of 3,500 octets, "
+                f"turn it on by setting zones.ownerID to {self.cluster_owner}"
+            )
+        else:
+            yield f"the owner ID {self.owner} is for this cluster only; generate the values of each cluster separately"
         yield f"before the switch, {self.account.preparation}"
 
 

@@ -23,7 +23,9 @@ from kube.objects import ResourceRef
 from operations.imports.external_dns.settings import Settings
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
-from operations.read.tracking import derive_owner_id, track_ownership
+from operations.read.setting import OFF
+from operations.read.tracking import track_ownership
+from ownership.naming import OwnerID
 from zonemodel.field import Field
 
 _NAMESPACES_PER_GRANT: Final = (1, 4, 16, 64)
@@ -95,8 +97,8 @@ def build_domain(settings: Settings, zone: AccountZone, grants: list[Manifest]) 
     return domain | {"adoptRecords": True, "allowedRecordSets": grants}
 
 
-def build_values(settings: Settings, account: Account, domains: Sequence[Manifest]) -> Manifest:
-    """Return complete chart values, which enable only the account's provider."""
+def build_values(settings: Settings, account: Account, domains: Sequence[Manifest], owner: OwnerID | None) -> Manifest:
+    """Return complete chart values, which enable only the account's provider. Without `owner`, tracking is off."""
     providers: Manifest = {each.name: {"enabled": False} for each in REGISTRATIONS}
     in_process = {"conversionAPI": {"enabled": False}}
     providers[settings.provider] = {"enabled": True, "endpoint": in_process, **account.chart_values}
@@ -105,7 +107,7 @@ def build_values(settings: Settings, account: Account, domains: Sequence[Manifes
         parameters["recordDeletionPolicy"] = DeletionPolicy.RETAIN.value
     zones = {
         "provider": settings.provider,
-        "ownerID": derive_owner_id(settings.owner_id),
+        "ownerID": owner or OFF,
         "identity": dict(account.identity),
         "parameters": parameters,
         "domains": list(domains),
@@ -139,12 +141,14 @@ def declared_objects(values: Manifest, namespace: str) -> Iterator[Manifest]:
 
     zones = values["zones"]
     provider = next(each for each in REGISTRATIONS if each.name == zones["provider"])
-    class_spec = {
+    class_spec: Manifest = {
         "provider": provider.binding.provider.dump(),
         "controllerName": provider.binding.controller_name,
         "deletionProtection": True,
-        "parameters": zones["parameters"] | {"ownership": track_ownership(zones["ownerID"])},
+        "parameters": dict(zones["parameters"]),
     }
+    if zones["ownerID"] != OFF:
+        class_spec["parameters"]["ownership"] = track_ownership(zones["ownerID"])
     if provider.identity is not None:
         yield build(provider.identity.ref, provider.name, zones["identity"])
         class_spec["identityRef"] = {"name": provider.name}
