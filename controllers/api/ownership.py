@@ -13,6 +13,11 @@ MAX_LISTED_ORPHANS: Final = 100
 MAX_ORPHAN_VALUES: Final = 5
 MAX_ORPHAN_VALUE_CHARS: Final = 100
 
+TRACKING_BLOCKED: Final = "Ownership tracking blocks this change"
+"""Starts a RecordSet's Programmed message, whatever the reason, if the zone's ownership records are the cause."""
+SHARED_RECORDS: Final = "The records are shared with another owner"
+"""Starts the message of a ProviderConflict about a RecordSet's own live records, which another owner also lists."""
+
 
 class TrackingFault(StrEnum):
     """Why ownership tracking does not work."""

@@ -5,14 +5,21 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import yaml
 
 from controllers.api.condition import Reason
+from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from operations.read.conditions import get_conditions
 from operations.read.objects import StoredZone
 from operations.read.store import Record, guard_message, short_name, summarize_status
+
+_OWNERSHIP_ACTIONS: Final = {
+    TRACKING_BLOCKED: "Fix the problem with the zone's ownership records that the message or the Zone's status names.",
+    SHARED_RECORDS: "Make the same change in the other owner's cluster, or delete the records there.",
+}
+"""Actions by the start of a message. These causes have the same reasons as others, whose actions would not help."""
 
 
 @cache
@@ -27,11 +34,20 @@ def load_runbook() -> dict[str, tuple[str, str]]:
     return {reason: (entry["meaning"], entry["action"]) for reason, entry in read_runbook_file().items()}
 
 
+def find_action(reason: str, message: str) -> str | None:
+    """Return the recommended action for a condition, or None if its reason is not documented."""
+    for start, action in _OWNERSHIP_ACTIONS.items():
+        if message.startswith(start):
+            return action
+    entry = load_runbook().get(reason)
+    return entry[1] if entry is not None else None
+
+
 def explain_reason(obj: Mapping[str, Any], reason: str) -> tuple[str, str]:
     """Return the message of an object's condition with this reason, and the fix, as sentences."""
-    meaning, action = load_runbook().get(reason, ("", "Run `dns-api doctor`."))
+    meaning, _ = load_runbook().get(reason, ("", ""))
     message = next((each.get("message") for each in get_conditions(obj) if each.get("reason") == reason), "")
-    return message or meaning, action
+    return message or meaning, find_action(reason, message or "") or "Run `dns-api doctor`."
 
 
 def explain_status(obj: StoredZone | Record, zone: StoredZone) -> tuple[str, str]:
@@ -45,7 +61,8 @@ def explain_status(obj: StoredZone | Record, zone: StoredZone) -> tuple[str, str
     message, action = explain_reason(obj.manifest, reason)
     explanation = ": ".join(filter(None, (reason, message.removesuffix("."))))
     is_conflict = reason in (Reason.RECORD_SET_CONFLICT, Reason.PROVIDER_CONFLICT)  # The message says with what.
-    if is_conflict and isinstance(obj, Record) and obj.owner is None:
+    has_own_action = message.startswith(tuple(_OWNERSHIP_ACTIONS))
+    if is_conflict and not has_own_action and isinstance(obj, Record) and obj.owner is None:
         command = f"dns-api delete recordset {obj.key.name} -n {obj.key.namespace}"
         return explanation, f"resolve that, or give up this RecordSet with `{command}`"
     return explanation, action[:1].lower() + action[1:].removesuffix(".")

@@ -26,6 +26,7 @@ from controllers.api.endpoint import (
     HostnameState,
     Publication,
 )
+from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.record_set import RecordSet
 from controllers.apps.endpoint.inputs import EndpointInputs
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan
@@ -74,6 +75,10 @@ _NEUTRAL_MESSAGES: Final[dict[str, str]] = {
     Reason.PROVIDER_INVALID_REQUEST: "The provider rejected the records.",
 }
 """Replacements for messages that can name other tenants' objects, or details of the Zone's account."""
+_TRACKING_FIX: Final = "Ask the Zone's owner to look at the Zone's status, or to run `dns-api doctor`."
+_SHARED_FIX: Final = (
+    "Make the same change in the other cluster, or remove the hostname there. The Zone's owner can tell which it is."
+)
 _OWN_RECORD_REASONS: Final = frozenset({Reason.NOT_ALLOWED_BY_ZONE, Reason.INVALID_PROVIDER_PAYLOAD})
 """The reasons of a RecordSet whose messages describe only that RecordSet."""
 _NOT_PUBLISHED: Final = "The Zone has not published the current records."
@@ -168,12 +173,33 @@ def _record_set_state(desired: GeneratedRecordSet, own: Sequence[RecordSet], inp
         zone = inputs.zone_for(existing)
         in_same_zone = (each for each in own if inputs.zone_for(each) is zone)
         return _explain_condition(_refused_or_frozen(in_same_zone, inputs), accepted)
+    state = _unpublished_state(existing, inputs)
+    programmed = find_condition(conditions, ConditionType.PROGRAMMED)
+    return state if programmed is None else _with_ownership_cause(state, programmed)
+
+
+def _unpublished_state(existing: RecordSet, inputs: EndpointInputs) -> Publication:
+    """Return the state of an accepted RecordSet that is not programmed."""
+    conditions = existing.status.conditions
     if stalled := find_condition(conditions, STALLED):
         waits_for_access = stalled.reason == Reason.PROVIDER_ACCESS_DENIED
         is_waiting = _waits_for_operator(existing, inputs) or waits_for_access
         return _explain_condition(HostnameState.WAITING if is_waiting else HostnameState.REFUSED, stalled)
     progress = find_condition(conditions, RECONCILING)
     return explain(HostnameState.WAITING, progress.reason if progress else Reason.RECONCILING, _NOT_PUBLISHED)
+
+
+def _with_ownership_cause(state: Publication, programmed: Condition) -> Publication:
+    """Correct the texts if ownership is the cause, which the reason does not show.
+
+    Only the start of the message is passed on, because the rest names other owners.
+    """
+    if programmed.message.startswith(SHARED_RECORDS):
+        message = f"{SHARED_RECORDS}, so they keep their values."
+        return state.model_copy(update={"state": HostnameState.FROZEN, "message": message, "fix": _SHARED_FIX})
+    if programmed.message.startswith(TRACKING_BLOCKED):
+        return state.model_copy(update={"message": f"{TRACKING_BLOCKED}.", "fix": _TRACKING_FIX})
+    return state
 
 
 def _waits_for_operator(existing: RecordSet, inputs: EndpointInputs) -> bool:

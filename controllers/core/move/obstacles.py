@@ -15,7 +15,7 @@ from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit, find_missing_part
 from controllers.core.move.copies import AWAITING_CONVERSION, Copies, evaluate_place
 from controllers.core.move.neighbors import find_missing_cuts
-from controllers.core.move.progress import is_in_conflict
+from controllers.core.move.progress import is_blocked_by_tracking, is_in_conflict
 from controllers.core.move.signing import find_signing_obstacle
 from controllers.core.move.views import find_view_changes
 from controllers.core.providercontract.compiler import ClaimKind
@@ -137,9 +137,16 @@ def find_unconverted(active: MergedZoneUnit, copies: Copies) -> str | None:
 
 
 def find_conflicts(active: MergedZoneUnit) -> Iterator[str]:
-    """Yield the names at which the current provider serves someone else's records, which would not move."""
+    """Yield the names at which the current provider may serve someone else's records, which would not move."""
     for item in active.items.values():
-        if is_in_conflict(active, item):
+        if not is_in_conflict(active, item):
+            continue
+        if is_blocked_by_tracking(active, item):
+            yield (
+                f"Ownership tracking cannot tell who owns {item.title} ({item.type} at {item.name}). "
+                "Fix the problem that the Zone's status and `dns-api doctor` report."
+            )
+        else:
             yield (
                 f"{item.title} ({item.type} at {item.name}) would replace records that dns-api does not manage. "
                 "Import or adopt them, or delete the RecordSet."

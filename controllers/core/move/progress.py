@@ -13,6 +13,7 @@ from controllers.api.condition import (
     condition_false,
     is_condition_true,
 )
+from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
 from controllers.core.state.parts import MergedZoneUnit
@@ -43,8 +44,15 @@ def zone_conditions_at(place: MergedZoneUnit, zone: Zone) -> list[Condition]:
 
 
 def is_in_conflict(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
+    """Return whether someone else may have an item's name. Records that it shares with another owner are its own."""
     failure = find_failure(conditions_at(active, item))
-    return failure is not None and failure.reason == Reason.PROVIDER_CONFLICT
+    if failure is None or failure.message.startswith(SHARED_RECORDS):
+        return False
+    return failure.reason == Reason.PROVIDER_CONFLICT
+
+
+def is_blocked_by_tracking(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
+    return any(each.message.startswith(TRACKING_BLOCKED) for each in conditions_at(active, item))
 
 
 def live_items(place: MergedZoneUnit) -> Iterator[UnitRecordSet]:

@@ -20,7 +20,7 @@ from kube.text import pluralize
 from kube.timestamp import utc_now
 from operations.diagnose.doctor.report import failed, from_api_error, ok, skipped, warning
 from operations.diagnose.finding import Finding
-from operations.diagnose.runbook import load_runbook
+from operations.diagnose.runbook import find_action
 from operations.diagnose.zone_servers import SERVER_SERVICE, list_server_slices
 from operations.read.conditions import get_conditions, pending_reasons
 from operations.read.installation import installed_name
@@ -197,7 +197,7 @@ def _name(obj: Object) -> str:
 def _remedy(plural: str, obj: Object) -> str:
     metadata = obj["metadata"]
     scope = f"-n {metadata['namespace']} " if metadata.get("namespace") else ""
-    runbook = load_runbook()
-    reasons = (each.get("reason", "") for each in get_conditions(obj) if each.get("status") != "True")
-    action = next((f"{runbook[each][1]} " for each in reasons if each in runbook), "")
+    unmet = (each for each in get_conditions(obj) if each.get("status") != "True")
+    actions = (find_action(each.get("reason", ""), each.get("message", "")) for each in unmet)
+    action = next((f"{each} " for each in actions if each is not None), "")
     return f"{action}For details, run `dns-api describe {scope}{plural} {metadata['name']}`."
