@@ -11,6 +11,7 @@ from controllers.api.condition import (
     Reason,
     build_condition,
     condition_false,
+    find_refusal,
     is_condition_true,
 )
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
@@ -45,10 +46,8 @@ def zone_conditions_at(place: MergedZoneUnit, zone: Zone) -> list[Condition]:
 
 def is_in_conflict(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
     """Return whether someone else may have an item's name. Records that it shares with another owner are its own."""
-    failure = find_failure(conditions_at(active, item))
-    if failure is None or failure.message.startswith(SHARED_RECORDS):
-        return False
-    return failure.reason == Reason.PROVIDER_CONFLICT
+    refusal = find_refusal(conditions_at(active, item))
+    return refusal is not None and not refusal.message.startswith(SHARED_RECORDS)
 
 
 def is_blocked_by_tracking(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
@@ -125,6 +124,11 @@ class Backlog:
     @property
     def record_sets(self) -> int:
         return len(self._items)
+
+    def has_unseen_items(self, active: MergedZoneUnit, standby: MergedZoneUnit) -> bool:
+        """Return whether the destination's provider has yet to report on an item that will be copied."""
+        unseen = (item for key, item in self._items.items() if key not in standby.results)
+        return any(not is_in_conflict(active, item) for item in unseen)
 
     def update(self, zone: Zone, active: MergedZoneUnit, standby: MergedZoneUnit) -> None:
         if self._generation != zone.meta.generation or not standby.units:
