@@ -20,6 +20,7 @@ from controllers.providers.cloudflare import config as cloudflare_config
 from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.codec import quote_txt
 from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint
+from controllers.providers.route53.client import RECORDS_PER_PAGE
 from controllers.providers.route53.codec import quote_octets
 from controllers.providers.route53.config import REQUESTS_PER_S, Route53Config
 from controllers.providers.route53.ownership_backend import open_route53_backend
@@ -297,7 +298,7 @@ async def test_a_tracked_edit_takes_as_many_requests_in_a_zone_in_use_as_in_an_e
 ) -> None:
     await cloud.create_zones(2, TRACKED)
     random = Random(1)
-    for _ in range(19 * PAGE_SIZE):
+    for _ in range(RECORDS_PER_PAGE):
         cloud.add_foreign("z1", "".join(random.choices(ascii_lowercase, k=6)))
     for zone in ("z0", "z1")[: 2 * other_owners]:
         cloud.add_other_owner(zone)
