@@ -14,6 +14,7 @@ from typing import Any
 import dns.message
 import dns.query
 
+from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.providers.rfc2136.identity.resource import RFC2136_IDENTITIES
 from tests.cli.command import Cli
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET, Bind
@@ -50,11 +51,13 @@ class Installation:
             "parameters": {"nameServers": [server], "ownership": {"mode": "Snapshot", "ownerID": self.owner}},
         }
         zone = {"domainName": DOMAIN, "provider": provider, "zoneClassRef": {"name": "bind"}}
+        adopting_zone = manifest("Zone", NAMESPACE, "example", zone)
+        adopting_zone["metadata"]["annotations"] = {ADOPTION_ANNOTATION: "enabled"}
         self.apply(
             secret | {"data": {"secret": base64.b64encode(SECRET.encode()).decode()}},
             manifest(RFC2136_IDENTITIES.kind, NAMESPACE, "bind", identity, RFC2136_IDENTITIES.api_version),
             manifest("ZoneClass", NAMESPACE, "bind", zone_class),
-            manifest("Zone", NAMESPACE, "example", zone),
+            adopting_zone,
         )
         poll_until(lambda: all(map(is_programmed, self.list("zones"))), f"the Zone of {self.owner}")
 
