@@ -169,7 +169,7 @@ async def test_other_owner_and_dropped_address_are_reported(tmp_path: Path) -> N
             cloud.assign(FOREIGN, "192.0.2.99", OwnerID("blue"))
             cloud.keep_one_address("www")
             await scenario.apply(cloudflare.zone_class({"ownership": {"mode": "Snapshot", "ownerID": "green"}}))
-            await scenario.claim([FOREIGN], "192.0.2.99")
+            await scenario.apply(cloudflare.a(FOREIGN, "192.0.2.99", adoption={"enabled": True}))
             await scenario.until_programmed([FOREIGN])
             await until_reported(scenario.cluster)
 

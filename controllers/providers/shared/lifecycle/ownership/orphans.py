@@ -19,7 +19,7 @@ from controllers.providers.shared.lifecycle.ownership.claims import Claims, held
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import Codec
 from controllers.providers.shared.lifecycle.state import RecordSetState
-from ownership.entry import RETAINED_KEY, Entry
+from ownership.entry import RETAINED_KEY, TENANT_KEY, Entry
 from ownership.policy import ANY_TENANT
 from ownership.view import RecordKey
 from zonemodel.name import Fqdn, relative_to
@@ -124,7 +124,10 @@ def _replaces(claims: Claims, item: Item, orphan: Orphan) -> bool:
     new_type, old_type = item.source.type, orphan.key[1]
     if new_type is old_type or not claims.codec.types_conflict(new_type, old_type):
         return False
-    return all(map(claims.claimant(item).is_entitled_to, orphan.entries))
+    # The right to adopt is not a request to delete what another tenant may be about to declare again.
+    claimant = claims.claimant(item)
+    is_for_no_other = all(entry.get(TENANT_KEY) in ("", claimant.tenant_tag) for entry in orphan.entries)
+    return is_for_no_other and all(map(claimant.is_entitled_to, orphan.entries))
 
 
 def select_removable(orphans: Sequence[Orphan]) -> list[Orphan]:

@@ -692,6 +692,11 @@ def test_orphan_in_the_way_of_its_tenant_is_replaced_in_one_batch(before: Item, 
     assert (listed(cluster), orphans(cluster)) == ({f"www {after.desired[0]}"}, [])
 
 
+def test_orphan_is_not_replaced_for_another_tenant_that_may_adopt() -> None:
+    cluster = rebuild(tracked(a(**SHOP)), cname())
+    assert (values(cluster), cluster.condition().reason) == ([ADDRESS], Reason.PROVIDER_CONFLICT)
+
+
 def test_orphan_stays_if_its_replacement_is_refused() -> None:
     old = tracked(cname(**SHOP))
     old.service.rejections = {"www": INVALID}
