@@ -105,7 +105,11 @@ def with_backend(options: BackendOptions, work: Callable[[Backend], Awaitable[T]
 async def _open_backend(options: BackendOptions) -> AsyncIterator[Backend]:
     remote = options.remote.zones
     if len(remote) + sum(each is not None for each in (options.zone_file, options.server)) != 1:
-        raise typer.BadParameter("specify exactly one of these flags", param_hint=BACKEND_FLAGS)
+        raise typer.BadParameter(
+            "specify exactly one of these flags. This command works at the provider, not through the cluster. "
+            "For example, add `--zone example.com --server ADDRESS --tsig-keys FILE`",
+            param_hint=BACKEND_FLAGS,
+        )
     if remote:
         async with remote[0].open() as backend:
             yield _check_zone_name(backend, options)

@@ -49,8 +49,12 @@ def format_state(state: ZoneState) -> list[str]:
             for number in (manifest.revision, manifest.entries, len(manifest.pages), len(each.chain.predecessors))
         )
         rows.append((label, *counts, each.chain.selected.digest[:12]))
-    lines = TableWriter().format_rows(rows) if len(rows) > 1 else [f"{state.zone}: no ownership snapshots"]
+    lines = TableWriter().format_rows(rows) if len(rows) > 1 else [f"{state.zone}: {_describe_no_snapshots(state)}"]
     return [*lines, *(format_ambiguity(ambiguity) for ambiguity in state.ambiguities)]
+
+
+def _describe_no_snapshots(state: ZoneState) -> str:
+    return "no readable ownership snapshots" if state.ambiguities else "no ownership snapshots"
 
 
 def format_entries(entries: Iterable[Entry]) -> list[str]:
@@ -293,7 +297,8 @@ def format_summary(state: ZoneState, results: Sequence[OwnershipFinding]) -> str
     counts = Counter(entry.owner for entry in state.claims)
     owners = ", ".join(f"{format_owner(owner)} with {pluralize(counts[owner], 'claim')}" for owner in state.owners)
     ambiguous = sum(finding.ambiguous for finding in results)
-    return f"{state.zone}: {owners or 'no ownership snapshots'}; {ambiguous} ambiguous, {pluralize(len(results) - ambiguous, 'note')}"
+    notes = pluralize(len(results) - ambiguous, "note")
+    return f"{state.zone}: {owners or _describe_no_snapshots(state)}; {ambiguous} ambiguous, {notes}"
 
 
 def print_lines(lines: Iterable[str], *, err: bool = False) -> None:

@@ -47,7 +47,8 @@ class TrackedPlace:
             removal = f"remove them with `dns-api zone confirm {short_name(self.zone.key)} --remove-orphans`"
         release = f"dns-api ownership release --owner {self.ownership.owner_id} --name NAME"
         return escape_line(
-            f"Declare them again, {removal}, or keep them without an owner with `{release}`. "
+            f"Declare them again, {removal}, or keep them without an owner with `{release}` and the flags that "
+            "select the provider's zone. "
             "During a rebuild, wait until everything is applied."
         )
 

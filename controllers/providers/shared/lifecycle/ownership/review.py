@@ -249,7 +249,8 @@ class Review:
         owners = format_owners(self.claims.policy(key_of(item)).owners_of(members))
         return (
             f"{_describe(item)} belongs to {owners}, which must release it first. "
-            "To share it, declare the same values and TTL, and set spec.adoption."
+            "To share it, declare the same values and TTL, and set spec.adoption. "
+            "If this installation replaces that owner, give the ZoneClass its ownerID."
         )
 
     def _wait_for_doubt(self, plan: Plan, doubt: str) -> Plan:

@@ -36,7 +36,10 @@ REVISION_DELAY_S: Final = 30.0
 DUPLICATE_REPORT_S: Final = 86_400.0
 """How long a second writer with our ID is reported after its last revision. An idle one leaves no trace."""
 MAX_NAMED_TENANTS: Final = 3
-TURN_OFF: Final = "turn tracking off (`ownership.mode: Disabled` in the ZoneClass, or `zones.ownerID: off` in the chart)"
+TURN_OFF: Final = (
+    "turn tracking off (`dns-api zone set ZONE --owner-id off`, `ownership.mode: Disabled` in the ZoneClass, "
+    "or `zones.ownerID: off` in the chart)"
+)
 PERMANENT_ERRORS: Final = (RejectedError, AmbiguousError, SnapshotTooLargeError, FormatError)
 
 Entries = frozenset[Entry]
@@ -350,7 +353,9 @@ class SnapshotKeeper:
         manifests = " and ".join(f"{each.state_label}.{owner_label}{zone}" for each in Layout)
         pages = " or ".join(f"{each.page_label}." for each in Layout)
         # The label next to the zone is a page's digest, so a policy for subdomains cannot name these.
-        policy = "" if self.backend.enumerates else " (for BIND, `grant KEY zonesub TXT;`)"
+        policy = (
+            "" if self.backend.enumerates else " (for BIND, `grant KEY zonesub TXT;`, which allows all TXT records)"
+        )
         return f"{manifests}, and at the names in the zone that start with {pages}{policy}"
 
     def find_problem(self) -> TrackingProblem | None:
@@ -364,13 +369,15 @@ class SnapshotKeeper:
         if memory.duplicate_seen_at is not None and self.now() - memory.duplicate_seen_at < DUPLICATE_REPORT_S:
             message = (
                 f"Another writer has changed the snapshot of owner {quote(memory.owner)} within the last day. A second "
-                "cluster with this ID takes these records for its own. Stop it, or give it another ownerID."
+                "cluster with this ID takes these records for its own. Stop it, or give it another ownerID. "
+                "If you have done so, or the writer was `dns-api ownership`, restart the manager to clear this."
             )
             return TrackingProblem(reason=TrackingFault.DUPLICATE_OWNER, message=message)
         if unreadable := [each for each in ambiguities if not each.is_repairable_by(memory.owner)]:
             message = (
                 f"Some ownership records are unreadable, so adoptions wait: {unreadable[0]}. Another dns-api cluster "
-                "repairs its own at its next drift check. Otherwise, delete that owner's manifest."
+                "repairs its own at its next drift check. Otherwise, delete that owner's manifest, and keep any "
+                "other values of the TXT record."
             )
             return TrackingProblem(reason=TrackingFault.UNREADABLE, message=message)
         return None
