@@ -29,6 +29,7 @@ from tests.conformance.drivers import TTL, CloudflareDriver, Object, Route53Driv
 from tests.conformance.existing_zones import ExistingZoneDriver, Rfc2136Driver, WebhookDriver
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
+from tests.controllers.providers.route53.fake.name import parse_name
 from tests.controllers.providers.webhook.services import FakeWebhook
 from tests.simulation.primary import FakePrimary
 from tests.support.name_servers import HOST
@@ -65,6 +66,18 @@ class Route53Backend(Route53Driver):
     def limit_pages(self, record_sets: int) -> None:
         self._aws.route53.page_limit = record_sets
 
+    def set_quota(self, domain: str, record_sets: int) -> None:
+        self._zone(domain).quota = record_sets
+
+    def room(self, domain: str) -> int:
+        """Return how many more record sets the quota allows."""
+        return self._zone(domain).quota - len(self._zone(domain).records)
+
+    def delete_text(self, domain: str, name: str) -> None:
+        """Delete the TXT records of a name out of band."""
+        with self._aws.lock:
+            del self._zone(domain).records[parse_name(name), "TXT", ""]
+
     def changes(self) -> dict[str, bool]:
         """Return the ID of each change, and whether a client has been told that it is INSYNC."""
         return {each.id: each.polls < 0 for each in self._aws.route53.changes.values()}
@@ -100,6 +113,19 @@ class CloudflareBackend(CloudflareDriver):
 
     def class_spec(self, policy: str) -> Object:
         return super().class_spec(policy) | {"identityRef": {"name": self.name}}
+
+    def set_quota(self, _domain: str, records: int) -> None:
+        self._state.quotas[self._state.plan] = records
+
+    def room(self, domain: str) -> int:
+        """Return how many more records the quota allows."""
+        return self._state.quotas[self._state.plan] - len(self._state.records[self._zone_id(domain)])
+
+    def delete_text(self, domain: str, name: str) -> None:
+        """Delete the TXT records of a name out of band."""
+        records = self._state.records[self._zone_id(domain)]
+        for record_id in [key for key, each in records.items() if (each["name"], each["type"]) == (name, "TXT")]:
+            del records[record_id]
 
 
 class Rfc2136Backend(Rfc2136Driver):

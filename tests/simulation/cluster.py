@@ -291,6 +291,21 @@ class Cluster:
         self.world.poll_until(lambda: any(each.is_ready() for each in self._managers.values()), "a ready manager")
         self._has_webhooks = True
 
+    def copy_state(self, name: str) -> Path:
+        """Return a copy of the API server's data, like a snapshot of etcd."""
+        return shutil.copytree(self.folder / API, self.folder / name)
+
+    def replace_state(self, copy: Path | None = None) -> None:
+        """Restart all components with an earlier copy of the API server's data, or with that of a new cluster."""
+        for process in self.processes.values():
+            process.kill()
+        shutil.rmtree(self.folder / API)
+        shutil.copytree(copy or _installed_data(), self.folder / API)
+        self._api = None
+        self.ready_since.clear()
+        self.world.run_until(lambda: self._api is not None)
+        self.wait_until_healthy()
+
     def stop(self) -> None:
         for process in list(self.world.processes):
             if process not in (self._backend_process, self.user, self.world.tester):

@@ -9,7 +9,7 @@ from typing import Any, Final, cast
 import dns.opcode
 import pytest
 
-from tests.simulation.backends import Rfc2136Backend, Route53Backend, WebhookBackend
+from tests.simulation.backends import CloudflareBackend, Rfc2136Backend, Route53Backend, WebhookBackend
 from tests.simulation.cluster import API, MANAGERS, Cluster
 from tests.simulation.network import Packet
 from tests.simulation.web_servers import WEB, WEB_ADDRESSES
@@ -104,6 +104,16 @@ def raise_provider_ttls(cluster: Cluster, provider: str, minimum_s: int) -> None
     backend = cluster.backends[provider]
     assert isinstance(backend, WebhookBackend | Rfc2136Backend)
     cast(Any, backend.backend).minimum_ttl_s = minimum_s
+
+
+def lose_text(cluster: Cluster, provider: str, domain: str, name: str) -> None:
+    """Delete the TXT records of a name at a provider."""
+    backend = cluster.backends[provider]
+    if isinstance(backend, Route53Backend | CloudflareBackend):
+        backend.delete_text(domain, name)
+    else:
+        assert isinstance(backend, WebhookBackend | Rfc2136Backend)
+        backend.backend.set_records(domain, name, "TXT", 0)
 
 
 def hide_view_from_unsigned_queries(cluster: Cluster) -> None:

@@ -928,16 +928,21 @@ def everything_converges(trial: Trial) -> None:
 
 @promise(second_manager=True)
 def two_owners_share_a_name(trial: Trial) -> None:
-    """A name that two installations declare resolves while either wants it, and goes when neither does."""
+    """A name that two installations adopt resolves while either wants it, and goes when neither does."""
     cluster, provider = trial.cluster, trial.path.provider
     old, new = trial.site.change(PLATFORM, "www"), trial.site.change(PLATFORM, "www")
     with run_neighbor(cluster) as neighbor:
         create_namespaces(neighbor)
         blue, green = views = _share_zone(provider, blue=cluster, green=neighbor)
 
+        def adopt(change: Change, view: View) -> None:
+            record_set = view.record_set(change)
+            record_set["spec"]["adoption"] = {"enabled": True}
+            view.cluster.apply(record_set)
+
         def declare(change: Change, *owners: View) -> None:
             for view in owners:
-                view.cluster.apply(view.record_set(change))
+                adopt(change, view)
             for view in owners:
                 wait_until_programmed(view.cluster, view.record_set(change))
 
@@ -954,10 +959,12 @@ def two_owners_share_a_name(trial: Trial) -> None:
         declare(old, blue)
         answers: Answers = set()
         with faults.after_provider_write(cluster, provider, lambda: answers.update(blue.answers("www"))):
-            neighbor.apply(green.record_set(new))
-            _wait_for_message(neighbor, green.record_set(new), "belongs to 'blue'")
+            for change in (new, old):  # Without an adoption, equal values do not make it an owner either.
+                neighbor.apply(green.record_set(change))
+                cluster.world.sleep(10.0)
+                _wait_for_message(neighbor, green.record_set(change), "belongs to 'blue'")
             declare(old, green)
-            neighbor.apply(green.record_set(new))
+            adopt(new, green)
             _wait_for_message(neighbor, green.record_set(new), "shared with 'blue'")
             assert answers == only(old.value)
             declare(new, blue)

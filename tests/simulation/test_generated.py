@@ -7,16 +7,19 @@ import sys
 
 import pytest
 
-from tests.effort import SEED, effort
+from ownership.view import ZoneOwnership
+from tests.effort import SEED, effort, vary_seed
 from tests.rules.source import ROOT
 from tests.simulation.generated import coverage
-from tests.simulation.generated.generator import reduce_steps
+from tests.simulation.generated.generator import IN_USE_STEPS, reduce_steps, run_seed
 from tests.simulation.generated.run import STEPS
 
 SIGNED_SEED = 10
 """Its second part has a signed zone with a view, a child, a reverse zone, aliases and health checks."""
 PROVIDER_SEED = 1
 """The second parts of this seed and of the next are at other providers."""
+IN_USE_SEED = 3
+"""The third parts of this seed and of the next two are at other providers than that of SIGNED_SEED."""
 
 
 def simulate(seed: int, *options: str) -> list[str]:
@@ -33,6 +36,18 @@ def digests(lines: list[str]) -> list[str]:
 @pytest.mark.slow
 def test_runs_keep_all_promises() -> None:
     simulate(SEED or SIGNED_SEED, "--count", str(effort(1, full=30)))
+
+
+@pytest.mark.slow
+def test_zones_in_use_keep_all_promises() -> None:
+    simulate(SEED or IN_USE_SEED, "--count", str(effort(3, full=20)), f"--steps=201-{effort(212, full=230)}")
+
+
+@pytest.mark.slow
+def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(ZoneOwnership, "is_own", lambda _view, _entry: True)
+    outcomes = (run_seed(vary_seed(number), IN_USE_STEPS).outcome for number in range(10))
+    assert "foreign_record_is_unchanged" in outcomes
 
 
 @pytest.mark.slow

@@ -46,10 +46,12 @@ class Observations:
 
     Attributes:
         questions: By the name of the Zone. A step adds the names and types that it declares.
+        ignored: The record sets at a provider whose fate the model does not know.
     """
 
     def __init__(self, cluster: Cluster) -> None:
         self.questions: dict[str, set[Key]] = {}
+        self.ignored: set[Key] = set()
         self._cluster = cluster
 
     def asked(self, zone: Zone) -> list[Key]:
@@ -83,6 +85,13 @@ class Observations:
             # The records of a set must agree on the TTL.
             content[key] = RRset(ttl_s if known.ttl_s == ttl_s else -1, known.values | {parse_value(rdtype, text)})
         return content
+
+    def changed_foreign_records(self, zone: Zone) -> Iterator[str]:
+        foreign = {key: each.records for key, each in zone.tenancy.unmanaged.items() if each.tenant is None}
+        listing = self.listing(zone) if foreign else {}
+        for key, records in foreign.items():
+            if listing.get(key) != records:
+                yield f"{' '.join(key)} is {listing.get(key)}, and not {records}"
 
     # The choices of the product, for the model
 
@@ -126,7 +135,7 @@ class Observations:
                     yield f"{' '.join(key)} in {zone} is {found}, and not {wanted}"
             return
         listing = self.listing(zone)
-        for key in sorted(listing.keys() | zone.content.keys()):
+        for key in sorted((listing.keys() | zone.content.keys()) - self.ignored):
             if listing.get(key) != zone.content.get(key):
                 yield f"{' '.join(key)} in {zone} is {listing.get(key)}, and not {zone.content.get(key)}"
 
@@ -143,7 +152,9 @@ class Observations:
             is_live = _is_accepted(stored) and is_programmed(stored)
             if zone.provider == "rfc2136" and cut_above(zone.content, claim.name) not in (None, claim.name):
                 has_failed = not is_live  # It waits for an answer, which a delegation hides unless it came later.
-            if _is_accepted(stored) != is_current or is_live != (is_current and not has_failed):
+            # A request that the provider refuses is accepted, until another one needs its name.
+            is_acceptance_wrong = _is_accepted(stored) != is_current and not claim.is_refused
+            if is_acceptance_wrong or is_live != (is_current and not has_failed):
                 conditions = stored.get("status", {}).get("conditions", ())
                 reported = [
                     f"{each['type']}={each['status']} {each['reason']}: {each['message']}" for each in conditions

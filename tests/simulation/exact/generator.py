@@ -6,15 +6,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Final
 
-import pytest
-
 from tests.simulation import faults
 from tests.simulation.exact import manifests
 from tests.simulation.exact.installation import ADDRESSES, SOURCE_NAMES, TENANTS
 from tests.simulation.exact.model import ADDRESS_PREFIX, CHILD, HOSTED, Zone
 from tests.simulation.exact.registry import Registry
 from tests.simulation.exact.run import STEPS, Run
-from tests.simulation.exact.steps import derived, providers, records, signing
+from tests.simulation.exact.steps import derived, ownership, providers, records, signing
 from tests.simulation.generated.dice import Dice, NoCandidateError
 from tests.simulation.site import create_namespaces, wait_until_programmed
 from tests.simulation.world import LOOPBACK
@@ -27,6 +25,9 @@ def set_up(run: Run, dice: Dice) -> None:
     run.note(run.installation.describe())
     create_namespaces(cluster)
     cluster.apply(*map(manifests.namespace, TENANTS))
+    if run.installation.is_in_use:
+        ownership.set_up(run, dice)
+        return
     if "signed" in run.installation.options:
         run.registry = Registry(cluster, main, run.seen, dice, run.report_bogus)
     if main.provider != HOSTED:
@@ -38,8 +39,7 @@ def set_up(run: Run, dice: Dice) -> None:
         cluster.apply(*manifests.child_objects(cluster, main, model.delegation))
     run.start_watching()
     if main.provider != HOSTED:
-        patch = run.cleanup.enter_context(pytest.MonkeyPatch.context())
-        cluster.backends[main.provider].intercept_batches(patch, providers.REJECTED, run.on_provider_write)
+        providers.watch_writes(run)
     derived.add_first_records(run, dice)
     run.check(allows_gaps=True)  # A PTR record stays with the zone that had the address first.
     records.add_first_records(run, dice)
@@ -53,14 +53,14 @@ def _create_zone(run: Run, zone: Zone) -> None:
     view, model = manifests.view_of(run.cluster, zone), run.model
     zone_class, manifest = view.zone_class(), view.zone()
     zone_class["spec"]["ttl"] = {"default": zone.default_ttl_s}
-    manifest["spec"]["allowedRecordSets"] = [manifests.grant(each) for each in zone.tenancy.grants]
+    manifest["spec"]["allowedRecordSets"] = manifests.grants(zone)
     if zone.provider == HOSTED:
         zone_class["spec"]["parameters"]["transfer"] = {"allow": [LOOPBACK]}
     if zone is run.main:
         if run.registry is not None:
             zone_class["spec"]["parameters"] |= run.registry.parameters
-        if "ownership" in run.installation.options:
-            zone_class["spec"]["parameters"]["ownership"] = {"mode": "Snapshot", "ownerID": "blue"}
+        if zone.owner_id is not None:
+            zone_class["spec"]["parameters"] |= manifests.tracking(zone.owner_id)
     elif zone is model.view:
         sources = {"select": [{"ingressClasses": ["internal"]}]}
         manifest["spec"] |= {"include": {"name": run.main.name}, "sources": sources}
@@ -83,7 +83,8 @@ def _add_questions(run: Run) -> None:
 
 def take_step(run: Run, dice: Dice, number: int) -> None:
     """Take the first kind of step that applies, in an order that follows their weights."""
-    weights = {name: each.weight for name, each in STEPS.items()}
+    all_weights = {name: each.in_use if run.installation.is_in_use else each.weight for name, each in STEPS.items()}
+    weights = {name: weight for name, weight in all_weights.items() if weight}
     while True:
         name = dice.pick_weighted("step", weights)
         run.begin_step(number, name)

@@ -8,7 +8,7 @@ from typing import Final
 from tests.simulation.cluster import INTERNAL_GROUP, Features
 from tests.simulation.exact.content import APEX
 from tests.simulation.exact.model import ADDRESS_PREFIX, CHILD, HOSTED, Delegation, Model, Zone
-from tests.simulation.exact.tenancy import ACME, Grant
+from tests.simulation.exact.tenancy import ACME, HOST_TYPES, Grant
 from tests.simulation.generated.dice import Dice
 from tests.simulation.site import RIVAL, SHOP
 
@@ -19,6 +19,10 @@ ADDRESSES: Final = tuple(f"{ADDRESS_PREFIX}{number}" for number in range(1, 9))
 """They are few, so that names share them."""
 SOURCE_NAMES: Final = ("web-1", "web-2")
 SOURCE_KINDS: Final = ("ingress", "service", "gateway")
+OUTSIDE_PROVIDERS: Final = ("route53", "cloudflare", "rfc2136", "webhook")
+OWNER_ID: Final = "blue"
+HAND_MADE, SECOND_OWNERS = "manual", "partner"
+"""The names at which a zone in use has foreign records from the start."""
 
 _HOST: Final = ("A", "AAAA", "CNAME", "TXT", "MX", "HTTPS")
 _NEIGHBORHOODS: Final = {
@@ -46,18 +50,25 @@ class Installation:
     names: dict[str, tuple[str, ...]]
     options: frozenset[str]
 
+    @property
+    def is_in_use(self) -> bool:
+        """Whether the main zone has the chart's settings, and is shared with other writers."""
+        return "in use" in self.options
+
     def describe(self) -> str:
         zones = ", ".join(map(str, self.model.zones))
         return f"{DOMAIN} at {self.model.main.provider}: {', '.join(sorted(self.options))}; zones {zones}"
 
 
 def draw_installation(dice: Dice) -> Installation:
-    remote = dice.pick("provider", ("route53", "cloudflare", "rfc2136", "webhook"))
+    remote = dice.pick("provider", OUTSIDE_PROVIDERS)
     main = Zone("main", DOMAIN, HOSTED if dice.chance("hosted", 0.5) else remote)
     chances = {"view": 0.5, "reverse": 0.6, "child": 0.4, "keys": 0.4, "health": 0.4, "aliases": 0.5}
     chances |= {"signed": 0.8} if main.provider == HOSTED else {"ownership": 0.5}
     options = frozenset(name for name, chance in chances.items() if dice.chance(name, chance))
     model = Model(main, [Zone(name, f"{name}.test") for name in ("front", "edge") if "aliases" in options])
+    if "ownership" in options:
+        main.owner_id = OWNER_ID
     if "view" in options:
         model.view = Zone("internal", DOMAIN, group=INTERNAL_GROUP)
         model.view.tenancy.grants = [Grant(RIVAL, ((r".*", ("A",)),))]
@@ -79,6 +90,19 @@ def draw_installation(dice: Dice) -> Installation:
     providers = () if main.provider == HOSTED else (main.provider,)
     features = Features(providers, frozenset(SOURCE_KINDS), second_manager=True, gateway="keys" in options)
     return Installation(model, features, _draw_names(dice, main), options)
+
+
+def zone_in_use(seed: int) -> Installation:
+    """Return an installation with the chart's settings. Consecutive seeds take turns at the outside providers."""
+    provider = OUTSIDE_PROVIDERS[seed % len(OUTSIDE_PROVIDERS)]
+    main = Zone("main", DOMAIN, provider, owner_id=OWNER_ID)
+    main.tenancy.replaces_in_one_step = provider != "webhook"
+    main.tenancy.grants = [Grant(each, ((r"[a-z0-9-]+", HOST_TYPES),), is_general=True) for each in TENANTS]
+    main.tenancy.grants.append(Grant(CAPPED, ((r"www|notes", (*HOST_TYPES, "TXT")),)))
+    names: dict[str, tuple[str, ...]] = dict.fromkeys(("www", "api", "shop", "blog"), HOST_TYPES)
+    names |= {"notes": ("TXT",), HAND_MADE: ("A", "CNAME"), SECOND_OWNERS: ("A", "CNAME")}
+    features = Features((provider,), frozenset(SOURCE_KINDS), second_manager=True, conversion_apis=False)
+    return Installation(Model(main, []), features, names, frozenset({"in use", "ownership"}))
 
 
 def _draw_names(dice: Dice, main: Zone) -> dict[str, tuple[str, ...]]:

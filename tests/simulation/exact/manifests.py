@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from controllers.apps.source.ingress import INGRESSES
+from tests.conformance.drivers import CloudDriver
 from tests.simulation.cluster import Cluster, Object
 from tests.simulation.exact.model import CHILD, Delegation, Source, Zone
 from tests.simulation.exact.tenancy import OWNER, Claim, Eviction, Grant
@@ -35,6 +36,30 @@ def grant(each: Grant) -> Object:
     return entry
 
 
+def grants(zone: Zone) -> list[Object]:
+    """Return a Zone's `allowedRecordSets`."""
+    entries = [grant(each) for each in zone.tenancy.grants if not each.is_general]
+    if any(each.is_general for each in zone.tenancy.grants):
+        entries.append({"namespaces": {"from": "All"}})
+    return entries
+
+
+def tracking(owner_id: str) -> Object:
+    """Return the parameters of a ZoneClass that turn on ownership tracking."""
+    return {"ownership": {"mode": "Snapshot", "ownerID": owner_id}}
+
+
+def chart_objects(cluster: Cluster, zone: Zone, owner_id: str) -> list[Object]:
+    """Return the ZoneClass and the Zone that the chart declares for a zone that exists at its provider."""
+    view, backend = view_of(cluster, zone), cluster.backends[zone.provider]
+    zone_class, manifest = view.zone_class(), view.zone(allowedRecordSets=grants(zone))
+    zone_class["spec"] |= {"deletionProtection": True, "ttl": {"default": zone.default_ttl_s}}
+    zone_class["spec"]["parameters"] |= tracking(owner_id)
+    if isinstance(backend, CloudDriver):
+        manifest["spec"]["adoption"] = backend.zone_adoption(zone.domain)
+    return [zone_class, manifest]
+
+
 def eviction(each: Eviction) -> Object:
     fields = {"namespace": each.author, "name": each.name, "type": each.type}
     return {name: value for name, value in fields.items() if value is not None}
@@ -59,6 +84,9 @@ def record_set(cluster: Cluster, zone: Zone, claim: Claim) -> Object:
     if declared.alias is not None:
         del spec["a"]
         spec["options"] = {"alias": {"dnsName": declared.alias}}
+    if declared.is_proxied:
+        del spec["ttl"]
+        spec["options"] = {"proxied": True, "ttl": "Auto"}
     if declared.is_checked:
         spec["options"] = {"routing": {"healthCheck": _CHECK, "backup": [BACKUP]}}
     if declared.drained is not None:

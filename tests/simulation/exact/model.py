@@ -8,7 +8,7 @@ from ipaddress import ip_address, ip_network
 from typing import Final, Protocol
 
 from tests.simulation.exact.content import APEX, Content, Key, RRset, cut_above, is_at_or_below, look_up
-from tests.simulation.exact.tenancy import OWNER, Claim, Spec, Tenancy
+from tests.simulation.exact.tenancy import AUTOMATIC_TTL, OWNER, Claim, Spec, Tenancy
 
 HOSTED: Final = "hosted"
 ADDRESS_PREFIX: Final = "198.18.0."
@@ -26,6 +26,7 @@ class Zone:
         at_provider: What the provider has in spite of the RecordSets, such as foreign records. None stands for no records.
         alias_addresses: The last addresses that each alias has found.
         has_held_records: Whether a source's former records stay, because their replacement is refused.
+        owner_id: The ID under which its records are tracked, if they are.
     """
 
     name: str
@@ -39,6 +40,7 @@ class Zone:
     alias_addresses: dict[Key, frozenset[str]] = field(default_factory=dict)
     content: Content = field(default_factory=dict)
     has_held_records: bool = False
+    owner_id: str | None = None
 
     def __str__(self) -> str:
         return self.name
@@ -144,6 +146,7 @@ class Model:
             self._resolve_aliases(zone)
         if self.reverse is not None:
             self._add_pointers(self.reverse, observer)
+        self.main.content |= {key: each.records for key, each in self.main.tenancy.unmanaged.items()}
         for key, records in self.main.at_provider.items():
             self.main.content.pop(key, None)
             if records is not None:
@@ -156,7 +159,7 @@ class Model:
             assert spec is not None
             values = self.healthy if spec.is_checked else spec.values - {spec.drained}
             if spec.alias is None:
-                content[claim.key] = RRset(spec.ttl_s, values)
+                content[claim.key] = RRset(AUTOMATIC_TTL if spec.is_proxied else spec.ttl_s, values)
         return content
 
     # Sources (docs/reference/sources.md)

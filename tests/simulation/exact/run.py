@@ -19,6 +19,7 @@ from tests.simulation.exact.content import APEX, Content, Key, Reply, ancestors
 from tests.simulation.exact.installation import Installation
 from tests.simulation.exact.model import ADDRESS_PREFIX, HOSTED, Zone
 from tests.simulation.exact.registry import Registry
+from tests.simulation.exact.snapshots import read_snapshots
 from tests.simulation.exact.tenancy import Claim, Spec
 from tests.simulation.generated.dice import Dice
 from tests.simulation.monitors import Monitors
@@ -41,6 +42,7 @@ class Run:
 
     Attributes:
         registry: The parent of the main zone, if that can be signed.
+        second_owner: The other installation in a zone that is in use.
         cleanup: What ends with the run.
     """
 
@@ -53,13 +55,16 @@ class Run:
         self.seen = Observations(cluster)
         self.monitors = Monitors(cluster)
         self.registry: Registry | None = None
+        self.second_owner: Cluster | None = None
         self.web_servers: dict[str, Process] = {}
         self.transcript: list[str] = []
         self.cleanup = ExitStack()
         self._number = 0
         self._objects = 0
         self._is_disturbed = False
-        self._bogus: list[str] = []
+        self._broken: list[str] = []
+        self._origins: set[tuple[Key, str]] = set()
+        self._public_values: set[tuple[Key, str]] = set()
         self._replies: dict[Zone, list[dict[Key, Reply]]] = {}
         self._serials: dict[Zone, int] = {}
 
@@ -95,6 +100,8 @@ class Run:
 
     def write(self, zone: Zone, claim: Claim, spec: Spec, **more: object) -> None:
         claim.spec = spec
+        declared = self._origins if spec.is_proxied else self._public_values
+        declared.update((claim.key, each) for each in spec.values)
         self.note(f"  set {claim} in {zone} to {spec}")
         manifest = manifests.record_set(self.cluster, zone, claim)
         manifest["spec"] |= more
@@ -157,21 +164,34 @@ class Run:
 
     def on_provider_write(self) -> None:
         self._replies.setdefault(self.main, []).append(self.seen.replies(self.main))
+        for problem in self.seen.changed_foreign_records(self.main):
+            self._report("foreign_record_is_unchanged", problem)
+        if secrets := self._origins - self._public_values:
+            for entry in read_snapshots(self.cluster, self.main).all_entries():
+                if (entry.key, entry.value) in secrets:
+                    self._report("origin_stays_secret", f"a page has {entry}")
 
     def report_bogus(self, problem: str) -> None:
-        self._bogus.append(f"at {self.world.now:.3f}, {problem}")
+        self._report("signed_zone_validates", problem)
+
+    def _report(self, promise: str, problem: str) -> None:
+        """Note a broken promise for the next check. An exception would end up in the process that is running."""
+        self._broken.append(f"{promise}: at {self.world.now:.3f}, {problem}")
 
     def check(self, *, allows_gaps: bool = False, within_s: float = PROMPT_S) -> None:
         """Wait until every zone has the content that the declarations lead to. Raises BrokenPromiseError.
 
         Unless `allows_gaps`, each name must have had its old or its new records since the last check.
         """
-        deadline = self.world.now + max(within_s, RECOVERY_S if self._is_disturbed else 0.0)
+        is_slow = self._is_disturbed or self._awaits_retry()
+        deadline = self.world.now + max(within_s, RECOVERY_S if is_slow else 0.0)
         self.world.sleep(QUIET_S)
-        while difference := self._first_difference():
+        while not self._broken and (difference := self._first_difference()):
             if self.world.now > deadline:
                 raise BrokenPromiseError(f"change_has_its_exact_result: {difference}")
             self.world.sleep(QUIET_S)
+        if self._broken:
+            raise BrokenPromiseError(self._broken[0])
         before = {zone: zone.content for zone in self.model.zones}
         old_addresses = self.model.forward_addresses()
         self.model.advance(self.seen)
@@ -185,12 +205,21 @@ class Run:
         self._check_serials(before)
         if self.registry is not None:
             self.registry.validate()
-        if self._bogus:
-            raise BrokenPromiseError(f"signed_zone_validates: {self._bogus[0]}")
+        if self._broken:
+            raise BrokenPromiseError(self._broken[0])
         for each in self.monitors.violations:
             raise BrokenPromiseError(f"{each.promise}: {each.message}")
         if errors := self.world.logged_errors():
             raise BrokenPromiseError(f"nothing_crashes: {errors}")
+
+    def _awaits_retry(self) -> bool:
+        """Return whether a RecordSet that the provider has refused is now due, which it learns only at its next attempt."""
+        refused = {str(each) for each in self.main.tenancy.claims if each.is_refused}
+        if not refused:
+            return False
+        trial = deepcopy(self.model)
+        trial.advance(self.seen)
+        return any(str(each) in refused for each in trial.main.tenancy.published)
 
     def _check_serials(self, before: dict[Zone, Content]) -> None:
         """A secondary transfers a zone only if its serial has advanced (RFC 1982)."""
@@ -211,10 +240,16 @@ class Run:
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One kind of step. `weight` is its relative frequency. One that `tolerates_faults` sometimes meets one."""
+    """One kind of step. One that `tolerates_faults` sometimes meets one.
+
+    Attributes:
+        weight: Its relative frequency.
+        in_use: Its relative frequency in a zone that is in use.
+    """
 
     take: Callable[[Run, Dice], None]
     weight: float
+    in_use: float
     tolerates_faults: bool
 
 
@@ -222,11 +257,13 @@ STEPS: Final[dict[str, Step]] = {}
 StepFunction = Callable[[Run, Dice], None]
 
 
-def step(weight: float, *, tolerates_faults: bool = False) -> Callable[[StepFunction], StepFunction]:
+def step(
+    weight: float = 0, *, in_use: float = 0, tolerates_faults: bool = False
+) -> Callable[[StepFunction], StepFunction]:
     """Register a kind of step. It raises NoCandidateError, before it changes anything, if it does not apply."""
 
     def register(take: StepFunction) -> StepFunction:
-        STEPS[take.__name__] = Step(take, weight, tolerates_faults)
+        STEPS[take.__name__] = Step(take, weight, in_use, tolerates_faults)
         return take
 
     return register

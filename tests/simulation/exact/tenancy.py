@@ -7,13 +7,16 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from tests.simulation.exact.content import APEX, Key, ancestors, is_at_or_below, wildcard_below
+from tests.simulation.exact.content import APEX, Key, RRset, ancestors, is_at_or_below, wildcard_below
 
 OWNER: Final = "platform"
 """The namespace of the Zones."""
 ACME: Final = "acme"
 """The namespace of a central ACME client."""
 CHALLENGE: Final = "_acme-challenge."
+HOST_TYPES: Final = ("A", "AAAA", "CNAME")
+AUTOMATIC_TTL: Final = 1
+"""The TTL that Cloudflare lists for a proxied record."""
 
 Verdict = bool | None
 """Whether a RecordSet must be published. None means that the documentation allows both."""
@@ -36,22 +39,27 @@ class Spec:
     alias: str | None = None
     is_checked: bool = False
     drained: str | None = None
+    is_proxied: bool = False
 
     def __str__(self) -> str:
         marks = {
             "disabled": self.is_disabled,
             "checked": self.is_checked,
+            "proxied": self.is_proxied,
             f"ptr={self.pointer}": self.pointer != "auto",
         }
         marks |= {f"alias={self.alias}": bool(self.alias), f"drained={self.drained}": bool(self.drained)}
-        return " ".join(
-            [str(self.ttl_s), str(sorted(self.values)), *(mark for mark, is_set in marks.items() if is_set)]
-        )
+        shortened = [each[:50] for each in sorted(self.values)]
+        return " ".join([str(self.ttl_s), str(shortened), *(mark for mark, is_set in marks.items() if is_set)])
 
 
 @dataclass(eq=False)
 class Claim:
-    """A RecordSet. `writer` is `manifest`, `source` or `key`, and `published` is the spec that the zone has accepted."""
+    """A RecordSet. `writer` is `manifest`, `source` or `key`, and `published` is the spec that the zone has accepted.
+
+    Attributes:
+        is_refused: Whether unmanaged records keep it from being published.
+    """
 
     author: str
     name: str
@@ -60,6 +68,7 @@ class Claim:
     writer: str = "manifest"
     object_name: str = ""
     published: Spec | None = None
+    is_refused: bool = False
 
     def __str__(self) -> str:
         return f"{self.name} {self.type} of {self.author} {self.object_name or self.writer}"
@@ -76,16 +85,17 @@ class Claim:
             return set() if self.author in (ACME, OWNER) else {hostname, f"*.{hostname}"}
         if self.type == "HTTPS":
             return {re.sub(r"^_\d+\._https\.", "", self.name)}
-        return {self.name} if self.type in ("A", "AAAA", "CNAME") else set()
+        return {self.name} if self.type in HOST_TYPES else set()
 
 
 @dataclass(frozen=True, slots=True)
 class Grant:
-    """`rules` are pairs of a pattern and types."""
+    """`rules` are pairs of a pattern and types. One that `is_general` is a part of `from: All`, and allows no adoption."""
 
     author: str
     rules: tuple[tuple[str, tuple[str, ...]], ...]
     limit: int | None = None
+    is_general: bool = False
 
     def covers(self, name: str, rdtype: str) -> bool:
         return any(re.fullmatch(pattern, name) and rdtype in types for pattern, types in self.rules)
@@ -103,6 +113,18 @@ class Eviction:
         if self.type is not None:
             return claim.type == self.type and self.name in (None, claim.name)
         return self.name in (None, claim.name, *claim.hostnames)
+
+
+@dataclass(frozen=True, slots=True)
+class Unmanaged:
+    """Records at a provider that none of our RecordSets has published. They are foreign, unless they have a `tenant`.
+
+    Attributes:
+        tenant: The namespace of an orphan, which our snapshot lists.
+    """
+
+    records: RRset
+    tenant: str | None = None
 
 
 @dataclass
@@ -126,10 +148,15 @@ class Tenancy:
     is_frozen: bool = False
     replaces_in_one_step: bool = True
     leaving: list[Claim] = field(default_factory=list)
+    unmanaged: dict[Key, Unmanaged] = field(default_factory=dict)
 
     @property
     def published(self) -> list[Claim]:
         return [each for each in self.claims if each.published is not None]
+
+    @property
+    def orphans(self) -> list[Key]:
+        return [key for key, each in self.unmanaged.items() if each.tenant is not None]
 
     def remove(self, claim: Claim) -> None:
         self.claims.remove(claim)
@@ -154,9 +181,33 @@ class Tenancy:
         for claim in claims:
             if claim.published is not None:
                 continue
-            verdict = self.verdict(claim)
+            claim.is_refused = self._is_refused(claim)
+            verdict = not claim.is_refused and self.verdict(claim)
             if verdict or (verdict is None and is_accepted(claim)):
                 self._publish(claim)
+                for key in self.unmanaged_in_the_way(claim.key):
+                    del self.unmanaged[key]
+
+    def unmanaged_in_the_way(self, key: Key) -> list[Key]:
+        """Return the unmanaged record sets that cannot exist beside a new one."""
+        name, rdtype = key
+        at_name = [each for each in self.unmanaged if each[0] == name]
+        return [each for each in at_name if each == key or "CNAME" in (rdtype, each[1])]
+
+    def _is_refused(self, claim: Claim) -> bool:
+        """Return whether unmanaged records stop a RecordSet, which then reserves nothing (docs/reference/ownership.md)."""
+        for key in self.unmanaged_in_the_way(claim.key):
+            tenant = self.unmanaged[key].tenant
+            is_adopted = tenant is not None and key == claim.key and self.may_adopt(claim)
+            if tenant != claim.author and not is_adopted:
+                return True
+        holders = {self.unmanaged[key].tenant for key in self.orphans if key[0] == claim.name and key[1] in HOST_TYPES}
+        is_others_hostname = claim.type in HOST_TYPES and bool(holders) and claim.author not in holders
+        return is_others_hostname and not self.may_adopt(claim)
+
+    def may_adopt(self, claim: Claim) -> bool:
+        grants = self._grants_for(claim.author, *claim.key)
+        return claim.author == OWNER or any(not each.is_general for each in grants)
 
     def _is_newcomer(self, claim: Claim) -> bool:
         for hostname in claim.hostnames:

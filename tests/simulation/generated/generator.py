@@ -13,6 +13,7 @@ from typing import Final
 from tests.simulation import faults
 from tests.simulation.cluster import Cluster, run_cluster
 from tests.simulation.exact import generator as exact
+from tests.simulation.exact.installation import Installation, zone_in_use
 from tests.simulation.exact.installation import draw_installation as draw_exact_installation
 from tests.simulation.exact.run import BrokenPromiseError
 from tests.simulation.exact.run import Run as ExactRun
@@ -30,7 +31,8 @@ from tests.simulation.web_servers import WEB_ADDRESSES, start_web_server
 
 OVERLAPPING_STEPS: Final = range(1, 41)
 EXACT_STEPS: Final = range(101, 201)
-STEP_NUMBERS: Final = (*OVERLAPPING_STEPS, *EXACT_STEPS)
+IN_USE_STEPS: Final = range(201, 231)
+STEP_NUMBERS: Final = (*OVERLAPPING_STEPS, *EXACT_STEPS, *IN_USE_STEPS)
 _LAST_STEP: Final = 250
 """The number of the steps that end every run."""
 
@@ -60,17 +62,19 @@ class Report:
 
 
 def run_seed(seed: int, numbers: Sequence[int] = STEP_NUMBERS) -> Report:
-    """Take the steps with these numbers. Each of the two parts of a run draws an installation of its own."""
-    overlapping = [each for each in numbers if each not in EXACT_STEPS]
-    one_by_one = [each for each in numbers if each in EXACT_STEPS]
-    if not one_by_one:
-        return _run_overlapping(seed, overlapping)
-    if not overlapping:
-        return _run_exact(seed, one_by_one)
-    first = _run_overlapping(seed, overlapping)
-    if first.findings:
-        return first
-    second = _run_exact(seed, one_by_one)
+    """Take the steps with these numbers. Each of the three parts of a run has an installation of its own."""
+    parts = {OVERLAPPING_STEPS: _run_overlapping, EXACT_STEPS: _run_exact, IN_USE_STEPS: _run_in_use}
+    report = None
+    for steps, run_part in parts.items():
+        if selected := [each for each in numbers if each in steps]:
+            part = run_part(seed, selected)
+            report = part if report is None else _join(report, part)
+            if report.findings:
+                break
+    return report or _run_overlapping(seed, [])
+
+
+def _join(first: Report, second: Report) -> Report:
     return replace(
         first,
         findings=second.findings,
@@ -82,8 +86,16 @@ def run_seed(seed: int, numbers: Sequence[int] = STEP_NUMBERS) -> Report:
 
 
 def _run_exact(seed: int, numbers: Sequence[int]) -> Report:
+    installation = draw_exact_installation(Dice(str(seed)).about("exact").about("installation"))
+    return _run_one_by_one(seed, numbers, installation)
+
+
+def _run_in_use(seed: int, numbers: Sequence[int]) -> Report:
+    return _run_one_by_one(seed, numbers, zone_in_use(seed))
+
+
+def _run_one_by_one(seed: int, numbers: Sequence[int], installation: Installation) -> Report:
     dice = Dice(str(seed)).about("exact")
-    installation = draw_exact_installation(dice.about("installation"))
     with run_cluster(installation.features, seed) as cluster:
         writes = _trace_writes(cluster)
         run = ExactRun(cluster, installation)

@@ -9,7 +9,7 @@ import urllib.request
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import ExitStack
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -103,6 +103,7 @@ class FakeWebhook(Service):
         self.rrsets[rrset["dnsName"], rrset["recordType"]] = {**rrset, "targets": targets}
 
 
+@lru_cache(maxsize=1024)
 def _absolute(rdtype: str, target: str) -> str:
     text = f"{target}." if target.endswith(" ") else target
     return dns.rdata.from_text("IN", rdtype, text, origin=dns.name.root, relativize=False).to_text()

@@ -1,5 +1,15 @@
 """The steps. Importing this package registers them all."""
 
-from tests.simulation.exact.steps import commands, copies, derived, policy, providers, records, signing, sources
+from tests.simulation.exact.steps import (
+    commands,
+    copies,
+    derived,
+    ownership,
+    policy,
+    providers,
+    records,
+    signing,
+    sources,
+)
 
-__all__ = ["commands", "copies", "derived", "policy", "providers", "records", "signing", "sources"]
+__all__ = ["commands", "copies", "derived", "ownership", "policy", "providers", "records", "signing", "sources"]

@@ -6,6 +6,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
+import pytest
+
 from tests.conformance.drivers import CloudDriver
 from tests.simulation.backends import Rfc2136Backend, Route53Backend, WebhookBackend
 from tests.simulation.exact import manifests
@@ -32,6 +34,11 @@ def prepare(run: Run, dice: Dice) -> None:
     if isinstance(backend, Route53Backend) and dice.chance("small pages", 0.5):
         backend.limit_pages(8)
     run.monitors.watch(Site.of(manifests.view_of(run.cluster, run.main)))
+
+
+def watch_writes(run: Run) -> None:
+    patch = run.cleanup.enter_context(pytest.MonkeyPatch.context())
+    run.cluster.backends[run.main.provider].intercept_batches(patch, REJECTED, run.on_provider_write)
 
 
 def write_once(run: Run) -> None:
@@ -140,7 +147,7 @@ def drift(run: Run, dice: Dice) -> None:
     run.check()
 
 
-@step(2.5)
+@step(2.5, in_use=0.5)
 def be_rejected(run: Run, dice: Dice) -> None:
     """The old records stay when the provider rejects the new ones, and other changes go on."""
     _require_provider(run, dice)
@@ -205,7 +212,7 @@ def outage(run: Run, dice: Dice) -> None:
 
 @step(2)
 def share_zone(run: Run, dice: Dice) -> None:
-    """Another installation owns a name. We can share its records, but neither change nor delete them."""
+    """Another installation owns a name. We can adopt its records, but neither change nor delete them."""
     _require_provider(run, dice)
     require("ownership" in run.installation.options, dice)
     main, backend = run.main, run.cluster.backends[run.main.provider]
@@ -215,17 +222,19 @@ def share_zone(run: Run, dice: Dice) -> None:
         create_namespaces(neighbor)
         view = manifests.view_of(neighbor, main)
         zone_class, record_set = view.zone_class(), manifests.record_set(neighbor, main, theirs)
-        zone_class["spec"]["parameters"]["ownership"] = {"mode": "Snapshot", "ownerID": dice.pick("ID", ("a", "z"))}
+        zone_class["spec"]["parameters"] |= manifests.tracking(dice.pick("ID", ("a", "z")))
         adoption = {"adoption": backend.zone_adoption(main.domain)} if isinstance(backend, CloudDriver) else {}
         neighbor.apply(zone_class, view.zone(**adoption), record_set)
         wait_until_programmed(neighbor, record_set)
         is_same = dice.chance("same", 0.6)
-        _expect(run, theirs.name, None if is_same else _THEIRS)
-        ours = run.create(main, OWNER, theirs.key, _THEIRS if is_same else _OURS)
+        is_shared = is_same and dice.chance("adoption", 0.7)
+        more = {"adoption": backend.record_adoption(main.domain, main.absolute(theirs.name))} if is_shared else {}
+        _expect(run, theirs.name, None if is_shared else _THEIRS)
+        ours = run.create(main, OWNER, theirs.key, _THEIRS if is_same else _OURS, **more)
         run.check()
         _expect(run, theirs.name, _THEIRS)
         if is_same and dice.chance("edit", 0.5):
-            run.write(main, ours, _OURS)
+            run.write(main, ours, _OURS, **more)
             run.check()
         run.delete(main, ours)
         run.check()

@@ -67,14 +67,14 @@ def add_first_records(run: Run, dice: Dice) -> None:
             run.create(run.main, OWNER, (name, types[0]), draw_spec(dice.about(name), types[0]))
 
 
-@step(24, tolerates_faults=True)
+@step(24, in_use=12, tolerates_faults=True)
 def create_record(run: Run, dice: Dice) -> None:
     key = draw_key(run, dice)
     run.create(run.main, draw_author(dice, key[0]), key, draw_spec(dice, key[1]))
     run.check()
 
 
-@step(12, tolerates_faults=True)
+@step(12, in_use=6, tolerates_faults=True)
 def edit_record(run: Run, dice: Dice) -> None:
     claim = dice.pick_weighted("record", {each: 3 if each.published else 1 for each in editable(run)})
     drawn = draw_spec(dice, claim.type)
@@ -83,7 +83,7 @@ def edit_record(run: Run, dice: Dice) -> None:
     run.check()
 
 
-@step(17, tolerates_faults=True)
+@step(17, in_use=4, tolerates_faults=True)
 def delete_record(run: Run, dice: Dice) -> None:
     claim = dice.pick_weighted("record", {each: 2 if each.published else 1 for each in editable(run)})
     run.delete(run.main, claim)
@@ -98,7 +98,7 @@ def disable_or_enable_record(run: Run, dice: Dice) -> None:
     run.check(allows_gaps=allows_gaps(run, claim))
 
 
-@step(4, tolerates_faults=True)
+@step(4, in_use=2, tolerates_faults=True)
 def replace_record(run: Run, dice: Dice) -> None:
     """Another RecordSet takes over a name, perhaps with another type, and the name keeps resolving."""
     old = dice.pick("record", (each for each in editable(run) if each.published))
@@ -110,7 +110,7 @@ def replace_record(run: Run, dice: Dice) -> None:
     run.check(allows_gaps=allows_gaps(run, old))
 
 
-@step(3, tolerates_faults=True)
+@step(3, in_use=1, tolerates_faults=True)
 def edit_in_a_hurry(run: Run, dice: Dice) -> None:
     """Each edit arrives while the previous one is on its way. The last one goes back to the first value, or on."""
     claim = dice.pick("record", (each for each in editable(run) if each.published and each.type != "A"))

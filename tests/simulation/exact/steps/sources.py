@@ -17,11 +17,11 @@ TARGET_GRACE_S: Final = 300.0
 """How long the records stay when a load balancer loses its address."""
 
 
-def _draw_target(dice: Dice) -> str:
+def draw_target(dice: Dice) -> str:
     return dice.pick_weighted("target", dict.fromkeys(ADDRESSES, 1.0) | {"2001:db8::8": 1.5, "lb.example.net": 2.0})
 
 
-def _apply(run: Run, name: str, source: Source) -> None:
+def apply_source(run: Run, name: str, source: Source) -> None:
     run.note(f"  set {name} to {source}")
     run.model.sources[name] = source
     for each in manifests.source_objects(run.cluster, run.main, name, source):
@@ -41,36 +41,36 @@ def _check(run: Run) -> None:
     run.check(allows_gaps=run.main.provider == "webhook")
 
 
-@step(7)
+@step(7, in_use=4)
 def create_source(run: Run, dice: Dice) -> None:
     is_internal = run.model.view is not None and dice.chance("internal", 0.2)
     source = Source(
         author=OWNER if is_internal else dice.pick_weighted("author", {SHOP: 5, RIVAL: 1}),
         kind="ingress" if is_internal else dice.pick("kind", SOURCE_KINDS),
         name=dice.pick("name", SOURCE_NAMES),
-        target=_draw_target(dice),
+        target=draw_target(dice),
         ttl_s=dice.pick("TTL", (None, 60, 70)),
         is_declared=dice.chance("declared", 0.2),
         is_internal=is_internal,
     )
-    _apply(run, run.new_name(), source)
+    apply_source(run, run.new_name(), source)
     _check(run)
 
 
-@step(6)
+@step(6, in_use=2)
 def edit_source(run: Run, dice: Dice) -> None:
     name = dice.pick("source", run.model.sources)
     changes = {
-        "target": _draw_target(dice),
+        "target": draw_target(dice),
         "name": dice.pick("name", SOURCE_NAMES),
         "ttl_s": dice.pick("TTL", (60, 62)),
     }
     field = dice.pick_weighted("field", {"target": 3, "name": 1, "ttl_s": 1})
-    _apply(run, name, replace(run.model.sources[name], **{field: changes[field]}))  # type: ignore[arg-type]
+    apply_source(run, name, replace(run.model.sources[name], **{field: changes[field]}))  # type: ignore[arg-type]
     _check(run)
 
 
-@step(5)
+@step(5, in_use=1)
 def delete_source(run: Run, dice: Dice) -> None:
     _delete(run, dice.pick("source", run.model.sources))
     _check(run)
@@ -89,7 +89,7 @@ def replace_source(run: Run, dice: Dice) -> None:
     source = run.model.sources[name]
     _delete(run, name)
     run.world.sleep(2.0)
-    _apply(run, run.new_name(), source)
+    apply_source(run, run.new_name(), source)
     _check(run)
 
 
@@ -107,7 +107,7 @@ def lose_load_balancer(run: Run, dice: Dice) -> None:
     run.world.sleep(30.0)
     del run.model.sources[name]
     run.check()
-    _apply(run, name, sources[name])
+    apply_source(run, name, sources[name])
     run.check()
 
 
