@@ -11,6 +11,7 @@ from controllers.api.condition import (
     Reason,
     build_condition,
     condition_false,
+    find_refusal,
     is_condition_true,
 )
 from controllers.api.zone import Zone
@@ -43,8 +44,7 @@ def zone_conditions_at(place: MergedZoneUnit, zone: Zone) -> list[Condition]:
 
 
 def is_in_conflict(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
-    failure = find_failure(conditions_at(active, item))
-    return failure is not None and failure.reason == Reason.PROVIDER_CONFLICT
+    return find_refusal(conditions_at(active, item)) is not None
 
 
 def live_items(place: MergedZoneUnit) -> Iterator[UnitRecordSet]:
@@ -117,6 +117,11 @@ class Backlog:
     @property
     def record_sets(self) -> int:
         return len(self._items)
+
+    def has_unseen_items(self, active: MergedZoneUnit, standby: MergedZoneUnit) -> bool:
+        """Return whether the destination's provider has yet to report on an item that will be copied."""
+        unseen = (item for key, item in self._items.items() if key not in standby.results)
+        return any(not is_in_conflict(active, item) for item in unseen)
 
     def update(self, zone: Zone, active: MergedZoneUnit, standby: MergedZoneUnit) -> None:
         if self._generation != zone.meta.generation or not standby.units:

@@ -23,12 +23,13 @@ from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, UNDELETE
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, is_torn_down
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, is_torn_down, ownership_of
 from controllers.core.declaration.eviction import EVICTED, evict_items, is_claim_evicted
 from controllers.core.declaration.hostname import HostnameIndex
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
 from controllers.core.declaration.payload_rule import resolve_conversion
-from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result
+from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result, with_adoption_right
+from controllers.core.declaration.refusal import Refusals
 from controllers.core.declaration.zone_rule import (
     check_zone_unit_binding,
     describe_finalizers,
@@ -36,7 +37,7 @@ from controllers.core.declaration.zone_rule import (
     validate_references,
 )
 from controllers.core.providercontract.conversion import Converted
-from controllers.core.state.empty_part import build_empty_part
+from controllers.core.state.empty_part import build_empty_part, with_orphan_removal
 from controllers.core.state.grant import GrantUsage, evaluate_record_set_grant
 from controllers.core.state.inputs import ZoneInputs, contracts_of
 from controllers.core.state.parts import (
@@ -547,7 +548,9 @@ class _ZoneComposer:
         change_set, blocked = _apply_guard(self.draft, self.cache)
         additions = self._additions()
         reserved = find_reserved(self.draft, additions)
-        hostnames = HostnameIndex(self.zone, self.draft.inputs, self.draft.items, self._find_claim, reserved)
+        hostnames = HostnameIndex(
+            self.zone, self.draft.inputs, self.draft.items, self._find_claim, reserved, self._refusals.is_refused
+        )
         pending += self._admit(additions, hostnames, capacity)
         held = hold_in_accepted_zone(self.draft, additions)
         zone_result = self._add_warnings(hostnames)
@@ -582,6 +585,13 @@ class _ZoneComposer:
             needs_finalizer=self.draft.owners,
         )
 
+    @property
+    def _refusals(self) -> Refusals:
+        cache = self.cache
+        return Refusals(
+            self.zone.meta.namespace, self.current, cache.standby, self._find_claim, cache.progress.gave_way
+        )
+
     def _pending_keys(self) -> list[ObjectKey]:
         """Return the keys of the existing items that are not converged."""
         items, converged = self.current.items, self.cache.converged
@@ -605,7 +615,7 @@ class _ZoneComposer:
             return
         # The name and type are immutable, so they differ only if the RecordSet was re-created.
         is_other_record = (claim.spec.name, claim.spec.type) != (item.name, item.type)
-        if is_other_record or may_be_replaced(draft, item):
+        if is_other_record or may_be_replaced(draft, item) or self._refusals.is_giving_way(claim, item):
             draft.request_deletion(key)
             message = f"Waiting for the previous {item.type} record set at {item.name} to be deleted."
             waiting = condition_unknown(Reason.RECONCILING, message)
@@ -619,7 +629,8 @@ class _ZoneComposer:
         if isinstance(evaluated, ConditionResult):
             self.draft.results[claim.key] = evaluated
             if evaluated.reason is Reason.NOT_ALLOWED_BY_ZONE:
-                self.draft.items[claim.key] = item.model_copy(update={"allowed": False})
+                item = item.model_copy(update={"allowed": False})
+            self.draft.items[claim.key] = with_adoption_right(item, claim, self.zone, self.draft.inputs)
             return
         self.draft.results[claim.key] = ACCEPTED
         if self.cache.reuse_if_equal(item, evaluated) is not item:
@@ -666,7 +677,8 @@ class _ZoneComposer:
                 self.draft.results[claim.key] = taken
             else:
                 valid.append((claim, evaluated))
-        return sorted(valid, key=lambda pair: (gives_way(pair[0]), hostnames.is_newcomer(pair[1])))
+        rank = self._refusals.rank
+        return sorted(valid, key=lambda pair: (gives_way(pair[0]), hostnames.is_newcomer(pair[1]), rank(*pair)))
 
     def _admit(
         self, additions: Sequence[RecordSet], hostnames: HostnameIndex, capacity: UnitCapacity
@@ -682,14 +694,24 @@ class _ZoneComposer:
         usage = GrantUsage(
             self.zone, draft.inputs.labels_of, draft.items.values(), children, draft.inputs.included_zone
         )
+        refusals = self._refusals
         all_displaced = []
         for claim, evaluated in self._order_valid(additions, hostnames):
             conflicting = [] if gives_way(claim) else owners.find_conflicting(evaluated)
-            displaced = [key for key in conflicting if gives_way(self._find_claim(key))]
+            derived = [key for key in conflicting if gives_way(self._find_claim(key))]
+            refused = refusals.select_outranked(claim, evaluated, [*conflicting, *hostnames.find_rivals(evaluated)])
+            displaced = [*derived, *refused]
+            for key in refused:
+                hostnames.remove(draft.items[key])
             result = owners.admit(evaluated, occlusion, hostnames, usage, capacity, displaced=displaced)
             draft.results[claim.key] = result
             if not result.accepted:
+                for key in refused:  # They give way only to a request that takes their place.
+                    hostnames.add(draft.items[key])
                 continue
+            for key in refused:
+                draft.items[key] = refusals.withdraw(draft.items[key])
+                self.cache.progress.gave_way.add(key)
             for key in displaced:
                 draft.request_deletion(key)
             all_displaced += displaced
@@ -736,8 +758,9 @@ class _ZoneComposer:
             stored = self.current.items[key]
             if not is_applied or stored.observed_generation != item.observed_generation:
                 continue
-            # The tenant comes from labels, which change without a new generation. It does not affect the provider.
-            if stored.model_copy(update={"tenant_namespace": item.tenant_namespace}) != item:
+            # The tenant and its rights come from labels and grants, which change without a new generation.
+            from_policy = {"tenant_namespace": item.tenant_namespace, "may_adopt": item.may_adopt}
+            if stored.model_copy(update=from_policy) != item:
                 self.cache.progress.mark_result_stale(key, self.current.part_of[key], self.draft.inputs.units)
 
     def _build_parts(self, pending: Iterable[ObjectKey], additions: Iterable[RecordSet]) -> dict[int, ZoneUnitSpec]:
@@ -748,7 +771,8 @@ class _ZoneComposer:
         listed = tuple(sorted((placed.keys() & existing.keys()) - {0}))
         empty = build_empty_part(self.zone, self.draft.inputs, self.payloads)
         specs = {part: _build_part(empty, part, tuple(items), existing.get(part)) for part, items in placed.items()}
-        specs[0] = specs[0].model_copy(update={"parts": listed})
+        main = specs[0].model_copy(update={"parts": listed})
+        specs[0] = with_orphan_removal(main, self.zone, ownership_of(self.draft.inputs.units))
         return specs
 
     def _place_items(

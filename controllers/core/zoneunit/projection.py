@@ -18,13 +18,16 @@ from controllers.api.condition import (
     ConditionType,
     Reason,
     build_condition,
+    condition_false,
     condition_unknown,
     find_condition,
+    find_refusal,
     merge_conditions,
     with_health,
 )
 from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.move import MoveStatus
+from controllers.api.ownership import OwnershipStatus
 from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus, is_active
 from controllers.api.record_withdrawal import RecordWithdrawalStatus
 from controllers.api.ttl import read_ttl_adjustment
@@ -104,6 +107,8 @@ def _record_set_conditions(
     generation = claim.meta.generation
     provider_conditions = _current_record_conditions(claim, acceptance, in_unit) if in_unit is not None else ()
     accepted = _accepted_condition(acceptance, provider_conditions, generation)
+    if not provider_conditions and (refusal := _find_lasting_refusal(claim, acceptance, in_unit)) is not None:
+        return accepted, refusal
     if in_unit is None and not acceptance.accepted:
         return accepted, None
     if in_unit is None and claim.spec.disabled:  # No provider will see it, so the core controller's result is final.
@@ -113,6 +118,21 @@ def _record_set_conditions(
         return accepted, _programmed_while_blocked(claim, in_unit)
     pending = _pending_result(claim, acceptance, in_unit.item if in_unit is not None else None)
     return accepted, _project_condition(provider_conditions, ConditionType.PROGRAMMED, generation, pending)
+
+
+def _find_lasting_refusal(
+    claim: RecordSet, acceptance: ConditionResult, in_unit: _StoredRecords | None
+) -> Condition | None:
+    """Return the provider's last refusal of a RecordSet that has given way to another. See `declaration.refusal`."""
+    refusal = find_refusal(claim.status.conditions)
+    if refusal is None or not is_active(claim):
+        return None
+    has_live_item = in_unit is not None and not in_unit.item.deletion_requested
+    if not has_live_item and not acceptance.accepted:
+        return refusal
+    # It has its turn again. The provider is expected to give the same answer, unless the request has changed.
+    is_same_request = acceptance.accepted and refusal.observed_generation == claim.meta.generation
+    return refusal if is_same_request else None
 
 
 def _is_on_its_way(claim: RecordSet, accepted: Condition, programmed: Condition | None) -> bool:
@@ -287,11 +307,11 @@ def project_zone(
 
     before = zone.status.conditions
     merged = _with_warning(merge_conditions(before, desired, now), _find_warning(acceptance), generation, now)
-    conditions = with_health(merged, generation, before)
-    # The name servers and provider data keep their last values while the provider's result is stale.
-    name_servers, provider = zone.status.name_servers, zone.status.provider
+    # The name servers, provider data and ownership keep their last values while the provider's result is stale.
+    name_servers, provider, ownership = zone.status.name_servers, zone.status.provider, zone.status.ownership
     if reported and (result := units[0].status.zone) is not None:
-        name_servers, provider = result.name_servers, _public_data(result.provider)
+        name_servers, provider, ownership = result.name_servers, _public_data(result.provider), result.ownership
+    conditions = with_health(_with_ownership_tracked(merged, ownership, generation, now), generation, before)
     status = ZoneStatus(
         observed_generation=generation,
         conditions=conditions,
@@ -299,8 +319,21 @@ def project_zone(
         provider=provider,
         blocked_change=blocked_change,
         move=zone.status.move,
+        ownership=ownership,
     )
     return ProjectedStatus(status, provisional=_is_provisional(desired))
+
+
+def _with_ownership_tracked(
+    conditions: Sequence[Condition], ownership: OwnershipStatus | None, generation: int, now: str
+) -> Sequence[Condition]:
+    """Set or remove the OwnershipTracked condition. It only informs, because most changes need no ownership records."""
+    if ownership is None:
+        return _without_condition(conditions, AdvisoryType.OWNERSHIP_TRACKED)
+    result = ConditionResult(ConditionStatus.TRUE, Reason.TRACKED)
+    if ownership.problem is not None:
+        result = condition_false(Reason(ownership.problem.reason), ownership.problem.message)
+    return merge_conditions(conditions, [build_condition(AdvisoryType.OWNERSHIP_TRACKED, result, generation)], now)
 
 
 def with_move(projected: ProjectedStatus, zone: Zone, move: MoveStatus | None) -> ProjectedStatus:
