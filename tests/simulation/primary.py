@@ -85,7 +85,7 @@ class FakePrimary:
     async def _serve_datagrams(self, udp: UdpSocket) -> None:
         while True:
             wire, peer = await udp.receive()
-            udp.send(self.respond(wire)[0], peer)
+            udp.send(self.respond(wire, is_datagram=True)[0], peer)
 
     async def _serve_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer), suppress(OSError, EOFError):
@@ -93,7 +93,7 @@ class FakePrimary:
                 wire = await reader.readexactly(int.from_bytes(await reader.readexactly(2)))
                 writer.writelines(len(each).to_bytes(2) + each for each in self.respond(wire))
 
-    def respond(self, wire: bytes) -> list[bytes]:
+    def respond(self, wire: bytes, *, is_datagram: bool = False) -> list[bytes]:
         request = dns.message.from_wire(wire, keyring=KEY)
         reply, question = dns.message.make_response(request), request.question[0]
         zone = self._enclosing_zone(question.name, question.rdtype)
@@ -115,7 +115,8 @@ class FakePrimary:
             authoritative_reply(zone, question.name, question.rdtype, reply)
             if not reply.answer and not reply.authority:  # A negative answer has the SOA record (RFC 2308 section 3).
                 reply.authority.append(zone.find_rrset("@", RdataType.SOA))
-        return [reply.to_wire(want_shuffle=False)]
+        max_octets = max(request.payload, 512) if is_datagram else 65535
+        return [reply.to_wire(max_size=max_octets, prefer_truncation=True, want_shuffle=False)]
 
     def _enclosing_zone(self, name: dns.name.Name, rdtype: RdataType) -> dns.zone.Zone | None:
         if rdtype == RdataType.DS:  # The parent is authoritative for it.

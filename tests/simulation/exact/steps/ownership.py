@@ -369,10 +369,10 @@ def lose_page(run: Run, dice: Dice) -> None:
     cluster, owner_id = (run.cluster, _owner_id(run)) if is_ours else (_second_owner(run), SECOND_OWNER_ID)
     _await_snapshot(run)
     _lose_page(run, dice, owner_id)
-    _disown_unlisted_orphans(run)
     if dice.chance("changes", 0.8):
         _change_live_names(run, dice)
     _await_repair(run, cluster, owner_id)
+    _disown_unlisted_orphans(run)
     _await_snapshot(run)
     run.check()
 
@@ -412,6 +412,26 @@ def change_owner_id(run: Run, _dice: Dice) -> None:
     run.set_class(run.main, parameters=manifests.tracking(run.main.owner_id))
     _disown_unlisted_orphans(run)
     run.check()
+    _await_snapshot(run)
+
+
+@step(in_use=8)
+def remove_orphans(run: Run, dice: Dice) -> None:
+    """The confirmation removes exactly the orphans."""
+    main, tenancy = run.main, run.main.tenancy
+    names = {name for name, _ in tenancy.orphans}
+    waiting = [each for each in tenancy.claims if each.published is None and each.name in names]
+    require(names and all(each.writer == "manifest" for each in waiting), dice)
+    for claim in waiting:  # The order in which they would get the names is not defined.
+        run.delete(main, claim)
+    _request_drift_check(run, run.cluster)
+    run.check()
+    _await_orphans(run)
+    for key in tenancy.orphans:
+        del tenancy.unmanaged[key]
+    run.command("zone", "confirm", main.domain, "-n", OWNER, "--remove-orphans", "--yes")
+    run.check()
+    _await_orphans(run)
     _await_snapshot(run)
 
 
