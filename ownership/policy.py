@@ -61,8 +61,19 @@ class RecordSetPolicy:
         return tuple(unit_id for unit_id, members in units.items() if members and members <= listed)
 
     def find_shared(self, units: Units) -> tuple[str, ...]:
-        """Return the IDs of the units that a deletion must leave, because another owner lists one of their values."""
-        return tuple(unit_id for unit_id, members in units.items() if self.owners_of(members))
+        """Return the IDs of the units that a deletion must leave, because they are or may be another owner's."""
+        return tuple(
+            unit_id
+            for unit_id, members in units.items()
+            if self.owners_of(members) or self._may_be_edit_of_another_owner(members)
+        )
+
+    def _may_be_edit_of_another_owner(self, members: Members) -> bool:
+        """Once this owner has withdrawn, the other can edit the record, and its entries then lag behind."""
+        if members <= {entry.member for entry in self.own}:
+            return False
+        set_tags = {member.set_tag for member in members if member is not None}
+        return any(entry.member.set_tag in set_tags for entry in self._foreign_entries())
 
     def owners_of(self, members: Members) -> list[OwnerID]:
         """Return the sorted IDs of the other owners that list any of these values."""

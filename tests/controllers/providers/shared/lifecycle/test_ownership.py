@@ -514,6 +514,18 @@ def test_deletion_leaves_a_shared_record_to_the_other_owner() -> None:
     assert (values(cluster), cluster.is_deleted(), listed(cluster)) == ([ADDRESS], True, set())
 
 
+def test_withdrawal_leaves_a_record_that_the_other_owner_has_edited_meanwhile() -> None:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.declare(a(deleting=True))
+    while listed(cluster):
+        cluster.reconcile()
+    # The other owner now has the record to itself, so its entry follows the edit.
+    cluster.service.records[0] = Record(cluster.service.records[0].id, OTHER_ADDRESS)
+    run_for(cluster, 60)
+    assert (values(cluster), cluster.is_deleted()) == ([OTHER_ADDRESS], True)
+
+
 @pytest.mark.parametrize("is_rebuilt", [False, True])
 def test_last_owner_to_withdraw_deletes_the_record_despite_crashes(is_rebuilt: bool) -> None:
     cluster = tracked(a())
