@@ -95,7 +95,8 @@ def wrong_entries(snapshots: Snapshots, zone: Zone) -> Iterator[str]:
     tenancy = zone.tenancy
     ours = {*tenancy.orphans, *(each.key for each in tenancy.published)}
     # A record that the provider has rejected can have an entry, because that is written first.
-    for key in sorted((ours | listed.keys()) - zone.at_provider.keys()):
+    rejected = {*zone.at_provider, *(each.key for each in tenancy.claims if each.is_refused)} - zone.content.keys()
+    for key in sorted((ours | listed.keys()) - rejected):
         wanted = _listed_values(zone, key) if key in ours else set()
         found = {_shown(each) for each in listed.get(key, ())}
         if found != wanted:
@@ -103,10 +104,11 @@ def wrong_entries(snapshots: Snapshots, zone: Zone) -> Iterator[str]:
 
 
 def _listed_values(zone: Zone, key: Key) -> set[str]:
-    records = zone.content[key]
-    if records.ttl_s == AUTOMATIC_TTL:
+    # Cloudflare proxies all addresses of a name if it proxies one.
+    at_name = (records for (name, _), records in zone.content.items() if name == key[0])
+    if any(each.ttl_s == AUTOMATIC_TTL for each in at_name):
         return {""}
-    return {_shown(each.removesuffix(".")) for each in records.values}
+    return {_shown(each.removesuffix(".")) for each in zone.content[key].values}
 
 
 def _shown(value: str) -> str:

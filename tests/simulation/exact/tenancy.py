@@ -59,6 +59,7 @@ class Claim:
 
     Attributes:
         is_refused: Whether unmanaged records keep it from being published.
+        was_refused: Whether they ever have.
     """
 
     author: str
@@ -69,6 +70,7 @@ class Claim:
     object_name: str = ""
     published: Spec | None = None
     is_refused: bool = False
+    was_refused: bool = False
 
     def __str__(self) -> str:
         return f"{self.name} {self.type} of {self.author} {self.object_name or self.writer}"
@@ -178,11 +180,16 @@ class Tenancy:
         self._admit_waiting(self.claims, is_accepted)
 
     def _admit_waiting(self, claims: list[Claim], is_accepted: Callable[[Claim], bool]) -> None:
-        for claim in claims:
-            if claim.published is not None:
-                continue
+        waiting = [each for each in claims if each.published is None]
+        # A request that has given way after a refusal may have lost its turn, so the age does not decide at its name.
+        unordered = {each.name for each in waiting if each.was_refused}
+        waiting.sort(key=lambda each: each.name in unordered and not is_accepted(each))
+        for claim in waiting:
             claim.is_refused = self._is_refused(claim)
+            claim.was_refused |= claim.is_refused
             verdict = not claim.is_refused and self.verdict(claim)
+            if verdict and self._conflicts_with_own_refused_request(claim):
+                verdict = None
             if verdict or (verdict is None and is_accepted(claim)):
                 self._publish(claim)
                 for key in self.unmanaged_in_the_way(claim.key):
@@ -198,12 +205,17 @@ class Tenancy:
         """Return whether unmanaged records stop a RecordSet, which then reserves nothing (docs/reference/ownership.md)."""
         for key in self.unmanaged_in_the_way(claim.key):
             tenant = self.unmanaged[key].tenant
-            is_adopted = tenant is not None and key == claim.key and self.may_adopt(claim)
+            is_adopted = tenant is not None and self.may_adopt(claim)
             if tenant != claim.author and not is_adopted:
                 return True
         holders = {self.unmanaged[key].tenant for key in self.orphans if key[0] == claim.name and key[1] in HOST_TYPES}
         is_others_hostname = claim.type in HOST_TYPES and bool(holders) and claim.author not in holders
         return is_others_hostname and not self.may_adopt(claim)
+
+    def _conflicts_with_own_refused_request(self, claim: Claim) -> bool:
+        """A refused request gives way only to another namespace."""
+        own = (each for each in self.claims if each.is_refused and (each.author, each.name) == (claim.author, claim.name))
+        return any("CNAME" in (claim.type, each.type) for each in own)
 
     def may_adopt(self, claim: Claim) -> bool:
         grants = self._grants_for(claim.author, *claim.key)
