@@ -14,6 +14,7 @@ from controllers.api.condition import (
     find_refusal,
     is_condition_true,
 )
+from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
 from controllers.core.state.parts import MergedZoneUnit
@@ -44,7 +45,13 @@ def zone_conditions_at(place: MergedZoneUnit, zone: Zone) -> list[Condition]:
 
 
 def is_in_conflict(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
-    return find_refusal(conditions_at(active, item)) is not None
+    """Return whether someone else may have an item's name. Records that it shares with another owner are its own."""
+    refusal = find_refusal(conditions_at(active, item))
+    return refusal is not None and not refusal.message.startswith(SHARED_RECORDS)
+
+
+def is_blocked_by_tracking(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
+    return any(each.message.startswith(TRACKING_BLOCKED) for each in conditions_at(active, item))
 
 
 def live_items(place: MergedZoneUnit) -> Iterator[UnitRecordSet]:
