@@ -928,22 +928,22 @@ def everything_converges(trial: Trial) -> None:
 
 @promise(second_manager=True)
 def two_owners_share_a_name(trial: Trial) -> None:
-    """A name that two installations adopt resolves while either wants it, and goes when neither does."""
+    """A name that one installation has adopted from another resolves while either wants it, and goes when neither does."""
     cluster, provider = trial.cluster, trial.path.provider
     old, new = trial.site.change(PLATFORM, "www"), trial.site.change(PLATFORM, "www")
     with run_neighbor(cluster) as neighbor:
         create_namespaces(neighbor)
         blue, green = views = _share_zone(provider, blue=cluster, green=neighbor)
 
-        def adopt(change: Change, view: View) -> None:
+        def apply(change: Change, view: View) -> None:
             record_set = view.record_set(change)
-            record_set["spec"]["adoption"] = {"enabled": True}
+            if view is green:
+                record_set["spec"]["adoption"] = {"enabled": True}
             view.cluster.apply(record_set)
 
         def declare(change: Change, *owners: View) -> None:
             for view in owners:
-                adopt(change, view)
-            for view in owners:
+                apply(change, view)
                 wait_until_programmed(view.cluster, view.record_set(change))
 
         def delete(*owners: View) -> None:
@@ -964,7 +964,7 @@ def two_owners_share_a_name(trial: Trial) -> None:
                 cluster.world.sleep(10.0)
                 _wait_for_message(neighbor, green.record_set(change), "belongs to 'blue'")
             declare(old, green)
-            adopt(new, green)
+            apply(new, green)
             _wait_for_message(neighbor, green.record_set(new), "shared with 'blue'")
             assert answers == only(old.value)
             declare(new, blue)

@@ -47,7 +47,8 @@ def test_zones_in_use_keep_all_promises() -> None:
 def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ZoneOwnership, "is_own", lambda _view, _entry: True)
     outcomes = (run_seed(vary_seed(number), IN_USE_STEPS).outcome for number in range(10))
-    assert "foreign_record_is_unchanged" in outcomes
+    symptoms = ("foreign_record_is_unchanged", "sharing_needs_an_adoption", "orphans_are_listed")
+    assert any(each in symptoms for each in outcomes)
 
 
 @pytest.mark.slow

@@ -392,7 +392,10 @@ def start_twin(run: Run, dice: Dice) -> None:
                 yield f"the Zones report {statuses}"
 
         _install(run, twin, _owner_id(run))
+        if dice.chance("at once", 0.5):
+            run.create(main, SHOP, (f"racing-{run.new_name()}", "A"), _FOREIGN)
         theirs = _publish_elsewhere(run, twin, name, _FOREIGN)
+        run.check()
         _request_drift_check(run, run.cluster)
         _await(run, "twin_is_reported", problems)
         _change_live_names(run, dice)
