@@ -182,7 +182,12 @@ class SnapshotKeeper:
         if before is not None and self._has_another_writer(before, memory.view):
             memory.duplicate_seen_at = self.now()
         for key, entries in list(memory.pending.items()):
-            memory.set_entries(key, entries)
+            is_rewritten = before is not None and before.published.get(key) != memory.view.published.get(key)
+            if is_rewritten and key not in self.declared:
+                # The removal was meant for the earlier entries. These may be those of a second cluster's record.
+                del memory.pending[key]
+            else:
+                memory.set_entries(key, entries)
 
     def _has_another_writer(self, before: ZoneOwnership, after: ZoneOwnership) -> bool:
         """Return whether a revision that this process did not write looks like that of a controller."""

@@ -617,6 +617,15 @@ def test_second_cluster_with_our_id_is_reported_and_can_be_given_its_own() -> No
     assert fault(first) is None
 
 
+def test_delayed_removal_keeps_the_entry_that_a_second_cluster_has_written_since() -> None:
+    cluster = tracked(a())
+    cluster.apply(a(deleting=True))
+    cluster.apply()
+    publish_as(cluster, ME, entry(ME, OTHER_ADDRESS))
+    run_for(cluster, REVISION_DELAY_S)
+    assert f"www {OTHER_ADDRESS}" in listed(cluster)
+
+
 def test_second_cluster_that_deletes_our_record_is_reported() -> None:
     first = tracked(a())
     twin = rebuild(first, a())
