@@ -965,7 +965,7 @@ def two_owners_share_a_name(trial: Trial) -> None:
                 _wait_for_message(neighbor, green.record_set(change), "belongs to 'blue'")
             declare(old, green)
             apply(new, green)
-            _wait_for_message(neighbor, green.record_set(new), "shared with 'blue'")
+            _wait_for_message(neighbor, green.record_set(new), "'blue' must make the same change")
             assert answers == only(old.value)
             declare(new, blue)
             with faults.kill_at_write(cluster, cluster.leader, 3):

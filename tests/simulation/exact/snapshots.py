@@ -18,6 +18,8 @@ from tests.simulation.exact.content import Key
 from tests.simulation.exact.model import Zone
 from tests.simulation.exact.tenancy import AUTOMATIC_TTL
 
+SNAPSHOT_DELAY_S: Final = 60.0
+"""How long the snapshot may lag behind the zone."""
 _MANIFEST_PREFIX: Final = "dnsweaver-state=v1:"
 _PAGE_PREFIX: Final = "dnsweaver-page=v1:"
 _LONG_VALUE_CHARS: Final = 255

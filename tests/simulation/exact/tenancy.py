@@ -205,7 +205,7 @@ class Tenancy:
         """Return whether unmanaged records stop a RecordSet, which then reserves nothing (docs/reference/ownership.md)."""
         for key in self.unmanaged_in_the_way(claim.key):
             tenant = self.unmanaged[key].tenant
-            is_adopted = tenant is not None and self.may_adopt(claim)
+            is_adopted = tenant is not None and key == claim.key and self.may_adopt(claim)
             if tenant != claim.author and not is_adopted:
                 return True
         holders = {self.unmanaged[key].tenant for key in self.orphans if key[0] == claim.name and key[1] in HOST_TYPES}
@@ -214,7 +214,9 @@ class Tenancy:
 
     def _conflicts_with_own_refused_request(self, claim: Claim) -> bool:
         """A refused request gives way only to another namespace."""
-        own = (each for each in self.claims if each.is_refused and (each.author, each.name) == (claim.author, claim.name))
+        own = (
+            each for each in self.claims if each.is_refused and (each.author, each.name) == (claim.author, claim.name)
+        )
         return any("CNAME" in (claim.type, each.type) for each in own)
 
     def may_adopt(self, claim: Claim) -> bool:

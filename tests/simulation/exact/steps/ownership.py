@@ -18,7 +18,7 @@ from tests.simulation.exact import manifests
 from tests.simulation.exact.content import Key, RRset
 from tests.simulation.exact.installation import HAND_MADE, SECOND_OWNERS, SOURCE_NAMES, TENANTS
 from tests.simulation.exact.run import PROMPT_S, QUIET_S, RECOVERY_S, BrokenPromiseError, Run, require, step
-from tests.simulation.exact.snapshots import read_snapshots, wrong_entries
+from tests.simulation.exact.snapshots import SNAPSHOT_DELAY_S, read_snapshots, wrong_entries
 from tests.simulation.exact.steps import providers, records, sources
 from tests.simulation.exact.tenancy import HOST_TYPES, OWNER, Claim, Spec, Unmanaged
 from tests.simulation.generated.dice import Dice
@@ -29,8 +29,6 @@ from tests.simulation.site import RIVAL, SHOP, TTL, Site, create_namespaces, wai
 SECOND_OWNER_ID: Final = "green"
 QUOTA: Final = 50
 """Only `reach_quota` creates that many records."""
-SNAPSHOT_DELAY_S: Final = 60.0
-"""How long the snapshot may lag behind the zone."""
 _ORIGINS: Final = ("203.0.113.77", "203.0.113.78", "203.0.113.79")
 _FOREIGN: Final = Spec(frozenset({"192.0.2.20", "192.0.2.21"}), TTL)
 _ADOPTION: Final = {"enabled": True}

@@ -14,6 +14,7 @@ from tests.simulation.exact import manifests
 from tests.simulation.exact.content import RRset
 from tests.simulation.exact.model import HOSTED
 from tests.simulation.exact.run import RECOVERY_S, Run, require, step
+from tests.simulation.exact.snapshots import SNAPSHOT_DELAY_S
 from tests.simulation.exact.steps import records
 from tests.simulation.exact.tenancy import OWNER, Claim, Spec
 from tests.simulation.generated.dice import Dice
@@ -242,3 +243,4 @@ def share_zone(run: Run, dice: Dice) -> None:
         neighbor.delete(record_set)
         run.check()
         run.world.poll_until(lambda: neighbor.get(record_set) is None, "the other installation to finish")
+        run.world.sleep(SNAPSHOT_DELAY_S)  # Otherwise, its entries would stay until someone retires its ID.
