@@ -17,6 +17,7 @@ from typing import NamedTuple
 
 from controllers.api.condition import ConditionType, find_refusal, is_condition_true
 from controllers.api.derived import gives_way
+from controllers.api.ownership import TRACKING_BLOCKED
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import UnitRecordSet, with_deletion_request
 from controllers.core.state.parts import MergedZoneUnit
@@ -101,12 +102,17 @@ class Refusals:
         # The provider would give the same answer to the same tenant, whose many requests would delay those of others.
         if refused.tenant == item.tenant:
             return False
+        if self._awaits_tracking(refused.key):
+            return False
         holder = self.claim_of(refused.key)
         return holder is None or self.rank(claim, item) < self.rank(holder, refused)
 
     def _is_zone_working(self) -> bool:
         """While the whole zone has a problem, the provider refuses rightful requests too."""
         status = self.active.units[0].status.zone if self.active.units else None
-        if status is None or not is_condition_true(status.conditions, ConditionType.PROGRAMMED):
-            return False
-        return status.ownership is None or status.ownership.problem is None
+        return status is not None and is_condition_true(status.conditions, ConditionType.PROGRAMMED)
+
+    def _awaits_tracking(self, key: ObjectKey) -> bool:
+        """Return whether the provider cannot tell who may have the name. The refused request may then be rightful."""
+        refusal = find_refusal(self.active.results[key].conditions)
+        return refusal is not None and refusal.message.startswith(TRACKING_BLOCKED)

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from controllers.api.condition import Reason, find_refusal
+from controllers.api.ownership import TRACKING_BLOCKED
 from controllers.api.record_set import RecordSetStatus
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus, items_of
 from controllers.core.move.progress import live_items
@@ -191,22 +192,32 @@ def test_refused_item_stays_if_the_newcomer_has_another_obstacle() -> None:
     assert zone.turns == ["b", "c"]
 
 
-@pytest.mark.parametrize(
-    "trouble",
-    [
-        {"conditions": [build.condition("Programmed", "False", "ProviderConflict")]},
-        {"ownership": {"ownerID": "prod", "problem": {"reason": "Unreadable", "message": "Unreadable."}}},
-    ],
-)
-def test_nothing_gives_way_while_the_whole_zone_has_a_problem(trouble: dict[str, Any]) -> None:
+@pytest.mark.parametrize("is_tracking", [False, True])
+def test_nothing_gives_way_while_the_provider_refuses_rightful_requests_too(is_tracking: bool) -> None:
     zone = ContestedZone(None)
-    zone.zone_status |= trouble
+    conflict = build.condition("Programmed", "False", "ProviderConflict")
+    if is_tracking:
+        zone.refused_with = {"conditions": [conflict | {"message": f"{TRACKING_BLOCKED}, because histories compete."}]}
+    else:
+        zone.zone_status["conditions"] = [conflict]
     zone.declare("a sso A")
     zone.declare("b sso A")
 
     zone.settle()
 
     assert zone.turns == ["a"]
+
+
+@pytest.mark.parametrize("fault", ["Unreadable", "SnapshotFull", "DuplicateOwner"])
+def test_problem_that_is_not_the_cause_of_a_refusal_does_not_protect_it(fault: str) -> None:
+    zone = ContestedZone("b")
+    zone.zone_status["ownership"] = {"ownerID": "prod", "problem": {"reason": fault, "message": "A problem."}}
+    zone.declare("a sso A")
+    zone.declare("b sso A")
+
+    zone.settle()
+
+    assert zone.turns == ["a", "b"]
 
 
 def displace() -> tuple[ContestedZone, ZoneUnitSpec, ObjectKey]:
