@@ -212,32 +212,53 @@ class Review:
 
         The core gives a hostname to the first namespace that publishes any of its types.
         """
-        claimant = self.claims.claimant(item)
+        claims, key = self.claims, key_of(item)
+        claimant = claims.claimant(item)
         if claimant.may_adopt:
             return False
         hostnames = hostnames_of(item.source.name, item.source.type)
-        entries = (entry for hostname in hostnames for entry in self._undeclared_entries.get(hostname, ()))
-        # Had the item's own name and type any records, this would not be a creation.
-        others = (entry for entry in entries if (entry.fqdn, entry.record_type) != key_of(item))
+        unheld = [each for each in hostnames if (item.source.tenant, each) not in self._held_hostnames]
+        entries = (entry for hostname in unheld for entry in self._undeclared_by_hostname.get(hostname, ()))
+        others = [entry for entry in entries if (entry.fqdn, entry.record_type) != key]
+        # A creation finds records of its own name and type if it joins their routing policy.
+        if claims.records(key):
+            others += self._find_undeclared(key)
         return not all(map(claimant.is_entitled_to, others))
 
     @cached_property
-    def _undeclared_entries(self) -> Mapping[str, list[Entry]]:
-        """The entries that no item is entitled to, by the relative hostname that their records control."""
-        claims = self.claims
-        claimants: dict[RecordKey, list[Claimant]] = {}
-        for item in claims.items:
-            claimants.setdefault(key_of(item), []).append(claims.claimant(item))
+    def _held_hostnames(self) -> set[tuple[str, str]]:
+        """Each tenant with the relative hostnames at which the status lists its records."""
+        held = (item.source for item in self.claims.items if self.claims.is_in_status(item))
+        return {
+            (source.tenant, hostname)
+            for source in held
+            if not is_challenge(source.name)
+            for hostname in hostnames_of(source.name, source.type)
+        }
+
+    @cached_property
+    def _undeclared_by_hostname(self) -> Mapping[str, list[Entry]]:
+        """The undeclared entries, by the relative hostname that their records control."""
         by_hostname: dict[str, list[Entry]] = {}
-        for key in claims.memory.list_keys():
-            name = relative_to(key[0], claims.view.state.zone)
+        for key in self.claims.memory.list_keys():
+            name = relative_to(key[0], self.claims.view.state.zone)
             if name is None or is_challenge(name):
                 continue
-            for entry in claims.memory.get_entries(key):
-                if not any(each.is_entitled_to(entry) for each in claimants.get(key, ())):
-                    for hostname in hostnames_of(name, key[1]):
-                        by_hostname.setdefault(hostname, []).append(entry)
+            for hostname in hostnames_of(name, key[1]):
+                by_hostname.setdefault(hostname, []).extend(self._find_undeclared(key))
         return by_hostname
+
+    def _find_undeclared(self, key: RecordKey) -> list[Entry]:
+        """Return the entries of a record set that no item is entitled to."""
+        entries, claimants = self.claims.memory.get_entries(key), self._claimants.get(key, ())
+        return [entry for entry in entries if not any(each.is_entitled_to(entry) for each in claimants)]
+
+    @cached_property
+    def _claimants(self) -> Mapping[RecordKey, list[Claimant]]:
+        claimants: dict[RecordKey, list[Claimant]] = {}
+        for item in self.claims.items:
+            claimants.setdefault(key_of(item), []).append(self.claims.claimant(item))
+        return claimants
 
     # Conditions
 

@@ -197,6 +197,8 @@ class OwnershipTracker:
                 continue
             if key in self._memory.absent:
                 self._memory.set_entries(key, entries)
+                # The entries may have reserved a hostname that another tenant is waiting for.
+                self._needs_listing |= bool(self._review.awaits_others)
             else:
                 absent.add(key)
         self._memory.absent = absent
@@ -234,7 +236,8 @@ class OwnershipTracker:
         if urgent:
             failures |= await self._keeper.write_first(urgent)
         # Another owner may have acted on the entries that these replace.
-        self._needs_listing |= bool(shared - failures.keys()) or any(plan.blocked is CHECKING_OWNERS for plan in plans)
+        checking = {key_of(plan.item) for plan in plans if plan.blocked is CHECKING_OWNERS}
+        self._needs_listing |= bool((shared | checking) - failures.keys())
         return [self._after_publishing(review.name_other_owners(plan), failures, joining) for plan in plans]
 
     def _group_by_key(self, claims: Claims, plans: Sequence[Plan]) -> dict[RecordKey, list[Plan]]:

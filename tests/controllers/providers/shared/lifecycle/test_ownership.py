@@ -530,6 +530,14 @@ def test_last_owner_to_withdraw_deletes_the_record_despite_crashes(is_rebuilt: b
     assert (cluster.names, cluster.is_deleted()) == ([], True)
 
 
+def test_withdrawal_that_cannot_be_written_is_not_polled() -> None:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER))
+    refuse_writes(cluster, RejectedError("refused"))
+    cluster.declare(a(deleting=True))
+    assert cluster.reconcile() == Intervals().rejection_retry_s
+
+
 def test_change_of_a_shared_record_waits_and_marks_its_entry() -> None:
     cluster = tracked(a())
     publish_as(cluster, OTHER, entry(OTHER))
@@ -645,6 +653,24 @@ def test_hostname_does_not_go_to_another_tenant_in_a_rebuild(request_: Item) -> 
     assert orphans(cluster) == ["www A"]
     cluster.apply(a("own", OTHER_ADDRESS, name="www", **SHOP))
     assert (values(cluster), orphans(cluster)) == ([OTHER_ADDRESS], [])
+
+
+def test_orphan_of_another_tenant_does_not_keep_the_holder_from_its_hostname() -> None:
+    platforms = item("v6", name="www", type="AAAA", aaaa={"addresses": ["2001:db8::1"]})
+    challenge = item("challenge", name="_acme-challenge.www", type="TXT", txt={"values": ["token"]}, **SHOP)
+    cluster = rebuild(tracked(a(**SHOP), platforms), a(**SHOP))
+    cluster.apply(a(**SHOP), challenge)
+    assert (cluster.condition("challenge").reason, orphans(cluster)) == (Reason.PROGRAMMED, ["www AAAA"])
+
+
+def test_hostname_is_free_soon_after_a_restart_has_interrupted_its_deletion() -> None:
+    cluster = tracked(a(**SHOP))
+    cluster.apply(a(deleting=True, **SHOP))
+    cluster.apply()
+    cluster.restart()
+    cluster.declare(cname(**RIVAL))
+    run_for(cluster, 60)
+    assert values(cluster) == [TARGET]
 
 
 def test_deleted_request_of_another_tenant_deletes_nothing() -> None:
