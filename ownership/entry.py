@@ -11,6 +11,8 @@ import binascii
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
+from operator import attrgetter
 from typing import Final
 
 from ownership.errors import FormatError
@@ -206,7 +208,7 @@ MAX_NAME_CHARS: Final = 300
 """Exceeds the length of any valid marker name. Longer names are rejected before parsing."""
 
 
-@dataclass(frozen=True, slots=True, order=True)
+@dataclass(frozen=True, order=True)
 class Entry:
     """An ownership entry: a marker's DNS name and text. Entries sort by name, then value."""
 
@@ -225,7 +227,7 @@ class Entry:
         assert isinstance(self.parsed, Marker)
         return self.parsed
 
-    @property
+    @cached_property
     def layout(self) -> Layout:
         """The snapshot that the entry belongs in."""
         if not _STANDARD_NAME.match(self.name):
@@ -247,7 +249,7 @@ class Entry:
     def type(self) -> MemberType:
         return self.marker.member.type
 
-    @property
+    @cached_property
     def member(self) -> Member:
         """The canonical form of the record that an exact entry identifies."""
         return self.marker.member.identity
@@ -298,4 +300,4 @@ def build_name_entry(owner: OwnerID, name: str) -> Entry:
 
 def sorted_entries(entries: Iterable[Entry]) -> tuple[Entry, ...]:
     """Deduplicate entries and sort them in snapshot order."""
-    return tuple(sorted(set(entries)))
+    return tuple(sorted(set(entries), key=attrgetter("name", "value")))

@@ -31,7 +31,7 @@ def format_address(value: str | bytes | IPv4Address | IPv6Address) -> str:
     Use this instead of `str` for text that is stored or compared. Only newer Python versions end an IPv4-mapped
     address in dotted decimal form (RFC 5952 section 5).
     """
-    address = ip_address(value)
+    address = ip_address(value) if isinstance(value, str | bytes) else value
     if isinstance(address, IPv6Address) and address.ipv4_mapped is not None and address.scope_id is None:
         return f"::ffff:{address.ipv4_mapped}"
     return str(address)
