@@ -146,18 +146,19 @@ class Publisher:
         return await self._commit(lambda _: desired)
 
     async def update(
-        self, added: Iterable[Entry], removed: Iterable[Entry], state: ZoneState | None = None
+        self, added: Iterable[Entry], removed: Iterable[Entry], state: ZoneState | None = None, *, always: bool = False
     ) -> CommitResult:
         """Add and remove entries in one revision. An entry in both arguments is added.
 
         `state` saves the first read if the caller has just read it, and may come from `ZoneState.for_repair`. With it,
-        an owner gets a first snapshot even if that is empty.
+        an owner gets a first snapshot even if that is empty. `always` writes a revision even if nothing changes.
         """
         desired, to_remove = tuple(added), frozenset(removed)
         return await self._commit(
             lambda current: (*(entry for entry in current if entry not in to_remove), *desired),
             state,
             skip_if_absent=not desired and state is None,
+            always=always,
         )
 
     async def add(self, entries: Iterable[Entry]) -> CommitResult:
@@ -169,17 +170,19 @@ class Publisher:
         return await self.update((), entries)
 
     async def _commit(
-        self, change: EntryUpdate, state: ZoneState | None = None, *, skip_if_absent: bool = False
+        self, change: EntryUpdate, state: ZoneState | None = None, *, skip_if_absent: bool = False, always: bool = False
     ) -> CommitResult:
         """Publish a change, rereading the zone and retrying on conflict."""
         for _ in range(MAX_ATTEMPTS - 1):
             try:
-                return await self._attempt(change, state, skip_if_absent)
+                return await self._attempt(change, state, skip_if_absent, always)
             except ConflictError:
                 state = None
-        return await self._attempt(change, state, skip_if_absent)
+        return await self._attempt(change, state, skip_if_absent, always)
 
-    async def _attempt(self, change: EntryUpdate, state: ZoneState | None, skip_if_absent: bool) -> CommitResult:
+    async def _attempt(
+        self, change: EntryUpdate, state: ZoneState | None, skip_if_absent: bool, always: bool
+    ) -> CommitResult:
         if state is None:
             state = await read_state(self._backend, (self._owner,))
         current = state.get_entries(self._owner)
@@ -190,6 +193,12 @@ class Publisher:
             parse_writer_id(self._owner)
         # The extended snapshot goes first, so an entry that moves there is always in at least one.
         planned = {layout: self._plan(state, layout, desired) for layout in (Layout.EXTENDED, Layout.STANDARD)}
+        if always and planned[Layout.STANDARD] is None:
+            unchanged = state.get_snapshot(self._owner)
+            assert unchanged is not None, "a first standard snapshot is always planned"
+            planned[Layout.STANDARD] = next_snapshot(
+                unchanged, self._owner, unchanged.entries, self._backend.txt_value_bytes
+            )
         first, last = [await self._apply(state, layout, snapshot) for layout, snapshot in planned.items()]
         return CommitResult(
             last.snapshot,

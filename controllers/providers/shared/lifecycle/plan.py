@@ -70,6 +70,7 @@ class Plan:
         awaits_creation: An earlier request with an unknown outcome may still create records.
         is_atomic: The change is part of a replacement, which is sent in one batch.
         replaced_by: For the old side of such a replacement, a RecordSet of the new side.
+        stands_alone: The deletion is part of no replacement, whoever else asks for its name.
     """
 
     item: Item
@@ -82,6 +83,7 @@ class Plan:
     awaits_creation: bool = False
     is_atomic: bool = False
     replaced_by: ObjectKey | None = None
+    stands_alone: bool = False
 
     @property
     def key(self) -> ObjectKey:
@@ -166,7 +168,8 @@ class Planner:
     def couple_replacements(self, plans: Sequence[Plan]) -> list[Plan]:
         """Make each replacement all or nothing: mark its changes as atomic, or cancel them if a member is blocked."""
         plans_by_key = {plan.key: plan for plan in plans}
-        for replacement in self._find_replacements(plan.item for plan in plans if not plan.is_deleted):
+        open_items = (plan.item for plan in plans if not plan.is_deleted and not plan.stands_alone)
+        for replacement in self._find_replacements(open_items):
             members = [plans_by_key[key] for key in replacement.members]
             obstacle = self._replacement_obstacle(members)
             for plan in members:

@@ -300,7 +300,8 @@ class RecordSetSyncer:
         if self.store.was_programmed(plan.item):
             DRIFT_REPAIRS.labels(self.provider.name).inc()
         if is_orphan(plan):
-            self.events.on_zone(DELETED_EVENT, f"Deleted the orphaned records {plan.key.name}.")
+            cause = "their removal was confirmed" if plan.stands_alone else "their namespace now asks for another type"
+            self.events.on_zone(DELETED_EVENT, f"Deleted the orphaned records {plan.key.name}, because {cause}.")
         if plan.replaced_by is None:
             # If the next listing calls for the same change, the service altered or ignored it. Do not resend it at once.
             self.backoff.record(_change_of(plan), Rejection.INEFFECTIVE, NOT_VISIBLE, listing)

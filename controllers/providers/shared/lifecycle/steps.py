@@ -8,6 +8,7 @@ from typing import Final
 
 from controllers.api.condition import PROGRAMMED, ConditionResult, Reason, condition_false
 from controllers.api.group import RECONCILE_REQUEST
+from controllers.api.ownership import TrackingFault
 from controllers.api.replacement import find_replacements
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.shared.api import DeletionPolicy
@@ -24,6 +25,7 @@ from controllers.providers.shared.lifecycle.selection import Baseline, NameSelec
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
 from controllers.providers.shared.lifecycle.zone import DELETING, PAUSED, ZoneManager, ZoneOutcome
 from controllers.providers.shared.view import ItemCache
+from ownership.naming import OwnerID
 from zonemodel.name import Fqdn
 
 IDENTITY_NOT_READY: Final = condition_false(
@@ -242,7 +244,7 @@ class Steps:
             self.memory.snapshot = None
             return None
         if snapshot is None or (snapshot.zone_id, snapshot.owner) != (zone.id, owner):
-            snapshot = self.memory.snapshot = SnapshotMemory(zone.id, owner)
+            snapshot = self.memory.snapshot = SnapshotMemory(zone.id, owner, must_announce=self._may_have_twin(owner))
         return Tracking(
             memory=snapshot,
             zone_namespace=manager.spec.ref.namespace,
@@ -254,6 +256,12 @@ class Steps:
             removal_token=manager.spec.remove_orphans,
             now=self.now,
         )
+
+    def _may_have_twin(self, owner: OwnerID) -> bool:
+        """Return whether to ask if a second cluster has this ID. From here, its snapshot looks like that of a rebuild."""
+        problem = self.store.ownership.problem if self.store.ownership is not None else None
+        was_reported = problem is not None and problem.reason is TrackingFault.DUPLICATE_OWNER
+        return was_reported or owner not in self.store.owner_ids
 
     def _is_removal_confirmed(self) -> bool:
         token, status = self.main.spec.zone.remove_orphans, self.store.ownership

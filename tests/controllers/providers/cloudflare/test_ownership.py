@@ -72,6 +72,10 @@ async def owns_www(env: Harness) -> bool:
     return (WWW, MemberType.A) in view.published
 
 
+def user_records(env: Harness) -> list[object]:
+    return sorted(each for each in env.contents() if not each[0].startswith("_d"))
+
+
 def addresses(env: Harness) -> set[str]:
     return {each["content"] for each in env.records() if each["type"] == "A"}
 
@@ -122,7 +126,7 @@ async def test_new_cluster_recovers_only_its_own_records(env: Harness, tmp_path:
     )
     await client.close()
     await env.stop_manager()
-    before = env.contents()
+    before = user_records(env)
     (tmp_path / "again").mkdir()
     async with Harness(tmp_path / "again") as restored:
         restored.cloudflare.state = env.cloudflare.state
@@ -136,7 +140,7 @@ async def test_new_cluster_recovers_only_its_own_records(env: Harness, tmp_path:
         conflict = restored.cached_condition(restored.record_set("theirs"), "Programmed")
         assert conflict is not None
         assert "belongs to 'elsewhere'" in conflict.message
-        assert restored.contents() == before
+        assert user_records(restored) == before
         for name in ("www", "text", "alias", "theirs", "unowned"):
             await restored.delete_and_wait(RECORD_SETS, name)
         left = {name for name, _, _ in restored.contents() if not name.startswith("_d")}

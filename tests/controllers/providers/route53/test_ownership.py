@@ -129,7 +129,7 @@ async def test_new_cluster_recovers_only_its_own_record_sets(tmp_path: Path, aws
         async with backend_of(aws) as backend:
             theirs = build_entry(OTHER, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, "198.51.100.1"))
             await Publisher(backend, OTHER).add([theirs])
-        zone_id, before = env.zone.id, env.records()
+        zone_id, before = env.zone.id, user_records(env)
     async with rebuilt(tmp_path / "two", aws, zone_id, (*RECORDS, a("theirs"), a("unowned"))) as env:
         for each in RECORDS:
             await env.wait_until_programmed(RECORD_SETS, each["metadata"]["name"])
@@ -137,7 +137,7 @@ async def test_new_cluster_recovers_only_its_own_record_sets(tmp_path: Path, aws
         assert "belongs to 'elsewhere'" in conflict["message"]
         conflict = await env.wait_for_condition(RECORD_SETS, "unowned", "Programmed", "False", "ProviderConflict")
         assert "unmanaged record set" in conflict["message"]
-        assert env.records() == before
+        assert user_records(env) == before
         for name in ("theirs", "unowned", *(each["metadata"]["name"] for each in RECORDS)):
             await env.delete(RECORD_SETS, name)
         for name in ("theirs", "unowned", *(each["metadata"]["name"] for each in RECORDS)):

@@ -31,7 +31,7 @@ CHECKING_OWNERS: Final = condition_false(
 )
 _ANOTHER_TENANT: Final = (
     "has records that this installation published for another namespace, or for none. Only that namespace gets them "
-    "back, or one that the Zone allows to adopt them."
+    "back, or one that the Zone allows to adopt them. If it is gone, the Zone's owner can remove the orphaned records."
 )
 _CONFLICT_REASONS: Final = (Reason.PROVIDER_CONFLICT, Reason.EXTERNAL_RESOURCE_MISMATCH)
 

@@ -33,8 +33,8 @@ from zonemodel.records import RecordType
 
 REVISION_DELAY_S: Final = 30.0
 """How long the snapshot may lag behind an edit. All edits of that time share one revision."""
-DUPLICATE_REPORT_S: Final = 86_400.0
-"""How long a second writer with our ID is reported after its last revision. An idle one leaves no trace."""
+DUPLICATE_REPORT_S: Final = 3600.0
+"""How long a second writer with our ID is reported after its last revision. It answers ours in each of its drift checks."""
 MAX_NAMED_TENANTS: Final = 3
 TURN_OFF: Final = (
     "turn tracking off (`dns-api zone set ZONE --owner-id off`, `ownership.mode: Disabled` in the ZoneClass, "
@@ -63,6 +63,8 @@ class SnapshotMemory:
         due: When that revision is written, in monotonic seconds. None means at once.
         refusals: The entries that could not precede their records, and why. They are not tried again before `retry_at`.
         unconfirmed: The entries in writes that failed, which may have been applied all the same.
+        is_writing: A write has begun, and is not known to have ended.
+        must_announce: The next revision is needed even without a change, to show a second cluster with our ID that we exist.
         unproven: The entries of records that are not created yet, or already deleted. Equal records are someone else's.
         absent: The undeclared record sets that the last complete listing did not have.
         orphan_names: The names of the orphans in the last complete listing.
@@ -79,6 +81,8 @@ class SnapshotMemory:
     refusals: dict[tuple[RecordKey, Entries], OwnershipError] = field(default_factory=dict)
     retry_at: float = 0.0
     unconfirmed: set[Entry] = field(default_factory=set)
+    is_writing: bool = False
+    must_announce: bool = False
     unproven: set[Entry] = field(default_factory=set)
     absent: set[RecordKey] = field(default_factory=set)
     orphan_names: set[Fqdn] = field(default_factory=set)
@@ -184,6 +188,7 @@ class SnapshotKeeper:
         self._is_fresh = True
         if before is not None and self._has_another_writer(before, memory.view):
             memory.duplicate_seen_at = self.now()
+            memory.must_announce = True
         for key, entries in list(memory.pending.items()):
             is_rewritten = before is not None and before.published.get(key) != memory.view.published.get(key)
             if is_rewritten and key not in self.declared:
@@ -195,14 +200,20 @@ class SnapshotKeeper:
     def _has_another_writer(self, before: ZoneOwnership, after: ZoneOwnership) -> bool:
         """Return whether a revision that this process did not write looks like that of a controller."""
         if before.published == after.published:
-            return False
+            return not self.memory.is_writing and self._is_announcement(before, after)
         # Entries also come and go when a snapshot is deleted or damaged by hand.
         layouts = [each for each in Layout if self._is_intact(before, each) and self._is_intact(after, each)]
         old, new = _select_entries(before, layouts), _select_entries(after, layouts)
         added, removed = new - old - self.memory.unconfirmed, old - new - self.memory.unconfirmed
-        # `dns-api ownership` adds entries without a tenant, and releases records that nothing declares.
-        has_added = any(entry.get(TENANT_KEY) for entry in added)
+        # `dns-api ownership` adds markers, which have no tenant, and another owner's entries. It releases undeclared records.
+        has_added = any(entry.get(TENANT_KEY) and not _was_foreign(entry, before) for entry in added)
         return has_added or any((entry.fqdn, entry.record_type) in self.declared for entry in removed)
+
+    def _is_announcement(self, before: ZoneOwnership, after: ZoneOwnership) -> bool:
+        old, new = (view.state.snapshots.get((self.memory.owner, Layout.STANDARD)) for view in (before, after))
+        if old is None or new is None:
+            return False
+        return old.snapshot.encoded != new.snapshot.encoded and old.snapshot.entries == new.snapshot.entries
 
     def _is_intact(self, view: ZoneOwnership, layout: Layout) -> bool:
         return (self.memory.owner, layout) in view.state.snapshots
@@ -222,7 +233,7 @@ class SnapshotKeeper:
         # Even an empty first snapshot is written, to learn at once whether the credentials and the service allow it.
         is_missing = (memory.owner, Layout.STANDARD) not in state.snapshots
         is_damaged = any(each.is_repairable_by(memory.owner) for each in state.ambiguities)
-        if not (memory.pending or is_missing or is_damaged or state.needs_split(memory.owner)):
+        if not (memory.pending or memory.must_announce or is_missing or is_damaged or state.needs_split(memory.owner)):
             return None
         return 0.0 if memory.due is None else memory.due - self.now()
 
@@ -294,9 +305,13 @@ class SnapshotKeeper:
         added = {entry for key, each in changes.items() if key not in refused for entry in each.added}
         removed = {entry for each in changes.values() for entry in each.removed}
         self.memory.unconfirmed |= added | removed
-        result = await Publisher(self.backend, self.memory.owner).update(added, removed, state)
+        self.memory.is_writing = True
+        publisher = Publisher(self.backend, self.memory.owner)
+        result = await publisher.update(added, removed, state, always=self.memory.must_announce)
+        self.memory.must_announce = False
         self._observe(result.state)
         self.memory.unconfirmed.clear()
+        self.memory.is_writing = False
 
     async def release_former(self, former: OwnerID, keys: Collection[RecordKey]) -> bool:
         """Remove an earlier owner ID's entries for these record sets. Return whether none is left."""
@@ -373,9 +388,9 @@ class SnapshotKeeper:
             return memory.write_problem
         if memory.duplicate_seen_at is not None and self.now() - memory.duplicate_seen_at < DUPLICATE_REPORT_S:
             message = (
-                f"Another writer has changed the snapshot of owner {quote(memory.owner)} within the last day. A second "
+                f"Another writer has changed the snapshot of owner {quote(memory.owner)} within the last hour. A second "
                 "cluster with this ID takes these records for its own. Stop it, or give it another ownerID. "
-                "If you have done so, or the writer was `dns-api ownership`, restart the manager to clear this."
+                "This then clears within an hour."
             )
             return TrackingProblem(reason=TrackingFault.DUPLICATE_OWNER, message=message)
         if unreadable := [each for each in ambiguities if not each.is_repairable_by(memory.owner)]:
@@ -397,6 +412,10 @@ def describe_competing_histories(view: ZoneOwnership) -> str:
                 "and delete the wrong manifest. `dns-api ownership verify` lists them."
             )
     return ""
+
+
+def _was_foreign(entry: Entry, before: ZoneOwnership) -> bool:
+    return any(each.member == entry.member for each in before.foreign_entries((entry.fqdn, entry.record_type)))
 
 
 def _select_entries(view: ZoneOwnership, layouts: Collection[Layout]) -> set[Entry]:

@@ -171,8 +171,9 @@ class OwnershipTracker:
         orphans = find_orphans(claims, plans)
         removed = {orphan.key: orphan for orphan in find_obstructing(claims, orphans, plans)}
         removable = select_removable(orphans)
-        if removable and self._tracking.removal_token == compute_removal_token(removable, self._tracking.unit_uid):
-            removed |= {orphan.key: orphan for orphan in removable}
+        is_confirmed = self._tracking.removal_token == compute_removal_token(removable, self._tracking.unit_uid)
+        confirmed = {orphan.key: orphan for orphan in removable if is_confirmed}
+        removed |= confirmed
         self._orphans = orphans
         self._memory.orphan_names = {orphan.key[0] for orphan in orphans}
         deletions = []
@@ -181,7 +182,8 @@ class OwnershipTracker:
                 self._memory.set_entries(key, self._memory.get_entries(key) - orphan.entries)
                 self._needs_listing = True
             else:
-                deletions.append(orphan.plan_deletion(claims.codec, self._planner.domain))
+                deletion = orphan.plan_deletion(claims.codec, self._planner.domain)
+                deletions.append(replace(deletion, stands_alone=key in confirmed))
         return deletions
 
     def _drop_absent(self, claims: Claims, plans: Sequence[Plan]) -> None:

@@ -21,6 +21,7 @@ from ownership.errors import QuotaError, RejectedError, UnavailableError
 from ownership.member import Member, MemberType
 from ownership.naming import MARKER_LABEL, OwnerID, owner_hash, owner_state_name, tenant_tag
 from ownership.publish import Publisher
+from ownership.release import release
 from ownership.state import ZoneState, read_state
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
@@ -634,6 +635,38 @@ def test_delayed_removal_keeps_the_entry_that_a_second_cluster_has_written_since
     assert f"www {OTHER_ADDRESS}" in listed(cluster)
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+def test_idle_clusters_with_one_id_report_each_other_for_as_long_as_both_run(restarts: bool) -> None:
+    first = tracked(a())
+    twin = rebuild(first)
+    for _ in range(8):
+        for each in (first, twin):
+            check_drift(each)
+        assert {fault(first), fault(twin)} == {TrackingFault.DUPLICATE_OWNER}
+        if restarts:
+            first.restart()
+            first.reconcile()
+            check_drift(twin)
+
+
+def test_rebuilt_cluster_does_not_report_its_predecessor() -> None:
+    cluster = rebuild(tracked(a()), a())
+    before = revision(cluster)
+    cluster.restart()
+    run_for(cluster, 7200)
+    assert (fault(cluster), revision(cluster)) == (None, before)
+
+
+def test_transfer_from_another_owner_is_not_a_second_cluster() -> None:
+    cluster = tracked()
+    cluster.service.records.append(Record("theirs"))
+    publish_as(cluster, OTHER, entry(OTHER, **{TENANT_KEY: "shop"}))
+    check_drift(cluster)
+    run(release(cluster.service.ownership, OTHER, (), ME))
+    check_drift(cluster)
+    assert (fault(cluster), orphans(cluster)) == (None, ["www A"])
+
+
 def test_second_cluster_that_deletes_our_record_is_reported() -> None:
     first = tracked(a())
     twin = rebuild(first, a())
@@ -769,6 +802,13 @@ def test_confirmation_removes_exactly_the_listed_orphans() -> None:
     confirm_removal(cluster, status(cluster).removal_token)
     assert (cluster.names, listed(cluster)) == (["late", "www"], {f"www {ADDRESS}", f"late {ADDRESS}"})
     assert (status(cluster).orphan_count, status(cluster).removal_token) == (None, None)
+
+
+@pytest.mark.parametrize("request_", [a("www", OTHER_ADDRESS, **RIVAL), cname(**RIVAL)])
+def test_confirmed_removal_does_not_wait_for_a_request_that_the_orphan_blocks(request_: Item) -> None:
+    cluster = rebuild(tracked(a(**SHOP)), request_)
+    confirm_removal(cluster, status(cluster).removal_token)
+    assert (values(cluster), orphans(cluster)) == (list(request_.desired), [])
 
 
 def test_confirmation_does_not_apply_in_another_cluster() -> None:

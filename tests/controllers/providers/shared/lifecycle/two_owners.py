@@ -127,7 +127,7 @@ class _Replay(Backend):
     async def read_again(self, *_: object, **__: object) -> state.ZoneState:
         return _zone_state(self.ask("read"))
 
-    async def update(self, added: Iterable[Entry], removed: Iterable[Entry], _: object) -> object:
+    async def update(self, added: Iterable[Entry], removed: Iterable[Entry], _: object, **__: object) -> object:
         self.ask("publish", (frozenset(added), frozenset(removed)))
         return SimpleNamespace(state=_zone_state(self.ask("read")))
 
