@@ -11,7 +11,7 @@ from controllers.providers.shared.lifecycle.ownership.claims import Claims, held
 from controllers.providers.shared.lifecycle.ownership.review import Review
 from controllers.providers.shared.lifecycle.plan import Plan
 from ownership.entry import Entry
-from ownership.member import Member
+from ownership.member import Member, proxied_member
 from ownership.policy import ANY_TENANT, mark_withdrawn
 from ownership.view import RecordKey
 
@@ -27,6 +27,8 @@ def compute_entries(review: Review, key: RecordKey, plans: Sequence[Plan]) -> fr
             entries = {member: entry for member, entry in entries.items() if member not in left}
         else:
             entries |= _follow_item(review, plan)
+    if any(plan.key in review.opposed for plan in plans):
+        return frozenset(map(mark_withdrawn, entries.values()))
     return frozenset(entries.values())
 
 
@@ -67,8 +69,9 @@ def _follow_item(review: Review, plan: Plan) -> dict[Member, Entry]:
     if not has_lost_to_others and not held:
         # A listing can miss records. A later one must still be able to recover them.
         entries |= {entry.member: entry for entry in claims.policy(key_of(item)).own}
-    written = desired if plan.change is not None else desired & merge(claims.units(key_of(item), held))
+    existing = merge(claims.units(key_of(item), held))
+    # The service may refuse to turn the proxy off, and the origin must then stay hidden.
+    is_hidden = proxied_member(item.source.type) in existing
+    written = desired if plan.change is not None and not is_hidden else desired & existing
     entries |= policy.build_entries(written, claims.claimant(item))
-    if plan.key in review.opposed:
-        return {member: mark_withdrawn(entry) for member, entry in entries.items()}
     return entries

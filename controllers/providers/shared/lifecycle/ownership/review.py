@@ -9,6 +9,7 @@ from typing import Final
 
 from controllers.api.condition import Reason, condition_false
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
+from controllers.api.replacement import find_replacements
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
 from controllers.providers.shared.lifecycle.ownership.claims import Claims, key_of, merge
 from controllers.providers.shared.lifecycle.ownership.snapshot import describe_competing_histories
@@ -61,6 +62,7 @@ class Review:
     left: dict[ObjectKey, Members] = field(default_factory=dict)
     opposed: set[ObjectKey] = field(default_factory=set)
     awaits_others: set[ObjectKey] = field(default_factory=set)
+    _retyped: set[ObjectKey] = field(default_factory=set)
 
     def check(self, plans: list[Plan], replan: Replan) -> list[Plan]:
         """Recover the records that this owner lists, and block the plans that would harm another owner or tenant."""
@@ -70,6 +72,7 @@ class Review:
         recovered = self._find_recovered(plans)
         if recovered:
             plans = replan(recovered, frozenset())
+        self._retyped.update(self._find_retyped(plans))
         shared = {plan.key: records for plan in plans if (records := self._find_shared(plan))}
         if shared:
             kept_ids = frozenset(record.id for records in shared.values() for record in records)
@@ -124,9 +127,15 @@ class Review:
 
     # Checks
 
+    def _find_retyped(self, plans: Sequence[Plan]) -> set[ObjectKey]:
+        """Return the deletions that make way for another type. They change a name, and do not withdraw from it."""
+        sources = [plan.item.source for plan in plans]
+        replaced = {key for each in find_replacements(sources, self.claims.codec.types_conflict) for key in each.old}
+        return {plan.key for plan in plans if plan.key in replaced and key_of(plan.item) not in self.claims.live_items}
+
     def _find_shared(self, plan: Plan) -> list[RemoteRecord]:
         """Return the records of a deletion that stay for other owners."""
-        if not plan.item.deleting or plan.change is None:
+        if not plan.item.deleting or plan.change is None or plan.key in self._retyped:
             return []
         units = self.claims.units(key_of(plan.item), plan.owned)
         shared_ids = self.claims.policy_of(plan.item).find_shared(units)
@@ -135,6 +144,8 @@ class Review:
     def _check_plan(self, plan: Plan, shared: Sequence[RemoteRecord]) -> Plan:
         plan = block_reserved_name(plan, self.claims.view.state.zone)
         try:
+            if plan.key in self._retyped:
+                return self._check_change(plan)
             if plan.item.deleting:
                 return self._check_deletion(plan, shared)
             if plan.foreign:

@@ -40,7 +40,7 @@ from kube import system
 from ownership.backends.protocol import Backend, StateLookup
 from ownership.errors import FormatError, OwnershipError
 from ownership.naming import OwnerID, tenant_tag
-from ownership.policy import check_zone_deletion, mark_retained
+from ownership.policy import Claimant, check_zone_deletion, mark_retained
 from ownership.view import RecordKey, read_ownership
 
 
@@ -160,10 +160,13 @@ class OwnershipTracker:
 
     def _mark_retained(self, claims: Claims, plans: Sequence[Plan]) -> None:
         """Mark the entries that nothing declares, so that they stay exempt from removal under another policy."""
-        in_use = {*claims.live_items, *(key_of(plan.item) for plan in plans)}
+        claimants: dict[RecordKey, list[Claimant]] = {}
+        for item in (*claims.live_items.values(), *(plan.item for plan in plans)):
+            claimants.setdefault(key_of(item), []).append(claims.claimant(item))
         for key in self._memory.list_keys():
-            if key not in in_use:
-                self._memory.set_entries(key, frozenset(map(mark_retained, self._memory.get_entries(key))))
+            entries = self._memory.get_entries(key)
+            if not any(claimant.is_entitled_to(entry) for claimant in claimants.get(key, ()) for entry in entries):
+                self._memory.set_entries(key, frozenset(map(mark_retained, entries)))
 
     def _plan_orphans(self, claims: Claims, plans: Sequence[Plan]) -> list[Plan]:
         """Find the orphans, and return the deletions of those that are in the way or whose removal is confirmed."""
@@ -215,7 +218,6 @@ class OwnershipTracker:
         urgent: dict[RecordKey, Entries] = {}
         following: dict[RecordKey, Entries] = {}
         failures: dict[RecordKey, OwnershipError] = {}
-        live_names = _find_live_names(review.claims, plans)
         groups = self._group_by_key(review.claims, plans)
         for key, group in groups.items():
             try:
@@ -223,7 +225,7 @@ class OwnershipTracker:
             except FormatError as error:
                 failures[key] = error
                 continue
-            if self._must_precede(review.claims, group, entries, live_names):
+            if self._must_precede(review.claims, group, entries):
                 urgent[key] = entries
             else:
                 following[key] = entries
@@ -237,6 +239,8 @@ class OwnershipTracker:
         self._note_unproven(plans, urgent)
         if urgent:
             failures |= await self._keeper.write_first(urgent)
+        for key in _find_type_changes(review.claims, plans) - shared:
+            failures.pop(key, None)
         # Another owner may have acted on the entries that these replace.
         checking = {key_of(plan.item) for plan in plans if plan.blocked is CHECKING_OWNERS}
         self._needs_listing |= bool((shared | checking) - failures.keys())
@@ -255,7 +259,7 @@ class OwnershipTracker:
                 seen[key] = group
         return seen
 
-    def _must_precede(self, claims: Claims, plans: Sequence[Plan], entries: Entries, live_names: set[str]) -> bool:
+    def _must_precede(self, claims: Claims, plans: Sequence[Plan], entries: Entries) -> bool:
         """Return whether a record set's entries must be written now, instead of following its records."""
         item = plans[-1].item
         published = self._memory.get_published(key_of(item))
@@ -266,9 +270,8 @@ class OwnershipTracker:
         if entries <= published:
             return False
         for plan in plans:
-            # Another type at a name that is live is an edit to its tenant, although it takes another RecordSet.
-            is_edit = claims.is_in_status(plan.item) or (plan.is_atomic and plan.item.name in live_names)
-            if plan.change is not None and not plan.item.deleting and (plan.adopts or not is_edit):
+            is_edit = claims.is_in_status(plan.item) and not plan.adopts
+            if plan.change is not None and not plan.item.deleting and not is_edit:
                 return True
         return False
 
@@ -384,9 +387,10 @@ def _required_freshness(plans: Sequence[Plan]) -> Freshness:
     return Freshness.KNOWN_OWNERS if dependent else Freshness.REMEMBERED
 
 
-def _find_live_names(claims: Claims, plans: Sequence[Plan]) -> set[str]:
-    """Return the names at which a replacement deletes records that the status lists."""
-    return {plan.item.name for plan in plans if plan.replaced_by is not None and claims.is_in_status(plan.item)}
+def _find_type_changes(claims: Claims, plans: Sequence[Plan]) -> set[RecordKey]:
+    """Return the new record sets that replace live ones. To a tenant these are edits, so no snapshot may stop them."""
+    live_names = {plan.item.name for plan in plans if plan.replaced_by is not None and claims.is_in_status(plan.item)}
+    return {key_of(plan.item) for plan in plans if plan.is_atomic and plan.item.name in live_names}
 
 
 def _may_be_shared(claims: Claims, plans: Sequence[Plan], entries: Entries) -> bool:

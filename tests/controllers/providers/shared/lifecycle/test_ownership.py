@@ -169,6 +169,13 @@ def test_edits_and_deletions_go_first_and_share_one_revision() -> None:
     assert (listed(cluster), revision(cluster)) == ({f"www {OTHER_ADDRESS}"}, before + 1)
 
 
+def test_new_type_of_a_live_name_gets_its_entry_first() -> None:
+    cluster = tracked(a())
+    cluster.declare(a(deleting=True), cname("alias", name="www"))
+    cluster.reconcile()
+    assert f"www {TARGET}" in listed(cluster)
+
+
 def test_constant_edits_do_not_postpone_the_revision() -> None:
     cluster = tracked(a())
     for number in range(10, 22):
@@ -440,6 +447,14 @@ def test_proxied_record_is_listed_and_recovered_without_its_origin() -> None:
     assert OTHER_ORIGIN in values(rebuild(cluster, a("www", OTHER_ORIGIN)))
 
 
+def test_origin_stays_hidden_while_the_proxy_cannot_be_turned_off() -> None:
+    cluster = tracked(a("www", ORIGIN))
+    cluster.service.rejections = {"www": INVALID}
+    cluster.declare(a())
+    check_drift(cluster)
+    assert listed(cluster) == {"www (proxied)"}
+
+
 def test_entry_without_a_value_recovers_only_proxied_records() -> None:
     cluster = tracked(a("www", ORIGIN))
     cluster.service.records[:] = [Record("by hand")]
@@ -562,6 +577,17 @@ def test_change_of_a_shared_record_waits_and_marks_its_entry() -> None:
     publish_as(cluster, OTHER, entry(OTHER, **{WITHDRAWN_KEY: "true"}))
     check_drift(cluster)
     assert (values(cluster), listed(cluster)) == ([OTHER_ADDRESS], {f"www {OTHER_ADDRESS}"})
+
+
+def test_type_change_of_a_shared_record_keeps_the_name_until_the_other_owner_leaves() -> None:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.apply(a(deleting=True), cname("alias", name="www"))
+    assert [each.get(WITHDRAWN_KEY) for each in state_of(cluster).get_entries(ME)] == ["true"]
+    assert (values(cluster), cluster.is_deleted()) == ([ADDRESS], False)
+    publish_as(cluster, OTHER)
+    check_drift(cluster)
+    assert (values(cluster), cluster.service.batches[-1]) == ([TARGET], ["www", "alias"])
 
 
 def test_successor_inherits_the_share_of_a_terminating_record_set() -> None:
@@ -828,6 +854,11 @@ def test_removal_skips_retained_records_even_after_the_policy_has_changed() -> N
     ]
     confirm_removal(cluster, status(cluster).removal_token)
     assert (cluster.names, status(cluster).removal_token) == (["kept"], None)
+
+
+def test_request_of_another_tenant_does_not_make_a_retained_record_removable() -> None:
+    cluster = rebuild(tracked(a(**SHOP)), a(**RIVAL), recordDeletionPolicy="Retain")
+    assert (orphans(cluster), status(cluster).removal_token) == (["www A"], None)
 
 
 @pytest.mark.parametrize("declared", [a(ttl=None), a(allowed=False)])
