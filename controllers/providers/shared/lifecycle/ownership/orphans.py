@@ -97,11 +97,7 @@ def _find_undeclared(claims: Claims, key: RecordKey, plans: Sequence[Plan]) -> I
 
 def _asks_for(claims: Claims, plan: Plan, record: RemoteRecord) -> bool:
     item = plan.item
-    if item.deleting or plan.owned:
-        # It has its records. Only an entry with a value can show that another is ours too.
-        is_identified = bool(claims.unlisted_units(plan, [record]))
-        if not is_identified or record.id in plan.state.ids:
-            return True
+    # An invalid item has no members, so all others would look like its peers.
     if not item.error and not item.deleting and claims.codec.is_peer(item, record):
         return False
     return bool(claims.policy(key_of(item)).find_own(claims.units(key_of(item), [record]), claims.claimant(item)))

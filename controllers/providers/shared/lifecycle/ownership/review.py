@@ -170,7 +170,7 @@ class Review:
         is_listed = any(entry.member in members for entry in claims.memory.get_published(key))
         # If all other owners withdraw too, only the status can show afterwards that the records are ours to delete.
         is_in_status = all(record.id in claims.saved[plan.key].ids for record in shared)
-        if is_in_status or not is_listed:
+        if is_in_status:
             self.left[plan.key] = members
         return plan.block(CHECKING_OWNERS) if is_listed else plan
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Any
+from collections.abc import Collection, Iterable
+from typing import Any, cast
 from unittest.mock import AsyncMock
 
 import pytest
@@ -11,7 +11,7 @@ import pytest
 from controllers.api.condition import Reason
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED, OwnershipStatus, TrackingFault
 from controllers.providers.shared.lifecycle.events import RETAINED
-from controllers.providers.shared.lifecycle.model import Item
+from controllers.providers.shared.lifecycle.model import Item, Listing
 from controllers.providers.shared.lifecycle.ownership.snapshot import DUPLICATE_REPORT_S, REVISION_DELAY_S
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.ownership import RESERVED_NAME
@@ -36,6 +36,7 @@ from tests.controllers.providers.shared.lifecycle.fake import (
     item,
 )
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, published, run, zone_class
+from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
 from tests.ownership.contract import mail_entry, write_standard_snapshot
 from tests.ownership.fake_zone import CallOutcome
 from zonemodel.name import Fqdn
@@ -579,6 +580,26 @@ def test_change_of_a_shared_record_waits_and_marks_its_entry() -> None:
     assert (values(cluster), listed(cluster)) == ([OTHER_ADDRESS], {f"www {OTHER_ADDRESS}"})
 
 
+def test_edit_that_lists_only_its_name_sees_a_new_share() -> None:
+    cluster = SearchingCluster(a())
+    cluster.zone_class = zone_class(ownership=TRACKED)
+    run_for(cluster, 60)
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.service.calls.clear()
+    cluster.apply(a("www", OTHER_ADDRESS))
+    assert (values(cluster), cluster.has_listed) == ([ADDRESS], False)
+
+
+def test_listing_that_may_have_lost_a_marker_is_not_trusted(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = tracked(a())
+    listing = run(cluster.service.list_records(cast("Any", None), ()))
+    doubtful = Listing(listing.records, unverified_sets=[(f"{MARKER_LABEL}.{WWW}", "TXT")])
+    monkeypatch.setattr(cluster.service, "list_records", AsyncMock(return_value=doubtful))
+    cluster.service.ownership.outcome = lambda _: CallOutcome.UNSENT
+    cluster.apply(a("www", OTHER_ADDRESS))
+    assert values(cluster) == [ADDRESS]
+
+
 def test_type_change_of_a_shared_record_keeps_the_name_until_the_other_owner_leaves() -> None:
     cluster = tracked(a())
     publish_as(cluster, OTHER, entry(OTHER))
@@ -636,6 +657,21 @@ def test_editing_the_owner_id_is_harmless(owners: list[OwnerID | None]) -> None:
     run_for(cluster, 60)
     assert (values(cluster), fault(cluster)) == ([OTHER_ADDRESS], None)
     assert [(each.owner, each.member.text) for each in state_of(cluster).claims] == [(owners[-1], OTHER_ADDRESS)]
+
+
+def test_former_id_keeps_its_entries_until_the_new_one_has_them() -> None:
+    cluster = tracked(a())
+    backend, add_txt = cluster.service.ownership, cluster.service.ownership.add_txt
+
+    async def refuse_new_id(name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
+        if owner_hash(OTHER) in name:
+            raise RejectedError("denied")
+        await add_txt(name, value, seen)
+
+    backend.add_txt = refuse_new_id  # type: ignore[method-assign]
+    cluster.zone_class = zone_class(ownership={"mode": "Snapshot", "ownerID": OTHER})
+    cluster.settle()
+    assert listed(cluster) == {f"www {ADDRESS}"}
 
 
 def test_second_cluster_with_our_id_is_reported_and_can_be_given_its_own() -> None:
