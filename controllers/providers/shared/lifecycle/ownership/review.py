@@ -9,6 +9,7 @@ from typing import Final
 
 from controllers.api.condition import Reason, condition_false
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
+from controllers.api.replacement import find_replacements
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
 from controllers.providers.shared.lifecycle.ownership.claims import Claims, key_of, merge
 from controllers.providers.shared.lifecycle.ownership.snapshot import describe_competing_histories
@@ -31,7 +32,7 @@ CHECKING_OWNERS: Final = condition_false(
 )
 _ANOTHER_TENANT: Final = (
     "has records that this installation published for another namespace, or for none. Only that namespace gets them "
-    "back, or one that the Zone allows to adopt them."
+    "back, or one that the Zone allows to adopt them. If it is gone, the Zone's owner can remove the orphaned records."
 )
 _CONFLICT_REASONS: Final = (Reason.PROVIDER_CONFLICT, Reason.EXTERNAL_RESOURCE_MISMATCH)
 
@@ -61,6 +62,7 @@ class Review:
     left: dict[ObjectKey, Members] = field(default_factory=dict)
     opposed: set[ObjectKey] = field(default_factory=set)
     awaits_others: set[ObjectKey] = field(default_factory=set)
+    _retyped: set[ObjectKey] = field(default_factory=set)
 
     def check(self, plans: list[Plan], replan: Replan) -> list[Plan]:
         """Recover the records that this owner lists, and block the plans that would harm another owner or tenant."""
@@ -70,6 +72,7 @@ class Review:
         recovered = self._find_recovered(plans)
         if recovered:
             plans = replan(recovered, frozenset())
+        self._retyped.update(self._find_retyped(plans))
         shared = {plan.key: records for plan in plans if (records := self._find_shared(plan))}
         if shared:
             kept_ids = frozenset(record.id for records in shared.values() for record in records)
@@ -124,9 +127,15 @@ class Review:
 
     # Checks
 
+    def _find_retyped(self, plans: Sequence[Plan]) -> set[ObjectKey]:
+        """Return the deletions that make way for another type. They change a name, and do not withdraw from it."""
+        sources = [plan.item.source for plan in plans]
+        replaced = {key for each in find_replacements(sources, self.claims.codec.types_conflict) for key in each.old}
+        return {plan.key for plan in plans if plan.key in replaced and key_of(plan.item) not in self.claims.live_items}
+
     def _find_shared(self, plan: Plan) -> list[RemoteRecord]:
         """Return the records of a deletion that stay for other owners."""
-        if not plan.item.deleting or plan.change is None:
+        if not plan.item.deleting or plan.change is None or plan.key in self._retyped:
             return []
         units = self.claims.units(key_of(plan.item), plan.owned)
         shared_ids = self.claims.policy_of(plan.item).find_shared(units)
@@ -135,6 +144,8 @@ class Review:
     def _check_plan(self, plan: Plan, shared: Sequence[RemoteRecord]) -> Plan:
         plan = block_reserved_name(plan, self.claims.view.state.zone)
         try:
+            if plan.key in self._retyped:
+                return self._check_change(plan)
             if plan.item.deleting:
                 return self._check_deletion(plan, shared)
             if plan.foreign:
@@ -159,7 +170,7 @@ class Review:
         is_listed = any(entry.member in members for entry in claims.memory.get_published(key))
         # If all other owners withdraw too, only the status can show afterwards that the records are ours to delete.
         is_in_status = all(record.id in claims.saved[plan.key].ids for record in shared)
-        if is_in_status or not is_listed:
+        if is_in_status:
             self.left[plan.key] = members
         return plan.block(CHECKING_OWNERS) if is_listed else plan
 
@@ -212,32 +223,53 @@ class Review:
 
         The core gives a hostname to the first namespace that publishes any of its types.
         """
-        claimant = self.claims.claimant(item)
+        claims, key = self.claims, key_of(item)
+        claimant = claims.claimant(item)
         if claimant.may_adopt:
             return False
         hostnames = hostnames_of(item.source.name, item.source.type)
-        entries = (entry for hostname in hostnames for entry in self._undeclared_entries.get(hostname, ()))
-        # Had the item's own name and type any records, this would not be a creation.
-        others = (entry for entry in entries if (entry.fqdn, entry.record_type) != key_of(item))
+        unheld = [each for each in hostnames if (item.source.tenant, each) not in self._held_hostnames]
+        entries = (entry for hostname in unheld for entry in self._undeclared_by_hostname.get(hostname, ()))
+        others = [entry for entry in entries if (entry.fqdn, entry.record_type) != key]
+        # A creation finds records of its own name and type if it joins their routing policy.
+        if claims.records(key):
+            others += self._find_undeclared(key)
         return not all(map(claimant.is_entitled_to, others))
 
     @cached_property
-    def _undeclared_entries(self) -> Mapping[str, list[Entry]]:
-        """The entries that no item is entitled to, by the relative hostname that their records control."""
-        claims = self.claims
-        claimants: dict[RecordKey, list[Claimant]] = {}
-        for item in claims.items:
-            claimants.setdefault(key_of(item), []).append(claims.claimant(item))
+    def _held_hostnames(self) -> set[tuple[str, str]]:
+        """Each tenant with the relative hostnames at which the status lists its records."""
+        held = (item.source for item in self.claims.items if self.claims.is_in_status(item))
+        return {
+            (source.tenant, hostname)
+            for source in held
+            if not is_challenge(source.name)
+            for hostname in hostnames_of(source.name, source.type)
+        }
+
+    @cached_property
+    def _undeclared_by_hostname(self) -> Mapping[str, list[Entry]]:
+        """The undeclared entries, by the relative hostname that their records control."""
         by_hostname: dict[str, list[Entry]] = {}
-        for key in claims.memory.list_keys():
-            name = relative_to(key[0], claims.view.state.zone)
+        for key in self.claims.memory.list_keys():
+            name = relative_to(key[0], self.claims.view.state.zone)
             if name is None or is_challenge(name):
                 continue
-            for entry in claims.memory.get_entries(key):
-                if not any(each.is_entitled_to(entry) for each in claimants.get(key, ())):
-                    for hostname in hostnames_of(name, key[1]):
-                        by_hostname.setdefault(hostname, []).append(entry)
+            for hostname in hostnames_of(name, key[1]):
+                by_hostname.setdefault(hostname, []).extend(self._find_undeclared(key))
         return by_hostname
+
+    def _find_undeclared(self, key: RecordKey) -> list[Entry]:
+        """Return the entries of a record set that no item is entitled to."""
+        entries, claimants = self.claims.memory.get_entries(key), self._claimants.get(key, ())
+        return [entry for entry in entries if not any(each.is_entitled_to(entry) for each in claimants)]
+
+    @cached_property
+    def _claimants(self) -> Mapping[RecordKey, list[Claimant]]:
+        claimants: dict[RecordKey, list[Claimant]] = {}
+        for item in self.claims.items:
+            claimants.setdefault(key_of(item), []).append(self.claims.claimant(item))
+        return claimants
 
     # Conditions
 
@@ -249,7 +281,8 @@ class Review:
         owners = format_owners(self.claims.policy(key_of(item)).owners_of(members))
         return (
             f"{_describe(item)} belongs to {owners}, which must release it first. "
-            "To share it, declare the same values and TTL, and set spec.adoption."
+            "To share it, declare the same values and TTL, and set spec.adoption. "
+            "If this installation replaces that owner, give the ZoneClass its ownerID."
         )
 
     def _wait_for_doubt(self, plan: Plan, doubt: str) -> Plan:

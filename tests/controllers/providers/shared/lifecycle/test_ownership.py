@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Any
+from collections.abc import Collection, Iterable
+from typing import Any, cast
 from unittest.mock import AsyncMock
 
 import pytest
@@ -11,7 +11,7 @@ import pytest
 from controllers.api.condition import Reason
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED, OwnershipStatus, TrackingFault
 from controllers.providers.shared.lifecycle.events import RETAINED
-from controllers.providers.shared.lifecycle.model import Item
+from controllers.providers.shared.lifecycle.model import Item, Listing
 from controllers.providers.shared.lifecycle.ownership.snapshot import DUPLICATE_REPORT_S, REVISION_DELAY_S
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.ownership import RESERVED_NAME
@@ -21,6 +21,7 @@ from ownership.errors import QuotaError, RejectedError, UnavailableError
 from ownership.member import Member, MemberType
 from ownership.naming import MARKER_LABEL, OwnerID, owner_hash, owner_state_name, tenant_tag
 from ownership.publish import Publisher
+from ownership.release import release
 from ownership.state import ZoneState, read_state
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
@@ -35,6 +36,7 @@ from tests.controllers.providers.shared.lifecycle.fake import (
     item,
 )
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, published, run, zone_class
+from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
 from tests.ownership.contract import mail_entry, write_standard_snapshot
 from tests.ownership.fake_zone import CallOutcome
 from zonemodel.name import Fqdn
@@ -166,6 +168,13 @@ def test_edits_and_deletions_go_first_and_share_one_revision() -> None:
     assert (values(cluster), revision(cluster)) == ([OTHER_ADDRESS], before)
     run_for(cluster, REVISION_DELAY_S)
     assert (listed(cluster), revision(cluster)) == ({f"www {OTHER_ADDRESS}"}, before + 1)
+
+
+def test_new_type_of_a_live_name_gets_its_entry_first() -> None:
+    cluster = tracked(a())
+    cluster.declare(a(deleting=True), cname("alias", name="www"))
+    cluster.reconcile()
+    assert f"www {TARGET}" in listed(cluster)
 
 
 def test_constant_edits_do_not_postpone_the_revision() -> None:
@@ -439,6 +448,14 @@ def test_proxied_record_is_listed_and_recovered_without_its_origin() -> None:
     assert OTHER_ORIGIN in values(rebuild(cluster, a("www", OTHER_ORIGIN)))
 
 
+def test_origin_stays_hidden_while_the_proxy_cannot_be_turned_off() -> None:
+    cluster = tracked(a("www", ORIGIN))
+    cluster.service.rejections = {"www": INVALID}
+    cluster.declare(a())
+    check_drift(cluster)
+    assert listed(cluster) == {"www (proxied)"}
+
+
 def test_entry_without_a_value_recovers_only_proxied_records() -> None:
     cluster = tracked(a("www", ORIGIN))
     cluster.service.records[:] = [Record("by hand")]
@@ -514,6 +531,18 @@ def test_deletion_leaves_a_shared_record_to_the_other_owner() -> None:
     assert (values(cluster), cluster.is_deleted(), listed(cluster)) == ([ADDRESS], True, set())
 
 
+def test_withdrawal_leaves_a_record_that_the_other_owner_has_edited_meanwhile() -> None:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.declare(a(deleting=True))
+    while listed(cluster):
+        cluster.reconcile()
+    # The other owner now has the record to itself, so its entry follows the edit.
+    cluster.service.records[0] = Record(cluster.service.records[0].id, OTHER_ADDRESS)
+    run_for(cluster, 60)
+    assert (values(cluster), cluster.is_deleted()) == ([OTHER_ADDRESS], True)
+
+
 @pytest.mark.parametrize("is_rebuilt", [False, True])
 def test_last_owner_to_withdraw_deletes_the_record_despite_crashes(is_rebuilt: bool) -> None:
     cluster = tracked(a())
@@ -530,6 +559,14 @@ def test_last_owner_to_withdraw_deletes_the_record_despite_crashes(is_rebuilt: b
     assert (cluster.names, cluster.is_deleted()) == ([], True)
 
 
+def test_withdrawal_that_cannot_be_written_is_not_polled() -> None:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER))
+    refuse_writes(cluster, RejectedError("refused"))
+    cluster.declare(a(deleting=True))
+    assert cluster.reconcile() == Intervals().rejection_retry_s
+
+
 def test_change_of_a_shared_record_waits_and_marks_its_entry() -> None:
     cluster = tracked(a())
     publish_as(cluster, OTHER, entry(OTHER))
@@ -541,6 +578,37 @@ def test_change_of_a_shared_record_waits_and_marks_its_entry() -> None:
     publish_as(cluster, OTHER, entry(OTHER, **{WITHDRAWN_KEY: "true"}))
     check_drift(cluster)
     assert (values(cluster), listed(cluster)) == ([OTHER_ADDRESS], {f"www {OTHER_ADDRESS}"})
+
+
+def test_edit_that_lists_only_its_name_sees_a_new_share() -> None:
+    cluster = SearchingCluster(a())
+    cluster.zone_class = zone_class(ownership=TRACKED)
+    run_for(cluster, 60)
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.service.calls.clear()
+    cluster.apply(a("www", OTHER_ADDRESS))
+    assert (values(cluster), cluster.has_listed) == ([ADDRESS], False)
+
+
+def test_listing_that_may_have_lost_a_marker_is_not_trusted(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = tracked(a())
+    listing = run(cluster.service.list_records(cast("Any", None), ()))
+    doubtful = Listing(listing.records, unverified_sets=[(f"{MARKER_LABEL}.{WWW}", "TXT")])
+    monkeypatch.setattr(cluster.service, "list_records", AsyncMock(return_value=doubtful))
+    cluster.service.ownership.outcome = lambda _: CallOutcome.UNSENT
+    cluster.apply(a("www", OTHER_ADDRESS))
+    assert values(cluster) == [ADDRESS]
+
+
+def test_type_change_of_a_shared_record_keeps_the_name_until_the_other_owner_leaves() -> None:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.apply(a(deleting=True), cname("alias", name="www"))
+    assert [each.get(WITHDRAWN_KEY) for each in state_of(cluster).get_entries(ME)] == ["true"]
+    assert (values(cluster), cluster.is_deleted()) == ([ADDRESS], False)
+    publish_as(cluster, OTHER)
+    check_drift(cluster)
+    assert (values(cluster), cluster.service.batches[-1]) == ([TARGET], ["www", "alias"])
 
 
 def test_successor_inherits_the_share_of_a_terminating_record_set() -> None:
@@ -591,6 +659,21 @@ def test_editing_the_owner_id_is_harmless(owners: list[OwnerID | None]) -> None:
     assert [(each.owner, each.member.text) for each in state_of(cluster).claims] == [(owners[-1], OTHER_ADDRESS)]
 
 
+def test_former_id_keeps_its_entries_until_the_new_one_has_them() -> None:
+    cluster = tracked(a())
+    backend, add_txt = cluster.service.ownership, cluster.service.ownership.add_txt
+
+    async def refuse_new_id(name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
+        if owner_hash(OTHER) in name:
+            raise RejectedError("denied")
+        await add_txt(name, value, seen)
+
+    backend.add_txt = refuse_new_id  # type: ignore[method-assign]
+    cluster.zone_class = zone_class(ownership={"mode": "Snapshot", "ownerID": OTHER})
+    cluster.settle()
+    assert listed(cluster) == {f"www {ADDRESS}"}
+
+
 def test_second_cluster_with_our_id_is_reported_and_can_be_given_its_own() -> None:
     first = tracked(a())
     twin = rebuild(first, a("twin"))
@@ -603,6 +686,47 @@ def test_second_cluster_with_our_id_is_reported_and_can_be_given_its_own() -> No
     first.now += DUPLICATE_REPORT_S
     check_drift(first)
     assert fault(first) is None
+
+
+def test_delayed_removal_keeps_the_entry_that_a_second_cluster_has_written_since() -> None:
+    cluster = tracked(a())
+    cluster.apply(a(deleting=True))
+    cluster.apply()
+    publish_as(cluster, ME, entry(ME, OTHER_ADDRESS))
+    run_for(cluster, REVISION_DELAY_S)
+    assert f"www {OTHER_ADDRESS}" in listed(cluster)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_idle_clusters_with_one_id_report_each_other_for_as_long_as_both_run(restarts: bool) -> None:
+    first = tracked(a())
+    twin = rebuild(first)
+    for _ in range(8):
+        for each in (first, twin):
+            check_drift(each)
+        assert {fault(first), fault(twin)} == {TrackingFault.DUPLICATE_OWNER}
+        if restarts:
+            first.restart()
+            first.reconcile()
+            check_drift(twin)
+
+
+def test_rebuilt_cluster_does_not_report_its_predecessor() -> None:
+    cluster = rebuild(tracked(a()), a())
+    before = revision(cluster)
+    cluster.restart()
+    run_for(cluster, 7200)
+    assert (fault(cluster), revision(cluster)) == (None, before)
+
+
+def test_transfer_from_another_owner_is_not_a_second_cluster() -> None:
+    cluster = tracked()
+    cluster.service.records.append(Record("theirs"))
+    publish_as(cluster, OTHER, entry(OTHER, **{TENANT_KEY: "shop"}))
+    check_drift(cluster)
+    run(release(cluster.service.ownership, OTHER, (), ME))
+    check_drift(cluster)
+    assert (fault(cluster), orphans(cluster)) == (None, ["www A"])
 
 
 def test_second_cluster_that_deletes_our_record_is_reported() -> None:
@@ -645,6 +769,24 @@ def test_hostname_does_not_go_to_another_tenant_in_a_rebuild(request_: Item) -> 
     assert orphans(cluster) == ["www A"]
     cluster.apply(a("own", OTHER_ADDRESS, name="www", **SHOP))
     assert (values(cluster), orphans(cluster)) == ([OTHER_ADDRESS], [])
+
+
+def test_orphan_of_another_tenant_does_not_keep_the_holder_from_its_hostname() -> None:
+    platforms = item("v6", name="www", type="AAAA", aaaa={"addresses": ["2001:db8::1"]})
+    challenge = item("challenge", name="_acme-challenge.www", type="TXT", txt={"values": ["token"]}, **SHOP)
+    cluster = rebuild(tracked(a(**SHOP), platforms), a(**SHOP))
+    cluster.apply(a(**SHOP), challenge)
+    assert (cluster.condition("challenge").reason, orphans(cluster)) == (Reason.PROGRAMMED, ["www AAAA"])
+
+
+def test_hostname_is_free_soon_after_a_restart_has_interrupted_its_deletion() -> None:
+    cluster = tracked(a(**SHOP))
+    cluster.apply(a(deleting=True, **SHOP))
+    cluster.apply()
+    cluster.restart()
+    cluster.declare(cname(**RIVAL))
+    run_for(cluster, 60)
+    assert values(cluster) == [TARGET]
 
 
 def test_deleted_request_of_another_tenant_deletes_nothing() -> None:
@@ -724,6 +866,13 @@ def test_confirmation_removes_exactly_the_listed_orphans() -> None:
     assert (status(cluster).orphan_count, status(cluster).removal_token) == (None, None)
 
 
+@pytest.mark.parametrize("request_", [a("www", OTHER_ADDRESS, **RIVAL), cname(**RIVAL)])
+def test_confirmed_removal_does_not_wait_for_a_request_that_the_orphan_blocks(request_: Item) -> None:
+    cluster = rebuild(tracked(a(**SHOP)), request_)
+    confirm_removal(cluster, status(cluster).removal_token)
+    assert (values(cluster), orphans(cluster)) == (list(request_.desired), [])
+
+
 def test_confirmation_does_not_apply_in_another_cluster() -> None:
     first = rebuild(tracked(a()))
     second = rebuild(first)
@@ -741,6 +890,11 @@ def test_removal_skips_retained_records_even_after_the_policy_has_changed() -> N
     ]
     confirm_removal(cluster, status(cluster).removal_token)
     assert (cluster.names, status(cluster).removal_token) == (["kept"], None)
+
+
+def test_request_of_another_tenant_does_not_make_a_retained_record_removable() -> None:
+    cluster = rebuild(tracked(a(**SHOP)), a(**RIVAL), recordDeletionPolicy="Retain")
+    assert (orphans(cluster), status(cluster).removal_token) == (["www A"], None)
 
 
 @pytest.mark.parametrize("declared", [a(ttl=None), a(allowed=False)])
