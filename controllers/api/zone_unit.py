@@ -200,6 +200,10 @@ class UnitRecordSet(RecordBodies):
         """The namespace whose record this is, according to `controllers.api.derived.tenant_of`."""
         return self.tenant_namespace or self.record_set_namespace
 
+    def may_adopt_in(self, zone_namespace: str) -> bool:
+        """Return whether the tenant may take over existing records of this name, or add its own beside them."""
+        return bool(self.may_adopt) or self.tenant == zone_namespace
+
     def proven_tenant(self, zone_namespace: str, class_namespace: str | None = None) -> str:
         """Return the tenant for a privilege or budget that is not the Zone's to give.
 

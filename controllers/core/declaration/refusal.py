@@ -78,7 +78,7 @@ class Refusals:
             return Rank(Refusal.NONE, False, claim.meta.creation_timestamp, claim.key)
         is_current = condition is not None and condition.observed_generation == claim.meta.generation
         refusal = Refusal.THIS_GENERATION if is_current else Refusal.EARLIER_GENERATION
-        may_adopt = item.may_adopt or item.tenant == self.zone_namespace
+        may_adopt = item.may_adopt_in(self.zone_namespace)
         return Rank(refusal, not may_adopt, claim.meta.creation_timestamp, claim.key)
 
     def select_outranked(

@@ -286,7 +286,9 @@ class Trial:
         if self.owner is not None:
             tracking = Tracking(SnapshotMemory(listed.remote.id, self.owner), self.namespace, items)
             tracker = OwnershipTracker(tracking, listed.ownership, planner)
-        plans = await plan_and_review(planner, items, {item.key: RecordSetState() for item in items}, tracker)
+        plans = await plan_and_review(
+            planner, items, {item.key: RecordSetState() for item in items}, self.namespace, tracker
+        )
         return [plan for plan in plans if not is_orphan(plan)]
 
     async def _describe_unsupported(self, zone: AccountZone) -> list[Result]:

@@ -15,9 +15,10 @@ One reconcile runs through these modules:
 | `steps` | Choose between syncing, only deleting and waiting. |
 | `zone` | Create, adopt or delete the zone. |
 | `selection` | Choose the names to read. |
-| `record_set` | List the records, then use the next four modules. |
+| `record_set` | List the records, then use the next five modules. |
 | `plan` | Compute each RecordSet's change. |
 | `ownership` | Check the changes against the zone's ownership records, and keep those up to date. |
+| `gate` | Refuse a tenant's new records at hostnames that someone else holds. |
 | `backoff` | Hold back changes that were recently rejected. |
 | `batch` | Send the changes, and isolate those that are rejected. |
 | `store` | Write the results to the ZoneUnit's status. |

@@ -99,6 +99,11 @@ class Plan:
     def owned_ids(self) -> tuple[str, ...]:
         return tuple(record.id for record in self.owned)
 
+    @property
+    def held(self) -> list[RemoteRecord]:
+        """The existing records that are the RecordSet's. A blocked plan does not get those that it would adopt."""
+        return [record for record in self.owned if self.adopts or record.id in self.state.ids]
+
     def block(self, condition: ConditionResult) -> Plan:
         """Return a plan that changes and adopts nothing."""
         return replace(self, change=None, adopts=False, blocked=condition)

@@ -24,6 +24,7 @@ from controllers.providers.shared.lifecycle.batch import Submission, plans_of, s
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
 from controllers.providers.shared.lifecycle.events import ADOPTED, ORPHAN_NOT_DELETED, RETAINED, ZoneEvents
 from controllers.providers.shared.lifecycle.events import DELETED as DELETED_EVENT
+from controllers.providers.shared.lifecycle.gate import block_intruders
 from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone
 from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan
 from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTracker, Tracking
@@ -68,6 +69,7 @@ async def plan_and_review(
     planner: Planner,
     items: Sequence[Item],
     saved: States,
+    zone_namespace: str,
     tracker: OwnershipTracker | None,
     paused: ConditionResult | None = None,
 ) -> list[Plan]:
@@ -89,7 +91,8 @@ async def plan_and_review(
     plans = plan_with({}, frozenset())
     if tracker is not None:
         plans = await tracker.review(plans, plan_with, saved)
-    return planner.block_unsafe(plans)
+    is_tenants = tracker.is_tenants if tracker is not None else lambda item, record: False
+    return planner.block_unsafe(block_intruders(plans, saved, planner.listing, zone_namespace, is_tenants))
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,6 +108,7 @@ class RecordSetSyncer:
     backend: Backend
     zone: RemoteZone
     domain: Fqdn
+    zone_namespace: str
     tracking: Tracking | None
     store: StatusStore
     backoff: ChangeBackoff
@@ -226,7 +230,7 @@ class RecordSetSyncer:
         self, items: Sequence[Item], planner: Planner, tracker: OwnershipTracker | None, paused: ConditionResult | None
     ) -> list[Plan]:
         """Plan all items, block what must not be sent, and publish the ownership entries that must come first."""
-        plans = await plan_and_review(planner, items, self.store.record_sets, tracker, paused)
+        plans = await plan_and_review(planner, items, self.store.record_sets, self.zone_namespace, tracker, paused)
         plans = self.backoff.hold_back(plans, planner.listing)
         plans = planner.couple_replacements(plans)
         if tracker is None:

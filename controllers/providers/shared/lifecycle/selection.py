@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from controllers.providers.shared.dangling import replacing_cnames
+from controllers.providers.shared.lifecycle.gate import is_gated, names_above
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.store import StatusStore
@@ -47,6 +48,7 @@ class NameSelector:
 
     provider: ApiProvider
     domain: Fqdn
+    zone_namespace: str
     store: StatusStore
     baseline: Baseline
 
@@ -57,7 +59,12 @@ class NameSelector:
             return None
         # Each name takes a request, and so does each page.
         max_names = max(FEW_NAMES, self.baseline.size // per_page)
-        names = self._add_linked_names({item.name for item in items if self._is_open(item)}, items, max_names)
+        open_items = [item for item in items if self._is_open(item)]
+        names: set[str] = {item.name for item in open_items}
+        for item in open_items:
+            if is_gated(item, self.store.record_sets[item.key], self.zone_namespace):
+                names.update(names_above(item))
+        names = self._add_linked_names(names, items, max_names)
         if len(names) > max_names or not all(map(_PLAIN_NAME.fullmatch, names)):
             return None
         selected = [item for item in items if item.name in names]

@@ -221,6 +221,7 @@ class Steps:
             backend=manager.backend,
             zone=zone,
             domain=Fqdn(manager.spec.domain_name),
+            zone_namespace=manager.spec.ref.namespace,
             tracking=self._describe_tracking(manager, zone, is_paused=paused is not None),
             store=self.store,
             backoff=self.memory.backoff,
@@ -266,7 +267,7 @@ class Steps:
             return None
         if self.memory.backoff.awaits_room() or self._is_removal_confirmed():
             return None
-        names = NameSelector(self.provider, syncer.domain, self.store, baseline).select(items)
+        names = NameSelector(self.provider, syncer.domain, syncer.zone_namespace, self.store, baseline).select(items)
         if names is None or syncer.tracking is None:
             return names
         if syncer.tracking.needs_complete_listing(names):

@@ -1,4 +1,4 @@
-"""One owner per hostname, and the names of the zone's name servers."""
+"""One holder per hostname, and the names of the zone's name servers."""
 
 from __future__ import annotations
 

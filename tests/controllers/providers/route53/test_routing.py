@@ -12,11 +12,13 @@ from controllers.providers.route53.codec import Route53Record
 from controllers.providers.route53.record_group import desired_sets, find_group_conflict
 from controllers.providers.route53.records import Route53Records
 from controllers.providers.route53.state import Route53Format
-from controllers.providers.shared.lifecycle.model import Item
+from controllers.providers.shared.lifecycle.gate import block_intruders
+from controllers.providers.shared.lifecycle.model import Item, Listing
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, Harness, a
 from tests.controllers.providers.route53.in_memory_harness import InMemoryHarness, item
+from tests.controllers.providers.shared.planning import plan_all
 from tests.support.objects import Object
 from zonemodel.name import Fqdn
 
@@ -194,3 +196,14 @@ async def test_members_are_created_and_adopted(env: Harness) -> None:
         await env.apply(manifest(name, fields, adoption={"enabled": True}))
         await env.wait_until_programmed(RECORD_SETS, name)
     assert env.aws.count() == writes
+
+
+@pytest.mark.parametrize("may_adopt", [None, True])
+def test_joining_another_writers_policy_needs_a_grant_that_lists_the_name(may_adopt: bool | None) -> None:
+    theirs = sets(weighted("blue"))
+    request = convert(weighted("x", 255, TWO) | {"mayAdopt": may_adopt})
+    plans = plan_all(CODEC, [request], {}, theirs)
+
+    (plan,) = block_intruders(plans, {request.key: RecordSetState()}, Listing(theirs), "platform", lambda *_: False)
+
+    assert (plan.change is not None) is bool(may_adopt)

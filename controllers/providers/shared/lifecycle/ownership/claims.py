@@ -24,11 +24,6 @@ def key_of(item: Item) -> RecordKey:
     return item.name, item.source.type
 
 
-def held_records(plan: Plan) -> list[RemoteRecord]:
-    """Return the existing records that are the RecordSet's. A blocked plan does not get those that it would adopt."""
-    return [record for record in plan.owned if plan.adopts or record.id in plan.state.ids]
-
-
 def merge(units: Units) -> Members:
     return {member for members in units.values() for member in members}
 
@@ -66,9 +61,8 @@ class Claims:
         return item.key in self.saved and self.saved[item.key].may_own_records
 
     def claimant(self, item: Item) -> Claimant:
-        tenant = item.source.tenant
-        may_adopt = bool(item.source.may_adopt) or tenant == self.zone_namespace
-        return Claimant(tenant_tag(self.view.state.zone, tenant), may_adopt)
+        source = item.source
+        return Claimant(tenant_tag(self.view.state.zone, source.tenant), source.may_adopt_in(self.zone_namespace))
 
     def policy(self, key: RecordKey) -> RecordSetPolicy:
         """Return the rules for records that the status does not list."""

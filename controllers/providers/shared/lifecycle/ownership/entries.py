@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from controllers.providers.shared.lifecycle.ownership.claims import Claims, held_records, key_of, merge
+from controllers.providers.shared.lifecycle.ownership.claims import Claims, key_of, merge
 from controllers.providers.shared.lifecycle.ownership.review import Review
 from controllers.providers.shared.lifecycle.plan import Plan
 from ownership.entry import Entry
@@ -32,7 +32,7 @@ def compute_entries(review: Review, key: RecordKey, plans: Sequence[Plan]) -> fr
 
 def _keep_unowned(claims: Claims, key: RecordKey, plans: Sequence[Plan]) -> dict[Member, Entry]:
     """Return the entries of records that none of the plans has. They wait for their tenant, or become orphans."""
-    held_ids = {record.id for plan in plans for record in held_records(plan)}
+    held_ids = {record.id for plan in plans for record in plan.held}
     unowned = [record for record in claims.records(key) if record.id not in held_ids]
     if not unowned:
         return {}
@@ -48,7 +48,7 @@ def _keep_unowned(claims: Claims, key: RecordKey, plans: Sequence[Plan]) -> dict
 
 def _keep_held(claims: Claims, plan: Plan) -> dict[Member, Entry]:
     key = key_of(plan.item)
-    existing = merge(claims.units(key, held_records(plan)))
+    existing = merge(claims.units(key, plan.held))
     return {entry.member: entry for entry in claims.memory.get_entries(key) if entry.member in existing}
 
 
@@ -58,7 +58,7 @@ def _follow_item(review: Review, plan: Plan) -> dict[Member, Entry]:
     if plan.is_done:
         return policy.build_entries(desired, claims.claimant(item))
 
-    held = held_records(plan)
+    held = plan.held
     entries = _keep_held(claims, plan)
     has_lost_to_others = bool(plan.foreign) or len(held) < len(plan.owned)
     if not has_lost_to_others:

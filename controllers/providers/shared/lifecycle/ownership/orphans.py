@@ -15,7 +15,7 @@ from controllers.api.ownership import MAX_LISTED_ORPHANS, MAX_ORPHAN_VALUE_CHARS
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.lifecycle.events import ORPHAN_NAMESPACE
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
-from controllers.providers.shared.lifecycle.ownership.claims import Claims, held_records, key_of, merge
+from controllers.providers.shared.lifecycle.ownership.claims import Claims, key_of, merge
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import Codec
 from controllers.providers.shared.lifecycle.state import RecordSetState
@@ -89,7 +89,7 @@ def find_orphans(claims: Claims, plans: Sequence[Plan]) -> list[Orphan]:
 
 def _find_undeclared(claims: Claims, key: RecordKey, plans: Sequence[Plan]) -> Iterator[RemoteRecord]:
     """Yield the records that no item has, and that none would recover once it is valid and allowed."""
-    held_ids = {record.id for plan in plans for record in held_records(plan)}
+    held_ids = {record.id for plan in plans for record in plan.held}
     for record in claims.records(key):
         if record.id not in held_ids and not any(_asks_for(claims, plan, record) for plan in plans):
             yield record

@@ -36,7 +36,9 @@ REVISION_DELAY_S: Final = 30.0
 DUPLICATE_REPORT_S: Final = 86_400.0
 """How long a second writer with our ID is reported after its last revision. An idle one leaves no trace."""
 MAX_NAMED_TENANTS: Final = 3
-TURN_OFF: Final = "turn tracking off (`ownership.mode: Disabled` in the ZoneClass, or `zones.ownerID: off` in the chart)"
+TURN_OFF: Final = (
+    "turn tracking off (`ownership.mode: Disabled` in the ZoneClass, or `zones.ownerID: off` in the chart)"
+)
 PERMANENT_ERRORS: Final = (RejectedError, AmbiguousError, SnapshotTooLargeError, FormatError)
 
 Entries = frozenset[Entry]

@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.ownership import MAX_LISTED_ORPHANS, OwnershipStatus
-from controllers.providers.shared.lifecycle.model import Item
-from controllers.providers.shared.lifecycle.ownership.claims import Claims, held_records, key_of, merge
+from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
+from controllers.providers.shared.lifecycle.ownership.claims import Claims, key_of, merge
 from controllers.providers.shared.lifecycle.ownership.entries import compute_entries
 from controllers.providers.shared.lifecycle.ownership.orphans import (
     Orphan,
@@ -42,6 +42,8 @@ from ownership.errors import FormatError, OwnershipError
 from ownership.naming import OwnerID, tenant_tag
 from ownership.policy import check_zone_deletion, mark_retained
 from ownership.view import RecordKey, read_ownership
+from zonemodel.name import Fqdn
+from zonemodel.records import RecordType
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,6 +155,14 @@ class OwnershipTracker:
         if self._tracking.retains_records:
             self._mark_retained(claims, plans)
         return [*plans, *self._plan_orphans(claims, plans)] if self._is_complete else plans
+
+    def is_tenants(self, item: Item, record: RemoteRecord) -> bool:
+        """Return whether this owner's entries assign a record to an item's tenant. Call this after `review`."""
+        record_type = RecordType.parse(record.type)
+        if self._review is None or record_type is None:
+            return False
+        claims, key = self._review.claims, (Fqdn(record.name), record_type)
+        return bool(claims.policy(key).find_own(claims.units(key, [record]), claims.claimant(item)))
 
     @property
     def _is_stopped(self) -> bool:
@@ -273,7 +283,7 @@ class OwnershipTracker:
     def _note_unproven(self, plans: Sequence[Plan], urgent: Mapping[RecordKey, Entries]) -> None:
         """Remember the entries that are written ahead of a creation, until the RecordSet has its records."""
         memory = self._memory
-        with_records = {key_of(plan.item) for plan in plans if held_records(plan)}
+        with_records = {key_of(plan.item) for plan in plans if plan.held}
         memory.unproven = {
             entry
             for entry in memory.unproven

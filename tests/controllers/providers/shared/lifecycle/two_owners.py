@@ -181,7 +181,16 @@ def next_request(inputs: Inputs, replies: tuple[object, ...]) -> Request:
     events = SimpleNamespace(on_record_set=lambda *_: None)
     backoff = ChangeBackoff(_PROVIDER, lambda: 0.0)
     syncer = RecordSetSyncer(
-        _PROVIDER, replay, ZONE, DOMAIN, tracking, cast(Any, store), backoff, cast(Any, events), replay.save_results
+        _PROVIDER,
+        replay,
+        ZONE,
+        DOMAIN,
+        "platform",
+        tracking,
+        cast(Any, store),
+        backoff,
+        cast(Any, events),
+        replay.save_results,
     )
     try:
         with _replacing_snapshots(replay):

@@ -1,0 +1,75 @@
+"""The gate that protects existing records, without I/O. See ADR 0027.
+
+The default grant of `from: All` is for names that nobody uses. Suppose that `www` has a hand-made A record. An AAAA
+record beside it would take all IPv6 clients, and a weighted member most of the traffic, without changing that record.
+So a new item of a namespace that may not adopt is refused wherever someone else already decides the answer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from controllers.api.condition import Reason, condition_false
+from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
+from controllers.providers.shared.lifecycle.plan import Plan, States
+from controllers.providers.shared.lifecycle.state import RecordSetState
+from zonemodel.name import APEX, Fqdn, ancestors
+from zonemodel.records import RecordType
+
+_HOST_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.HTTPS, RecordType.SVCB})
+"""An alias is listed with the type that it answers with."""
+_CUT_TYPES: Final = frozenset({RecordType.NS, RecordType.DNAME})
+_FIX: Final = "Use another name, or ask the Zone's owner for a grant that lists this one."
+
+IsTenants = Callable[[Item, RemoteRecord], bool]
+"""Returns whether a record that no item has was published for an item's tenant, as ownership entries can show."""
+
+
+def is_gated(item: Item, saved: RecordSetState, zone_namespace: str) -> bool:
+    """Return whether an item is new, and has no right to be added beside someone else's records."""
+    is_new = not item.deleting and not saved.may_own_records
+    return is_new and not item.source.may_adopt_in(zone_namespace)
+
+
+def names_above(item: Item) -> list[Fqdn]:
+    """Return the names between an item and the apex, at which a delegation would hide it."""
+    depth = 0 if item.source.name == APEX else len(ancestors(item.source.name))
+    return [Fqdn(each) for each in ancestors(item.name)[:depth]]
+
+
+def block_intruders(
+    plans: Sequence[Plan], saved: States, listing: Listing, zone_namespace: str, is_tenants: IsTenants
+) -> list[Plan]:
+    """Block the creations at hostnames that someone else holds. The listing must have their `names_above`."""
+    held_ids = {record.id for plan in plans for record in plan.held}
+    # A name that is live stays live. Its tenant can change its type, whatever has been added beside it since.
+    live = {
+        (plan.item.source.tenant, plan.item.name)
+        for plan in plans
+        if plan.held and plan.item.source.type in _HOST_TYPES
+    }
+
+    def check(plan: Plan) -> Plan:
+        item = plan.item
+        if plan.change is None or item.deleting or (item.source.tenant, item.name) in live:
+            return plan
+        if not is_gated(item, saved[item.key], zone_namespace):
+            return plan
+        for record in _find_deciding(item, listing):
+            if record.id not in held_ids and not is_tenants(item, record):
+                message = f"Someone else has {record.type} records at {record.name}. {_FIX}"
+                return plan.block(condition_false(Reason.PROVIDER_CONFLICT, message))
+        return plan
+
+    return list(map(check, plans))
+
+
+def _find_deciding(item: Item, listing: Listing) -> list[RemoteRecord]:
+    """Return the records that decide where the clients of an item's hostname go."""
+    # The NS records at the apex are the zone's own.
+    own_types = _HOST_TYPES if item.source.name == APEX else _HOST_TYPES | {RecordType.NS}
+    at_name = [record for record in listing.at_name(item.name) if record.type in own_types]
+    return at_name + [
+        record for name in names_above(item) for record in listing.at_name(name) if record.type in _CUT_TYPES
+    ]

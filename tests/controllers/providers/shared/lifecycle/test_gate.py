@@ -1,0 +1,86 @@
+"""Tests for the gate that keeps a tenant's new records away from hostnames that someone else holds."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from controllers.api.condition import Reason
+from controllers.providers.shared.lifecycle.model import Item
+from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, OTHER_ADDRESS, TARGET, Record, a, cname, item
+from tests.controllers.providers.shared.lifecycle.harness import published
+from tests.controllers.providers.shared.lifecycle.test_ownership import SHOP, listed, rebuild, tracked
+from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
+
+
+def aaaa(name: str = "www", **fields: Any) -> Item:
+    return item("v6", name=name, type="AAAA", aaaa={"addresses": ["2001:db8::66"]}, **fields)
+
+
+def foreign(name: str, record_type: str) -> Record:
+    value = "192.0.2.99" if record_type == "A" else TARGET
+    return Record(f"foreign {record_type}", value, DOMAIN if name == "@" else f"{name}.{DOMAIN}", record_type)
+
+
+@pytest.mark.parametrize(
+    ("name", "existing", "is_refused"),
+    [
+        ("www", foreign("www", "A"), True),
+        ("www", foreign("www", "HTTPS"), True),
+        ("www", foreign("www", "NS"), True),
+        ("a.b.dev", foreign("dev", "NS"), True),
+        ("a.dev", foreign("dev", "DNAME"), True),
+        ("www", foreign("www", "TXT"), False),
+        ("www", foreign("www", "DNAME"), False),
+        ("a.dev", foreign("dev", "A"), False),
+        ("a.dev", foreign("@", "NS"), False),
+    ],
+)
+def test_new_record_is_refused_where_someone_else_decides_the_answer(
+    name: str, existing: Record, is_refused: bool
+) -> None:
+    cluster = SearchingCluster(a("other"))
+    cluster.service.records.append(existing)
+    cluster.apply(a("other"), aaaa(name, **SHOP))
+    assert cluster.condition("v6").reason == (Reason.PROVIDER_CONFLICT if is_refused else Reason.PROGRAMMED)
+    assert not cluster.has_listed
+
+
+@pytest.mark.parametrize("fields", [{}, {**SHOP, "may_adopt": True}])
+def test_namespace_that_may_adopt_passes_the_gate(fields: dict[str, Any]) -> None:
+    cluster = published()
+    cluster.service.records.append(foreign("www", "A"))
+    cluster.apply(aaaa(**fields))
+    assert cluster.condition("v6").reason == Reason.PROGRAMMED
+
+
+def test_adoption_of_a_move_does_not_open_the_gate() -> None:
+    cluster = tracked()
+    cluster.service.records.append(foreign("www", "A"))
+    cluster.apply(aaaa(adoption={"may_update": True}, **SHOP))
+    assert (cluster.condition("v6").reason, listed(cluster)) == (Reason.PROVIDER_CONFLICT, set())
+    result = cluster.entry("v6")
+    assert result is not None
+    assert result.is_refusal, "it reserves nothing"
+
+
+def test_live_name_stays_live_after_someone_adds_a_record() -> None:
+    cluster = published(a(**SHOP))
+    cluster.service.records.append(foreign("www", "HTTPS"))
+    cluster.apply(a("www", OTHER_ADDRESS, **SHOP), aaaa(**SHOP))
+    assert {cluster.condition(each).reason for each in ("www", "v6")} == {Reason.PROGRAMMED}
+    cluster.service.records[:] = [foreign("www", "HTTPS")]
+    cluster.reconcile(3600)
+    assert cluster.names == ["www"] * 3
+
+
+def test_records_of_other_items_are_left_to_the_core() -> None:
+    cluster = published(a())
+    cluster.apply(a(), aaaa(**SHOP))
+    assert cluster.condition("v6").reason == Reason.PROGRAMMED
+
+
+@pytest.mark.parametrize("orphan", [a(**SHOP), cname(**SHOP)])
+def test_own_orphan_is_not_someone_elses(orphan: Item) -> None:
+    assert rebuild(tracked(orphan), aaaa(**SHOP)).condition("v6").reason == Reason.PROGRAMMED
