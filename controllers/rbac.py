@@ -141,3 +141,6 @@ def source_permissions(source: SourceRegistration) -> Iterator[Permission]:
     yield from allow(ENDPOINT_RECORD_SETS, WRITE_VERBS)
     for ref in source.watches:
         yield from allow(ref, WATCH_VERBS)
+    # An object that is deleted together with its CRD keeps its records.
+    for ref in source.custom_kinds:
+        yield from allow(CRDS, ("get",), name=f"{ref.plural}.{ref.group}")

@@ -239,6 +239,10 @@ spec:
                     standby:
                       type: boolean
                       description: Whether to omit these targets once another EndpointRecordSet in the namespace has some.
+                    restored:
+                      type: boolean
+                      description: Whether the targets date from before the source was restored. They stay until it has new
+                        ones.
                     sources:
                       type: array
                       description: Sources that generated the hostname, unless that is only the main one for the object's
@@ -248,9 +252,9 @@ spec:
                         type: string
                     origins:
                       type: array
-                      description: Objects that requested the hostnames. Sources set this field. Without it, Zones select
-                        this object by its own kind and labels.
-                      maxItems: 16
+                      description: The object that requested the hostnames, once for each Gateway of a route. Sources set
+                        this field. Without it, Zones select this object by its own kind and labels.
+                      maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
@@ -264,23 +268,28 @@ spec:
                             description: Class of the Ingress.
                           gateway:
                             type: string
-                            description: Name of the route's Gateway, which is in this namespace.
+                            description: Namespace and name of the route's Gateway, such as edge/public.
+                          targets:
+                            type: array
+                            description: Values of the hostname's targets that belong to this Gateway. Defaults to all of
+                              them.
+                            maxItems: 100
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
                           labels:
                             type: object
                             description: Labels of the object.
                             additionalProperties:
                               type: string
-                          labelsOmitted:
-                            type: boolean
-                            description: Whether the labels were too large to record.
                           inferred:
                             type: boolean
                             description: Whether the targets were discovered, so that they give way to declared ones.
               origins:
                 type: array
-                description: Objects that requested the hostnames. Sources set this field. Without it, Zones select this object
-                  by its own kind and labels.
-                maxItems: 16
+                description: The object that requested the hostnames, once for each Gateway of a route. Sources set this field.
+                  Without it, Zones select this object by its own kind and labels.
+                maxItems: 32
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
@@ -294,15 +303,19 @@ spec:
                       description: Class of the Ingress.
                     gateway:
                       type: string
-                      description: Name of the route's Gateway, which is in this namespace.
+                      description: Namespace and name of the route's Gateway, such as edge/public.
+                    targets:
+                      type: array
+                      description: Values of the hostname's targets that belong to this Gateway. Defaults to all of them.
+                      maxItems: 100
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
                     labels:
                       type: object
                       description: Labels of the object.
                       additionalProperties:
                         type: string
-                    labelsOmitted:
-                      type: boolean
-                      description: Whether the labels were too large to record.
                     inferred:
                       type: boolean
                       description: Whether the targets were discovered, so that they give way to declared ones.

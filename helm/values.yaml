@@ -187,6 +187,8 @@ endpoint:
   labelFilter: ""
   # Publish only the objects whose annotations match this selector.
   annotationFilter: ""
+  # Namespaces whose Services can supply the address of any Istio Gateway, such as istio-system. Tenants must not be able to write there.
+  istioNamespaces: []
   serviceSource:
     enabled: true
   externalNameSource:

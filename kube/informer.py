@@ -19,7 +19,7 @@ import structlog
 from kube import metrics, system
 from kube.client import Client, WatchEvent, WatchEventType
 from kube.decoding import UNREADABLE_REASON, UnreadableObject
-from kube.errors import Gone, KubeError, ResourceNotServed, Unavailable
+from kube.errors import Forbidden, Gone, KubeError, NotFound, ResourceNotServed, Unavailable
 from kube.fairness import TimeSlice
 from kube.objects import ObjectKey, ResourceRef
 from kube.ratelimit import Backoff
@@ -286,6 +286,7 @@ class Informer(ObjectCache[T]):
         self._failure_key = ""
         self._rejected_since: float | None = None
         self._persistent_error: KubeError | None = None
+        self._unlistable_handlers: list[Callable[[], None]] = []
         self._loop: asyncio.AbstractEventLoop | None = None
 
     @property
@@ -296,6 +297,25 @@ class Informer(ObjectCache[T]):
     def persistent_error(self) -> KubeError | None:
         """The latest error, if the API server has answered only with errors for PERSISTENT_AFTER_S."""
         return self._persistent_error
+
+    @property
+    def is_unlistable(self) -> bool:
+        """Whether the objects are unknown until someone acts. A cache outlasts errors that usually end by themselves."""
+        if self._persistent_error is None:
+            return False
+        return not self.synced.is_set() or isinstance(self._persistent_error, Forbidden | NotFound | ResourceNotServed)
+
+    def subscribe_unlistable(self, handler: Callable[[], None]) -> Callable[[], None]:
+        """Call `handler` whenever `is_unlistable` changes. Return a function that unsubscribes."""
+        self._unlistable_handlers.append(handler)
+        return lambda: self._unlistable_handlers.remove(handler)
+
+    def _set_persistent_error(self, error: KubeError | None) -> None:
+        was_unlistable = self.is_unlistable
+        self._persistent_error = error
+        if self.is_unlistable != was_unlistable:
+            for handler in tuple(self._unlistable_handlers):
+                handler()
 
     @property
     def undecodable(self) -> Mapping[ObjectKey, str]:
@@ -412,7 +432,7 @@ class Informer(ObjectCache[T]):
             if self._rejected_since is None:
                 self._rejected_since = now
             if now - self._rejected_since >= PERSISTENT_AFTER_S:
-                self._persistent_error = error
+                self._set_persistent_error(error)
         metrics.WATCH_FAILURES.labels(self._resource, type(error).__name__).inc()
         if self._on_status is not None:
             self._on_status(error)
@@ -544,7 +564,8 @@ class Informer(ObjectCache[T]):
         return problem
 
     def _record_contact(self) -> None:
-        self._rejected_since = self._persistent_error = None
+        self._rejected_since = None
+        self._set_persistent_error(None)
         self._last_contact = asyncio.get_running_loop().time()
         if self._on_status is not None:
             self._on_status(None)

@@ -179,6 +179,8 @@ def _app_options(default_sources: frozenset[str]) -> Iterator[inspect.Parameter]
     text = "Publish only the Ingresses of this class. Repeatable. Default: all classes."
     option = typer.Option("--ingress-class", envvar="INGRESS_CLASS", metavar="NAME", help=text)
     yield _parameter("ingress_class", None, option).replace(annotation=Annotated[list[str] | None, option])
+    text = "Namespace whose Services can supply the address of any Istio Gateway. Repeatable. Default: only its own."
+    yield _list_option("istio_namespace", "NAME", text)
     for name in ("label", "annotation"):
         text = f"Publish only the Services, Ingresses, routes and DNSEndpoints whose {name}s match this selector."
         yield _option(f"{name}_filter", "", text)
@@ -199,6 +201,7 @@ def _build_apps_config(values: Mapping[str, Any]) -> AppsConfig:
         record_set_namespace=values["endpoint_recordset_namespace"] or None,
         sources=sources,
         ingress_classes=classes,
+        istio_namespaces=frozenset(name for each in values["istio_namespace"] or () for name in split_list(each)),
         filter=SourceFilter(
             labels=_parse_filter(values, "label_filter"),
             annotations=_parse_filter(values, "annotation_filter"),

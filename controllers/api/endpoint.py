@@ -33,7 +33,8 @@ from zonemodel.records.rdata import MAX_PARTS, MAX_TEXT_CHARS, is_too_large, par
 
 MAX_HOSTNAMES: Final = 500
 MAX_TARGETS: Final = 100
-MAX_ORIGINS: Final = 16
+MAX_ORIGINS: Final = 32
+"""A route has one origin for each Gateway, and the Gateway API allows this many parents."""
 MAX_STATE_MESSAGE_CHARS: Final = 320
 EXPECTED_RECORDS_SIZE: Final = (
     f"records with at most {MAX_TEXT_CHARS} characters and {MAX_PARTS} fields, labels and list items in total"
@@ -66,6 +67,7 @@ class EndpointReason(StrEnum):
     NO_TARGETS = "NoTargets"
     INVALID_TARGET = "InvalidTarget"
     SOURCE_DISABLED = "SourceDisabled"
+    SOURCE_UNREADABLE = "SourceUnreadable"
     TARGET_CONFLICT = "TargetConflict"
     AMBIGUOUS_ZONE = "AmbiguousZone"
     NOT_SELECTED = "NotSelected"
@@ -328,10 +330,17 @@ class Origin(Model):
     kind: Annotated[SourceKind, Field(description="Kind of the object.")]
     ingress_class: Annotated[str | None, Field(max_length=253, description="Class of the Ingress.")] = None
     gateway: Annotated[
-        str | None, Field(max_length=253, description="Name of the route's Gateway, which is in this namespace.")
+        str | None, Field(max_length=317, description="Namespace and name of the route's Gateway, such as edge/public.")
+    ] = None
+    targets: Annotated[
+        tuple[Annotated[str, Field(max_length=253)], ...] | None,
+        Field(
+            max_length=MAX_TARGETS,
+            description="Values of the hostname's targets that belong to this Gateway. Defaults to all of them.",
+            json_schema_extra=_ATOMIC,
+        ),
     ] = None
     labels: Annotated[dict[str, str] | None, Field(description="Labels of the object.")] = None
-    labels_omitted: Annotated[bool | None, Field(description="Whether the labels were too large to record.")] = None
     inferred: Annotated[
         bool | None,
         Field(description="Whether the targets were discovered, so that they give way to declared ones."),
@@ -342,8 +351,8 @@ Origins = Annotated[
     tuple[Origin, ...] | None,
     Field(
         max_length=MAX_ORIGINS,
-        description="Objects that requested the hostnames. Sources set this field. Without it, Zones select this "
-        "object by its own kind and labels.",
+        description="The object that requested the hostnames, once for each Gateway of a route. Sources set this field. "
+        "Without it, Zones select this object by its own kind and labels.",
         json_schema_extra=_ATOMIC,
     ),
 ]
@@ -364,6 +373,12 @@ class HostnameSpec(Model):
     standby: Annotated[
         bool | None,
         Field(description="Whether to omit these targets once another EndpointRecordSet in the namespace has some."),
+    ] = None
+    restored: Annotated[
+        bool | None,
+        Field(
+            description="Whether the targets date from before the source was restored. They stay until it has new ones."
+        ),
     ] = None
     sources: Annotated[
         tuple[str, ...] | None,

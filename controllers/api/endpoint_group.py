@@ -30,3 +30,7 @@ In a hosted zone, they get one only if it is `enabled`.
 """
 OMITTED_HOSTNAMES_ANNOTATION: Final = f"{ENDPOINT_GROUP}/left-out"
 """EndpointRecordSet annotation with the hostnames that its source skipped or froze, and the reasons, as JSON."""
+SOURCE_UID_ANNOTATION: Final = f"{ENDPOINT_GROUP}/source-uid"
+"""EndpointRecordSet annotation with the UID of its source, which changes if the source is restored."""
+SOURCE_CREATED_ANNOTATION: Final = f"{ENDPOINT_GROUP}/source-created"
+"""EndpointRecordSet annotation with the creationTimestamp of its source."""

@@ -15,7 +15,7 @@ from controllers.apps.shared.context import AppContext, AttachedApp, SourceConte
 from controllers.apps.shared.deletion_delay import DELETION_DELAY_S, DeletionDelay
 from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINT_SOURCE
-from controllers.apps.source.gateway import GATEWAY_SOURCES
+from controllers.apps.source.gateway import ROUTE_REGISTRATIONS
 from controllers.apps.source.gateway_plan import ACCEPTANCE_GRACE_S
 from controllers.apps.source.ingress import INGRESS_SOURCE
 from controllers.apps.source.istio import ISTIO_GATEWAY_SOURCE, VIRTUAL_SERVICE_SOURCE
@@ -27,7 +27,7 @@ from kube.informer import Informer
 _SOURCES_BY_KIND: Final = {
     "Service": SERVICE_SOURCES,
     "Ingress": (INGRESS_SOURCE,),
-    "Gateway": GATEWAY_SOURCES,
+    **{ref.kind: (source,) for ref, source in ROUTE_REGISTRATIONS.items()},
     "DNSEndpoint": (DNS_ENDPOINT_SOURCE,),
     **{ref.kind: (TRAEFIK_SOURCE,) for ref in INGRESS_ROUTES},
     "IstioGateway": (ISTIO_GATEWAY_SOURCE,),
@@ -43,12 +43,14 @@ class AppsConfig:
 
     RecordSets are created in `record_set_namespace`, or in their EndpointRecordSet's namespace if it is None.
     Existing EndpointRecordSets are published even if no source for their kind is enabled. The grace periods set how
-    long records are kept after a route is rejected or an object loses all its addresses.
+    long records are kept after a route is rejected or an object loses all its addresses. The Services in
+    `istio_namespaces` can supply the addresses of Istio Gateways in any namespace.
     """
 
     record_set_namespace: str | None = None
     sources: frozenset[str] = DEFAULT_SOURCES
     ingress_classes: frozenset[str] = frozenset()
+    istio_namespaces: frozenset[str] = frozenset()
     filter: SourceFilter = NO_FILTER
     conversion_timeout_s: float = CONVERSION_TIMEOUT_S
     acceptance_grace_s: float = ACCEPTANCE_GRACE_S
@@ -82,6 +84,7 @@ def attach_enabled_sources(
         config.ingress_classes,
         delay,
         config.filter,
+        config.istio_namespaces,
     )
     for attach in dict.fromkeys(source.attach for source in SOURCES if source.name in config.sources):
         yield attach(source_context)

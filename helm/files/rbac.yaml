@@ -505,6 +505,14 @@ sources:
   gateway:
     cluster:
     - apiGroups:
+      - apiextensions.k8s.io
+      resources:
+      - customresourcedefinitions
+      resourceNames:
+      - httproutes.gateway.networking.k8s.io
+      verbs:
+      - get
+    - apiGroups:
       - endpoint.dns.appthrust.io
       resources:
       - endpointrecordsets
@@ -529,6 +537,14 @@ sources:
     namespaced: []
   grpcroute:
     cluster:
+    - apiGroups:
+      - apiextensions.k8s.io
+      resources:
+      - customresourcedefinitions
+      resourceNames:
+      - grpcroutes.gateway.networking.k8s.io
+      verbs:
+      - get
     - apiGroups:
       - endpoint.dns.appthrust.io
       resources:
@@ -555,6 +571,14 @@ sources:
   tlsroute:
     cluster:
     - apiGroups:
+      - apiextensions.k8s.io
+      resources:
+      - customresourcedefinitions
+      resourceNames:
+      - tlsroutes.gateway.networking.k8s.io
+      verbs:
+      - get
+    - apiGroups:
       - endpoint.dns.appthrust.io
       resources:
       - endpointrecordsets
@@ -580,6 +604,14 @@ sources:
   dnsendpoint:
     cluster:
     - apiGroups:
+      - apiextensions.k8s.io
+      resources:
+      - customresourcedefinitions
+      resourceNames:
+      - dnsendpoints.externaldns.k8s.io
+      verbs:
+      - get
+    - apiGroups:
       - endpoint.dns.appthrust.io
       resources:
       - endpointrecordsets
@@ -597,6 +629,30 @@ sources:
     namespaced: []
   traefik:
     cluster:
+    - apiGroups:
+      - apiextensions.k8s.io
+      resources:
+      - customresourcedefinitions
+      resourceNames:
+      - ingressroutes.traefik.io
+      verbs:
+      - get
+    - apiGroups:
+      - apiextensions.k8s.io
+      resources:
+      - customresourcedefinitions
+      resourceNames:
+      - ingressroutetcps.traefik.io
+      verbs:
+      - get
+    - apiGroups:
+      - apiextensions.k8s.io
+      resources:
+      - customresourcedefinitions
+      resourceNames:
+      - ingressrouteudps.traefik.io
+      verbs:
+      - get
     - apiGroups:
       - endpoint.dns.appthrust.io
       resources:
@@ -637,6 +693,14 @@ sources:
       - list
       - watch
     - apiGroups:
+      - apiextensions.k8s.io
+      resources:
+      - customresourcedefinitions
+      resourceNames:
+      - gateways.networking.istio.io
+      verbs:
+      - get
+    - apiGroups:
       - endpoint.dns.appthrust.io
       resources:
       - endpointrecordsets
@@ -668,6 +732,14 @@ sources:
       verbs:
       - list
       - watch
+    - apiGroups:
+      - apiextensions.k8s.io
+      resources:
+      - customresourcedefinitions
+      resourceNames:
+      - virtualservices.networking.istio.io
+      verbs:
+      - get
     - apiGroups:
       - endpoint.dns.appthrust.io
       resources:

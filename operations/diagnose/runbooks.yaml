@@ -303,7 +303,10 @@ SourceDisabled:
   action: Enable the source that the message names, or set a target annotation on the Service.
 SourceUnknown:
   meaning: A Zone has selectors, but the EndpointRecordSet does not record the class or labels that they need.
-  action: Enable the source that generated it, update the CRDs, or remove labels from its routes.
+  action: Enable the source that generated it, or update the CRDs.
+SourceUnreadable:
+  meaning: The manager cannot list the source's kind or one that it depends on, or the source was deleted together with its CRD.
+  action: Restore the CRD, its objects or the manager's permission to list them. To delete the records instead, delete the EndpointRecordSet.
 TTLAdjusted:
   meaning: The records are published with the TTL in `status.ttl`, because the ZoneClass or the provider does not allow `spec.ttl`.
   action: None is needed. To remove the warning, set that TTL in the RecordSet or its source, or as `ttl.default` in the ZoneClass.
@@ -312,7 +315,7 @@ TargetConflict:
   action: Give the sources the same target, use at most 100 IP addresses, or remove the hostname from one of them.
 TooManyHostnames:
   meaning: The endpoint exceeds the hostname limit for one object.
-  action: Split the hostnames across several Services or Gateways.
+  action: Split the hostnames across several Services or routes.
 Tracked:
   meaning: Ownership tracking works in the zone.
   action: None.

@@ -118,7 +118,8 @@ def _flags_of(deployment: Mapping[str, Any]) -> dict[str, str]:
     values = defaultdict(list)
     for name, _, value in parts:
         values[name.removeprefix("--")].append(value)
-    return {name: ",".join(each) if name == "ingress-class" else each[-1] for name, each in values.items()}
+    repeatable = ("ingress-class", "istio-namespace")
+    return {name: ",".join(each) if name in repeatable else each[-1] for name, each in values.items()}
 
 
 async def find_key_warnings(client: Client, *, http: bool) -> list[str]:

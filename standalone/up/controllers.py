@@ -128,6 +128,7 @@ def _source_options(apps: AppsConfig) -> dict[str, str]:
     options = {
         "endpoint-recordset-namespace": apps.record_set_namespace,
         "ingress-class": ",".join(sorted(apps.ingress_classes)),
+        "istio-namespace": ",".join(sorted(apps.istio_namespaces)),
         "label-filter": format_selector(apps.filter.labels) if apps.filter.labels else None,
         "annotation-filter": format_selector(apps.filter.annotations) if apps.filter.annotations else None,
         "ignore-ingress-tls-spec": "true" if apps.filter.ignore_ingress_tls else None,

@@ -26,14 +26,14 @@ from controllers.api.endpoint import (
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import selector_matches
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import ALL_SOURCES, ROUTE_KINDS, SourceKind, SourceSelector, ZoneSources
+from controllers.api.zone_sources import ALL_SOURCES, SourceKind, SourceSelector, ZoneSources
 from kube.objects import ObjectKey
 from kube.text import format_list
 
 MAX_ZONES_PER_DOMAIN: Final = 8
 """Bounds the work and the status for each hostname."""
 MAX_LISTED: Final = 3
-_OWNER_KINDS: Final = {"Gateway", *SourceKind} - {SourceKind.ENDPOINT_RECORD_SET, *ROUTE_KINDS}
+_OWNER_KINDS: Final = set(SourceKind) - {SourceKind.ENDPOINT_RECORD_SET}
 SOURCE_MANAGERS: Final = frozenset(f"dns-api-{kind.lower()}" for kind in _OWNER_KINDS)
 """The managed-by labels of the EndpointRecordSets that sources generate."""
 PUBLISHED: Final = frozenset({PlacementReason.SELECTED, PlacementReason.FALLBACK, PlacementReason.DEFAULT})
@@ -134,6 +134,7 @@ class Placement:
 
 def place(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) -> Placement:
     """Decide what a Zone publishes for a hostname. `claims` are in order of precedence."""
+    claims = [_narrow_to_gateways(zone, zones_of_domain, each) for each in claims]
     verdicts = {each.endpoint: _select(zone, zones_of_domain, each) for each in claims}
     for verdict in verdicts.values():
         if verdict.reason in UNDECIDED:
@@ -153,8 +154,39 @@ def place(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) 
     return Placement(zone, verdicts, merge_sources(preferred) if preferred else None)
 
 
+def _narrow_to_gateways(zone: Zone, zones_of_domain: Sequence[Zone], claim: Claim) -> Claim:
+    """Return a route's claim with only the Gateways that a Zone selects, and their targets.
+
+    A route can be attached to a public and an internal Gateway, whose addresses belong in different Zones.
+    """
+    if len(claim.origins) < 2:
+        return claim
+    by_reason: dict[PlacementReason, list[Origin]] = {}
+    for origin in claim.origins:
+        verdict = _select(zone, zones_of_domain, replace(claim, origins=(origin,)))
+        by_reason.setdefault(verdict.reason, []).append(origin)
+    best_first = (PlacementReason.SELECTED, PlacementReason.DEFAULT, PlacementReason.FALLBACK)
+    selected = next((by_reason[each] for each in best_first if each in by_reason), None)
+    if selected is None:
+        return claim
+    declared = [each for each in selected if not each.inferred]
+    origins = tuple(declared or selected)
+    targets = _gateway_targets(origins, claim.spec.targets or ())
+    return replace(claim, spec=claim.spec.model_copy(update={"targets": targets}), origins=origins)
+
+
+def _gateway_targets(origins: Sequence[Origin], targets: Sequence[EndpointTarget]) -> tuple[EndpointTarget, ...]:
+    """Return the addresses of all these Gateways, or only the first Gateway's target if that is a hostname."""
+    by_value = {each.value: each for each in targets}
+    groups = [[by_value[value] for value in each.targets or by_value if value in by_value] for each in origins]
+    if any(each.type is TargetType.HOSTNAME for each in groups[0]):
+        return tuple(groups[0])
+    merged = set(chain.from_iterable(groups))
+    return tuple(each for each in targets if each in merged and each.type is TargetType.IP_ADDRESS)
+
+
 class _Match(IntEnum):
-    """The result of a selector. For alternatives, the greatest result applies."""
+    """The result of a list of selectors."""
 
     NO = 0
     UNKNOWN = 1
@@ -202,12 +234,9 @@ def _select_by_default(zones_of_domain: Sequence[Zone], claim: Claim) -> Verdict
 
 
 def _unknown_source(zone: Zone, claim: Claim) -> Verdict:
-    if claim.origins:
-        problem = "has too many labels to record. Remove some from its routes"
-    else:
-        problem = "does not name its source. Enable that source, and correct any warnings that it reports"
     message = (
-        f"The selectors of Zone {zone.key} cannot be applied, because EndpointRecordSet {claim.endpoint} {problem}."
+        f"The selectors of Zone {zone.key} cannot be applied, because EndpointRecordSet {claim.endpoint} "
+        "does not name its source. Enable that source, and correct any warnings that it reports."
     )
     return Verdict(PlacementReason.SOURCE_UNKNOWN, message)
 
@@ -217,29 +246,25 @@ def _match(selectors: Sequence[SourceSelector], zone: Zone, claim: Claim) -> _Ma
         return _Match.YES
     if selectors and not claim.origins:
         return _Match.UNKNOWN
-    results = (_match_origin(each, zone, claim.endpoint, origin) for each in selectors for origin in claim.origins)
-    return max(results, default=_Match.NO)
+    is_match = any(_matches_origin(each, zone, origin) for each in selectors for origin in claim.origins)
+    return _Match.YES if is_match else _Match.NO
 
 
-def _match_origin(selector: SourceSelector, zone: Zone, endpoint: ObjectKey, origin: Origin) -> _Match:
+def _matches_origin(selector: SourceSelector, zone: Zone, origin: Origin) -> bool:
     if selector.kinds and origin.kind not in selector.kinds:
-        return _Match.NO
+        return False
     if selector.ingress_classes and origin.ingress_class not in selector.ingress_classes:
-        return _Match.NO
-    gateways = [each.resolve_key(zone.meta.namespace) for each in selector.gateways or ()]
-    if gateways and (endpoint.namespace, origin.gateway) not in gateways:
-        return _Match.NO
-    if selector.labels is None:
-        return _Match.YES
-    if origin.labels_omitted:
-        return _Match.UNKNOWN
-    return _Match.YES if selector_matches(selector.labels, origin.labels or {}) else _Match.NO
+        return False
+    gateways = [str(each.resolve_key(zone.meta.namespace)) for each in selector.gateways or ()]
+    if gateways and origin.gateway not in gateways:
+        return False
+    return selector.labels is None or selector_matches(selector.labels, origin.labels or {})
 
 
 def _describe(claim: Claim) -> str:
     origin = claim.origins[0]
     if origin.gateway:
-        return f"this {origin.kind} of Gateway {claim.endpoint.namespace}/{origin.gateway}"
+        return f"this {origin.kind} of Gateway {origin.gateway}"
     return f"this {origin.kind} of class {origin.ingress_class}" if origin.ingress_class else f"this {origin.kind}"
 
 

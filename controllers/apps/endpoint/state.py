@@ -1,6 +1,6 @@
 """The state of each requested hostname, which Events, metrics, doctor, trace and the console all report.
 
-A route's team reads these texts although it may have no access to the Gateway's namespace or to the Zone. A message is
+A source's team reads these texts although it may have no access to the Zone. A message is
 therefore passed on only if it cannot name another tenant's objects.
 """
 
@@ -46,6 +46,10 @@ _FIXES: Final[dict[str, str]] = {
     EndpointReason.NO_TARGETS: "Check that the load balancer, Gateway or Pods have an address, or set a target annotation.",
     EndpointReason.INVALID_TARGET: "Correct the target.",
     EndpointReason.SOURCE_DISABLED: "Ask the operator to enable that source, or set a target annotation.",
+    EndpointReason.SOURCE_UNREADABLE: (
+        "Ask the operator to restore the CRD, its objects or the manager's access to them. "
+        "To delete the records instead, delete the EndpointRecordSet."
+    ),
     EndpointReason.TARGET_CONFLICT: "Give the sources the same target, or remove the hostname from one of them.",
     EndpointReason.AMBIGUOUS_ZONE: "Ask the owner of the Zones to say in spec.sources which sources each one publishes.",
     EndpointReason.NOT_SELECTED: "Change the class, Gateway or labels, or ask the Zone's owner to change spec.sources.",

@@ -103,6 +103,7 @@ class SourceContext:
     ingress_classes: frozenset[str]
     deletion_delay: DeletionDelay
     filter: SourceFilter = NO_FILTER
+    istio_namespaces: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,6 +112,7 @@ class SourceRegistration:
 
     `help` and `enabled` are the help text and default of `--<name>-source-enabled`. The chart sets that flag from
     `endpoint.<name>Source.enabled`, with the name in camel case. Sources with the same `attach` share a controller.
+    `custom_kinds` are those of its own kinds that a CRD defines.
     """
 
     name: str
@@ -118,3 +120,4 @@ class SourceRegistration:
     watches: tuple[ResourceRef, ...]
     attach: Callable[[SourceContext], AttachedApp]
     enabled: bool = False
+    custom_kinds: tuple[ResourceRef, ...] = ()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator
 from dataclasses import dataclass
 from typing import Annotated, Final, Literal
 
@@ -27,6 +27,7 @@ SkipReason = Literal[
     EndpointReason.NO_TARGETS,
     EndpointReason.INVALID_TARGET,
     EndpointReason.SOURCE_DISABLED,
+    EndpointReason.SOURCE_UNREADABLE,
 ]
 
 
@@ -39,16 +40,6 @@ class SkippedHostname(Model):
     reason: Annotated[SkipReason, Field(description="The reason for the hostname's Resolved condition.")]
     message: Annotated[str, Field(description="The message for the hostname's Resolved condition.")]
     waiting: Annotated[bool | None, Field(description="Whether the cause can end without anyone acting.")] = None
-
-
-def round_robin(skipped: Mapping[str, Iterable[SkippedHostname]], limit: int) -> list[SkippedHostname]:
-    """Select up to `limit` entries, alternating between namespaces so that none can crowd out the others."""
-    ranked = sorted(
-        (rank, each.hostname, namespace, each)
-        for namespace, entries in skipped.items()
-        for rank, each in enumerate(sorted(entries, key=lambda each: each.hostname))
-    )
-    return [each for _, _, _, each in ranked[:limit]]
 
 
 def encode_skipped(skipped: Iterable[SkippedHostname]) -> str:

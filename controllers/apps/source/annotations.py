@@ -22,7 +22,6 @@ from controllers.apps.source.plan import (
     MAX_QUOTED_CHARS,
     DesiredEndpoint,
     Published,
-    RouteRequest,
     SourceWarning,
 )
 from controllers.apps.source.routing import OWN_ANNOTATIONS, ROUTING_FIELDS, take_routing
@@ -92,17 +91,13 @@ class Annotations:
         reason: Final = EndpointReason.UNSUPPORTED_ANNOTATION
         return [SkippedHostname(hostname=each[:253], reason=reason, message=self.blockers[0]) for each in hostnames]
 
-    def _block(self, request: RouteRequest) -> RouteRequest:
-        return request if request.skipped else replace(request, skipped=self.skip([request.hostname])[0])
-
     def apply(self, desired: DesiredEndpoint, published: Published) -> DesiredEndpoint:
         """Add the warnings to an endpoint, and empty or freeze it if the annotations require that."""
         if self.excluded:
             return DesiredEndpoint()
         if self.blockers:
             skipped = self.skip(sorted({*desired.hostnames, *published}))
-            routes = desired.routes and [self._block(each) for each in desired.routes]
-            desired = DesiredEndpoint(dict.fromkeys(published, KEEP), skipped, routes=routes)
+            desired = DesiredEndpoint(dict.fromkeys(published, KEEP), skipped)
         return replace(desired, warnings=[*self.warnings(), *desired.warnings])
 
 

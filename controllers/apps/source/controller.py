@@ -2,23 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, Generic, Protocol, TypeVar
 
 from controllers.api.endpoint import EndpointRecordSet
+from controllers.api.group import CRDS
 from controllers.apps.endpoint.status import find_private_addresses
 from controllers.apps.shared.context import AttachedApp, SourceContext
-from controllers.apps.source.plan import DesiredEndpoint, Published
-from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner, source_kind
+from controllers.apps.source.plan import KEEP, DesiredEndpoint, Published, freeze_unreadable
+from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner, recorded_source, source_kind
 from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new, own_key
-from kube.errors import NotFound, ResourceNotServed
+from kube.errors import NotFound
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
 WORKERS: Final = 8
 CACHE_SYNC_RETRY_S: Final = 2.0
+_BUILT_IN_GROUPS: Final = ("", "networking.k8s.io")
 
 
 class SourceObject(Protocol):
@@ -80,9 +82,18 @@ def attach_sources(sources: Sequence[Source[Any]], context: SourceContext) -> At
     return AttachedApp(lead, (), tuple(informers), preview)
 
 
-def is_loading(informer: Informer[Any]) -> bool:
-    """Return whether an informer's contents are unknown. A kind that is not installed is known to be empty."""
-    return not informer.synced.is_set() and not isinstance(informer.persistent_error, NotFound | ResourceNotServed)
+def keep_while_unknown(informers: Collection[Informer[Any]], published: Published) -> DesiredEndpoint | None:
+    """Return an endpoint that changes nothing if the objects of one of the informers are unknown, or else None."""
+    for informer in informers:
+        if informer.is_unlistable:
+            return freeze_unreadable(published, _describe_unlistable(informer))
+    if all(each.synced.is_set() for each in informers):
+        return None
+    return DesiredEndpoint(dict.fromkeys(published, KEEP), requeue_after_s=CACHE_SYNC_RETRY_S)
+
+
+def _describe_unlistable(informer: Informer[Any]) -> str:
+    return f"The manager cannot list {informer.resource}."
 
 
 class SourceController(Generic[T]):
@@ -91,6 +102,7 @@ class SourceController(Generic[T]):
     def __init__(self, source: Source[T], context: SourceContext) -> None:
         self._source = source
         self._endpoints = context.endpoints
+        self._client = context.app.client
         self._scheduler = context.app.scheduler
         self._writer = EndpointWriter(context, source.ref)
         self.controller: Controller[ObjectKey] = Controller(
@@ -101,27 +113,61 @@ class SourceController(Generic[T]):
         self._watches.watch(context.endpoints, self._map_endpoint, self.controller)
         for informer, affected_keys in source.related.items():
             self._watches.watch(informer, affected_keys, self.controller)
+        self._unsubscribes = [
+            each.subscribe_unlistable(self._enqueue_all) for each in (source.objects, *source.related)
+        ]
 
     def close(self) -> None:
         """Unsubscribe from the informers."""
         self._watches.close()
+        while self._unsubscribes:
+            self._unsubscribes.pop()()
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Create, update or delete an object's EndpointRecordSet."""
+        """Create, update, freeze or delete an object's EndpointRecordSet."""
         source = self._source
+        if source.objects.is_unlistable:
+            existing = self._endpoints.get(endpoint_key(source.ref, key))
+            return await self._writer.freeze(key, existing, _describe_unlistable(source.objects))
         if not source.objects.synced.is_set():
             return Requeue(CACHE_SYNC_RETRY_S)
         async with self._scheduler.turn(group=key.namespace, member=(source.ref.kind, key.name)):
             obj = source.objects.get(key)
             existing = self._endpoints.get(endpoint_key(source.ref, key))
+            is_deleted = obj is None or obj.meta.deleting
             desired = None
-            if obj is not None and not obj.meta.deleting and not obj.ignored:
+            if obj is not None and not is_deleted and not obj.ignored:
                 desired = source.plan(obj, existing.spec.by_hostname if existing is not None else {})
         if obj is not None and desired is not None:
             return await self._writer.sync(obj.meta, desired, existing)
-        if key not in source.objects.undecodable:
-            await self._writer.delete(key, existing)
+        if key in source.objects.undecodable:
+            return None
+        if is_deleted and existing is not None and await self._was_deleted_with_crd(recorded_source(key, existing)):
+            return await self._writer.freeze(key, existing, f"The {source.ref.kind} was deleted together with its CRD.")
+        await self._writer.delete(key, existing)
         return None
+
+    async def _was_deleted_with_crd(self, owner: ObjectMeta) -> bool:
+        """Return whether the CRD that an object was created under is terminating or gone. Raises KubeError.
+
+        A watch reports the objects of a terminating CRD like any other deletion, so only the CRD tells them apart.
+        """
+        ref = self._source.ref
+        if ref.group in _BUILT_IN_GROUPS:
+            return False
+        try:
+            crd = ObjectMeta.parse(await self._client.get(CRDS, name=f"{ref.plural}.{ref.group}"))
+        except NotFound:
+            return True
+        is_reinstalled = bool(owner.creation_timestamp) and crd.creation_timestamp > owner.creation_timestamp
+        return crd.deleting or is_reinstalled
+
+    def _enqueue_all(self) -> None:
+        """Enqueue every object, including those that are known only from their EndpointRecordSets."""
+        cached = [key for key, _ in self._source.objects.items()]
+        owners = [find_owner(self._source.ref, each.meta) for _, each in self._endpoints.items()]
+        for key in (*cached, *filter(None, owners)):
+            self.controller.enqueue(key)
 
     def _map_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
         """Yield the owner, ignoring status updates that bring nothing to report."""

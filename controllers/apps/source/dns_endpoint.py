@@ -176,5 +176,9 @@ def _attach(context: SourceContext) -> AttachedApp:
 
 
 DNS_ENDPOINT_SOURCE: Final = SourceRegistration(
-    "dnsendpoint", "Publish DNSEndpoints. Requires the external-dns CRD.", (DNS_ENDPOINTS,), _attach
+    "dnsendpoint",
+    "Publish DNSEndpoints. Requires the external-dns CRD.",
+    (DNS_ENDPOINTS,),
+    _attach,
+    custom_kinds=(DNS_ENDPOINTS,),
 )

@@ -7,10 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.endpoint import EndpointReason, EndpointRecordSet, HostnameState, Publication
-from controllers.apps.endpoint.state import explain, skipped_state
+from controllers.api.endpoint import EndpointRecordSet, HostnameState, Publication
 from controllers.apps.shared.context import AppContext
-from controllers.apps.source.plan import RouteRequest
 from controllers.runtime.recorder import EventType
 from kube.objects import ObjectKey, ObjectReference
 from kube.text import format_list
@@ -23,12 +21,6 @@ ORDINARY_WAIT_S: Final = 30.0
 MAX_PROBLEMS: Final = 5
 """The most Events about the problems of one object. Hostnames with the same problem share one."""
 MAX_LISTED_HOSTNAMES: Final = 5
-_ROUTE_REASONS: Final = (
-    EndpointReason.ROUTE_NOT_ACCEPTED,
-    EndpointReason.NO_MATCHING_LISTENER,
-    EndpointReason.UNSUPPORTED_ANNOTATION,
-)
-"""The reasons whose messages describe one particular route."""
 
 States = Mapping[str, Publication]
 
@@ -52,23 +44,19 @@ class HostnameEvents:
 
     def __init__(self, context: AppContext) -> None:
         self._context = context
-        self._sent: dict[ObjectKey, dict[ObjectReference, _Sent]] = {}
+        self._sent: dict[ObjectKey, tuple[ObjectReference, _Sent]] = {}
 
-    def record(
-        self, owner: ObjectReference, routes: Sequence[RouteRequest] | None, endpoint: EndpointRecordSet
-    ) -> float:
-        """Record the Events that are due on a source or its routes. Return the seconds until the next one, or infinity."""
+    def record(self, owner: ObjectReference, endpoint: EndpointRecordSet) -> float:
+        """Record the Events that are due on a source. Return the seconds until the next one, or infinity."""
         if endpoint.status.observed_generation != endpoint.meta.generation:
             return math.inf  # The status write that follows requeues the source.
         states = {each.hostname: each.publication for each in endpoint.status.hostnames if each.publication}
-        by_object = {owner: states} if routes is None else _states_by_route(routes, states)
         key = ObjectKey(owner.namespace, owner.name)
-        previous = self._sent.get(key, {})
-        self._sent[key] = {regarding: previous.get(regarding, {}) for regarding in by_object}
-        delays_s = [
-            self._record_on(regarding, by_object[regarding], sent) for regarding, sent in self._sent[key].items()
-        ]
-        return min(delays_s, default=math.inf)
+        regarding, sent = self._sent.get(key, (owner, {}))
+        if regarding != owner:
+            sent = {}  # A new object with the same name has none of its predecessor's Events.
+        self._sent[key] = owner, sent
+        return self._record_on(owner, states, sent)
 
     def forget(self, owner: ObjectKey) -> None:
         self._sent.pop(owner, None)
@@ -129,25 +117,6 @@ def _superseded(sent: _Sent, current: Sequence[_StateEvent]) -> list[_StateEvent
 def _drop(sent: _Sent, events: Iterable[_StateEvent]) -> None:
     for each in events:
         del sent[each]
-
-
-def _states_by_route(routes: Iterable[RouteRequest], states: States) -> dict[ObjectReference, dict[str, Publication]]:
-    """Give each route the states of its own hostnames, and never the explanation that belongs to another route."""
-    found: dict[ObjectReference, dict[str, Publication]] = {}
-    for request in routes:
-        shared, skipped = states.get(request.hostname), request.skipped
-        if shared is None:
-            continue
-        if skipped is None and shared.reason in _ROUTE_REASONS:
-            continue  # The status does not reflect this route yet.
-        if skipped is None:
-            own = shared
-        elif skipped.reason == shared.reason and shared.state is HostnameState.FROZEN:
-            own = explain(HostnameState.FROZEN, skipped.reason, skipped.message)
-        else:
-            own = skipped_state(skipped).model_copy(update={"since": shared.since})
-        found.setdefault(request.route, {})[request.hostname] = own
-    return found
 
 
 def _describe(states: States) -> Iterator[_StateEvent]:

@@ -1,154 +1,100 @@
-"""The Gateway API sources. All routes of a Gateway share one EndpointRecordSet."""
+"""The Gateway API sources. Each route has an EndpointRecordSet in its own namespace, like an Ingress."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
-from controllers.apps.routeparent.controller import setup_route_parent_controller
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
-from controllers.apps.source.controller import MapFunc, Source, is_loading
+from controllers.apps.source.controller import MapFunc, Source, attach_sources, keep_while_unknown
 from controllers.apps.source.gateway_plan import (
     GATEWAYS,
     HTTP_ROUTES,
     ROUTE_SOURCES,
     Gateway,
-    NamespaceLabels,
     Route,
-    RouteAcceptance,
-    allows_namespace,
-    could_attach,
     evaluate_route,
     parse_gateway,
     parse_route,
-    plan_endpoint,
-    route_hostnames,
+    plan_route,
 )
-from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published
-from controllers.apps.source.writer import endpoint_key
-from controllers.runtime.controller import Controller, Watches
+from controllers.apps.source.plan import DesiredEndpoint, Published
+from controllers.runtime.controller import old_and_new
 from kube.informer import Change, Informer
-from kube.objects import ObjectKey, ObjectMeta
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
-POLL_S: Final = 1.0
-GATEWAY_INDEX: Final = "gateway"
+_GATEWAY_INDEX: Final = "gateway"
+_NAMESPACE_INDEX: Final = "namespace"
 
 
-class GatewayPlanner:
-    """The mapping from Gateways to endpoints, and the informers that it reads."""
+class RoutePlanner:
+    """The mapping from routes to endpoints, and the informer of Gateways that all kinds of routes share."""
 
     def __init__(self, context: SourceContext) -> None:
-        self._context = context.app
-        self._endpoints = context.endpoints
-        self._grace_s = context.acceptance_grace_s
-        self._disabled = set(ROUTE_SOURCES.values()) - context.enabled
+        self._context = context
         self._gateways = Informer(context.app.client, GATEWAYS, parse_gateway)
-        self._routes = [
-            Informer(
-                context.app.client,
-                ref,
-                partial(parse_route, ref=ref, source_filter=context.filter),
-                other_versions=["v1alpha2"] if ref != HTTP_ROUTES else [],
-            )
-            for ref, name in ROUTE_SOURCES.items()
-            if name in context.enabled
-        ]
-        related: dict[Informer[Any], MapFunc] = {context.app.namespaces: self._map_namespace}
-        for routes in self._routes:
-            routes.add_index(GATEWAY_INDEX, _parent_gateways)
-            related[routes] = _map_route
-        self.source = Source(GATEWAYS, self._gateways, self.plan, related)
 
-    def plan(self, gateway: Gateway, published: Published) -> DesiredEndpoint:
-        """Compute a Gateway's endpoint. A hostname that moves is kept until the other Gateway publishes it."""
-        loading = any(map(is_loading, self._routes))
-        labels = {name.name: meta.labels for name, meta in self._context.namespaces.items()}
-        undecodable = self._may_have_unread_route(gateway, labels)
-        desired = plan_endpoint(
-            gateway,
-            [route for routes in self._routes for route in routes.by_index(GATEWAY_INDEX, gateway.meta.key)],
-            labels,
-            published,
-            self._context.wall_clock(),
-            self._grace_s,
-            unread_sources=ROUTE_SOURCES.values() if loading or undecodable else self._disabled,
-        )
-        removed = frozenset(published).difference(desired.hostnames)
-        pending = self._pending_elsewhere(gateway, removed) if removed else ()
-        moving = dict.fromkeys(pending, DesiredHostname(keep_s=self._grace_s, standby=True))
-        if moving or loading:
-            return replace(desired, hostnames={**desired.hostnames, **moving}, requeue_after_s=POLL_S)
-        return desired
+    def create_source(self, ref: ResourceRef) -> Source[Route]:
+        """Create the source for one kind of route."""
+        app = self._context.app
+        parse = partial(parse_route, ref=ref, source_filter=self._context.filter)
+        routes = Informer(app.client, ref, parse, other_versions=["v1alpha2"] if ref != HTTP_ROUTES else [])
+        routes.add_index(_GATEWAY_INDEX, lambda each: each.gateways)
+        routes.add_index(_NAMESPACE_INDEX, lambda each: [each.meta.namespace])
+        related: dict[Informer[Any], MapFunc] = {
+            self._gateways: partial(_map_gateway, routes),
+            app.namespaces: partial(_map_namespace, routes),
+        }
+        return Source(ref, routes, self.plan, related)
 
-    def watch_parents(self, watches: Watches) -> Controller[ObjectKey]:
-        return setup_route_parent_controller(self._routes, self._context.recorder, watches)
-
-    def _may_have_unread_route(self, gateway: Gateway, labels: NamespaceLabels) -> bool:
-        """Return whether a route that has never been decoded is in a namespace that the Gateway allows."""
-        namespaces = {key.namespace for each in self._routes for key in each.undecodable if each.get(key) is None}
-        return any(
-            allows_namespace(listener, gateway, namespace, labels.get(namespace))
-            for namespace in namespaces
-            for listener in gateway.listeners
-        )
-
-    def _all_routes(self) -> Iterator[Route]:
-        return (route for routes in self._routes for _, route in routes.items())
-
-    def _pending_elsewhere(self, gateway: Gateway, hostnames: frozenset[str]) -> Iterator[str]:
-        """Yield the hostnames that a route requests from another Gateway, which has no RecordSets for them yet."""
-        for route in self._all_routes():
-            namespace = self._context.namespaces.get(ObjectKey("", route.meta.namespace))
-            labels = namespace.labels if namespace is not None else None
-            if not route.active or not could_attach(gateway, route, labels):
-                continue
-            if evaluate_route(route, self._context.wall_clock(), self._grace_s).acceptance is RouteAcceptance.REJECTED:
-                continue
-            for key in set(_parent_gateways(route)) - {gateway.meta.key}:
-                other = self._gateways.get(key)
-                pending = hostnames.intersection(route_hostnames(other, route, labels) if other else route.hostnames)
-                if pending and (endpoint := self._endpoints.get(endpoint_key(GATEWAYS, key))) is not None:
-                    pending -= {each.hostname for each in endpoint.status.hostnames if each.record_sets}
-                yield from pending
-
-    def _map_namespace(self, change: Change[ObjectMeta]) -> Iterator[ObjectKey]:
-        """Yield the Gateways with routes in a relabelled namespace, since listeners can select namespaces by label."""
-        old, new = change.old, change.new
-        if old is not None and new is not None and old.labels == new.labels:
-            return
-        for route in self._all_routes():
-            if route.meta.namespace == change.key.name:
-                yield from _parent_gateways(route)
+    def plan(self, route: Route, published: Published) -> DesiredEndpoint:
+        """Compute a route's endpoint from the cached Gateways."""
+        if route.gateways and (kept := keep_while_unknown([self._gateways], published)):
+            return route.annotations.apply(kept, published)
+        gateways = []
+        for key in route.gateways:
+            gateway = self._gateways.get(key)
+            if gateway is None and key in self._gateways.undecodable:
+                route = replace(route, annotations=route.annotations.blocked_by(f"Gateway {key} is malformed"))
+            if gateway is not None and not gateway.meta.deleting:
+                gateways.append(gateway)
+        app = self._context.app
+        namespace = app.namespaces.get(ObjectKey("", route.meta.namespace))
+        labels = namespace.labels if namespace is not None else None
+        evaluation = evaluate_route(route, app.wall_clock(), self._context.acceptance_grace_s)
+        return plan_route(route, gateways, labels, published, evaluation)
 
 
-def _map_route(change: Change[Route]) -> Iterator[ObjectKey]:
-    for each in (change.old, change.new):
-        if each is not None:
-            yield from _parent_gateways(each)
+def _map_gateway(routes: Informer[Route], change: Change[Gateway]) -> Iterable[ObjectKey]:
+    """Return a Gateway's routes if it has changed for them. Its status also changes whenever a route is attached."""
+    states = [(each.meta.deleting, each.annotations, each.listeners, each.addresses) for each in old_and_new(change)]
+    is_unchanged = len(states) == 2 and states[0] == states[1]
+    return () if is_unchanged else routes.keys_by_index(_GATEWAY_INDEX, change.key)
 
 
-def _parent_gateways(route: Route) -> tuple[ObjectKey, ...]:
-    return tuple(dict.fromkeys(parent.key for parent in route.parents if parent.is_gateway))
+def _map_namespace(routes: Informer[Route], change: Change[ObjectMeta]) -> Iterable[ObjectKey]:
+    """Return the routes of a relabelled namespace, since listeners can select namespaces by label."""
+    old, new = change.old, change.new
+    if old is not None and new is not None and old.labels == new.labels:
+        return ()
+    return routes.keys_by_index(_NAMESPACE_INDEX, change.key.name)
 
 
 def _attach(context: SourceContext) -> AttachedApp:
-    planner = GatewayPlanner(context)
-    app = planner.source.attach(context)
-
-    @contextmanager
-    def lead() -> Iterator[Sequence[Controller[Any]]]:
-        with app.lead() as controllers, closing(Watches()) as watches:
-            yield (*controllers, planner.watch_parents(watches))
-
-    return replace(app, lead=lead)
+    planner = RoutePlanner(context)
+    enabled = [ref for ref, name in ROUTE_SOURCES.items() if name in context.enabled]
+    return attach_sources([planner.create_source(ref) for ref in enabled], context)
 
 
-GATEWAY_SOURCES: Final = tuple(
-    SourceRegistration(
-        name, f"Publish the hostnames of {ref.kind}s. Requires the Gateway API CRDs.", (GATEWAYS, ref), _attach
+ROUTE_REGISTRATIONS: Final = {
+    ref: SourceRegistration(
+        name,
+        f"Publish the hostnames of {ref.kind}s. Requires the Gateway API CRDs.",
+        (GATEWAYS, ref),
+        _attach,
+        custom_kinds=(ref,),
     )
     for ref, name in ROUTE_SOURCES.items()
-)
+}

@@ -1,4 +1,5 @@
-"""Pure computation of the hostnames and targets that a Gateway and its routes publish.
+"""Pure computation of the hostnames and targets that a route publishes. Its Gateways supply acceptance, listeners
+and targets.
 
 Gateway controllers restart and status lags behind spec, so a route's hostnames are withdrawn only after its
 current generation has been Accepted=False for a grace period.
@@ -6,42 +7,31 @@ current generation has been Accepted=False for a grace period.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from enum import Enum
 from typing import Any, Final
 
-from controllers.api.endpoint import (
-    MAX_HOSTNAMES,
-    MAX_ORIGINS,
-    EndpointOptions,
-    EndpointReason,
-    Origin,
-    merge_options,
-)
+from controllers.api.endpoint import MAX_HOSTNAMES, MAX_ORIGINS, MAX_TARGETS, EndpointReason, HostnameSpec, Origin
 from controllers.api.meta import LabelSelector, selector_matches
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.filters import NO_FILTER, SourceFilter
-from controllers.apps.shared.hostnames import (
-    MAX_SKIPPED_HOSTNAMES,
-    SkippedHostname,
-    round_robin,
-)
-from controllers.apps.source.annotations import COMMON_NAMES, Annotations, parse_annotations
+from controllers.apps.shared.hostnames import SkippedHostname
+from controllers.apps.source.annotations import COMMON_NAMES, MAX_LIST_ITEMS, Annotations, parse_annotations
 from controllers.apps.source.plan import (
-    KEEP,
     DesiredEndpoint,
     DesiredHostname,
     Published,
-    RouteRequest,
     SourceWarning,
     Targets,
     build_origin,
     classify_targets,
     parse_targets,
+    skip_without_targets,
 )
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
+from kube.text import format_list
 
 GATEWAY_API_GROUP: Final = "gateway.networking.k8s.io"
 GATEWAYS: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "gateways", "Gateway")
@@ -50,10 +40,12 @@ GRPC_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "grpcroutes", "GRPCRou
 TLS_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "tlsroutes", "TLSRoute")
 ROUTE_SOURCES: Final = {HTTP_ROUTES: "gateway", GRPC_ROUTES: "grpcroute", TLS_ROUTES: "tlsroute"}
 """The name of the source that reads each kind of route."""
-ORIGIN_BUDGET_CHARS: Final = 300_000
-"""The space in a Gateway's EndpointRecordSet for the labels of routes. Each hostname gets an equal share."""
-_ORIGIN_OVERHEAD_CHARS: Final = 80
 PROTOCOLS: Final = {HTTP_ROUTES: ("HTTP", "HTTPS"), GRPC_ROUTES: ("HTTP", "HTTPS"), TLS_ROUTES: ("TLS",)}
+MAX_HOSTNAME_CHARS: Final = 253
+MAX_LISTED_GATEWAYS: Final = 3
+MAX_ORIGINS_CHARS: Final = 1_000_000
+"""With several Gateways, each hostname can need its own copy of the route's labels and of the Gateways' targets."""
+_ORIGIN_OVERHEAD_CHARS: Final = 100
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,8 +71,6 @@ class Gateway:
     annotations: Annotations
     listeners: tuple[Listener, ...]
     addresses: Targets
-    ignored: bool = False
-    """Always false. Filters apply to the routes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,8 +112,9 @@ class Route:
     ignored: bool = False
 
     @property
-    def active(self) -> bool:
-        return not (self.meta.deleting or self.ignored or self.annotations.excluded)
+    def gateways(self) -> tuple[ObjectKey, ...]:
+        """The parents that are Gateways, in the order of `spec.parentRefs`."""
+        return tuple(dict.fromkeys(parent.key for parent in self.parents if parent.is_gateway))
 
 
 def parse_gateway(obj: Mapping[str, Any]) -> Gateway:
@@ -144,14 +135,17 @@ def parse_route(
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     annotations = parse_annotations(meta.annotations, COMMON_NAMES | {"gateway-hostname-source"})
     if len(annotations.hostnames) > MAX_HOSTNAMES:
-        message = f"The hostname annotation must have at most {MAX_HOSTNAMES} names. Records are left unchanged."
-        annotations = replace(annotations, hostnames=annotations.hostnames[:MAX_HOSTNAMES], blockers=(message,))
+        annotations = annotations.blocked_by(f"The hostname annotation must have at most {MAX_HOSTNAMES} names")
+    defined, parents = spec.get("hostnames") or [], spec.get("parentRefs") or ()
+    if len(defined) > MAX_HOSTNAMES or len(parents) > MAX_ORIGINS:
+        raise ValueError(f"spec: must have at most {MAX_HOSTNAMES} hostnames and {MAX_ORIGINS} parentRefs")
+    inherits_hostname = not (defined or annotations.hostnames or annotations.hostname_source)
     return Route(
         ref,
         meta,
         annotations,
-        annotations.select_hostnames(spec.get("hostnames") or ([] if annotations.hostname_source else [""])),
-        tuple(_parse_parent_ref(each, meta.namespace) for each in spec.get("parentRefs") or ()),
+        ("",) if inherits_hostname else annotations.select_hostnames(defined),
+        tuple(_parse_parent_ref(each, meta.namespace) for each in parents),
         tuple(found for each in status.get("parents") or () for found in _parse_parent_statuses(each, meta.namespace)),
         source_filter.ignores(obj),
     )
@@ -203,26 +197,17 @@ def _parse_addresses(addresses: Iterable[Mapping[str, Any]]) -> Targets:
     )
 
 
-def intersect_hostnames(routes: Iterable[str], listener: str) -> set[str]:
-    """Intersect route and listener hostnames. An empty side matches any name; if both are empty, so is the result."""
-    listed = set(routes)
-    if not listed:
-        return {listener} if listener else set()
-    if not listener:
-        return listed
-    return {found for each in listed if (found := _more_specific(each, listener)) is not None}
+def intersect_hostnames(ours: Set[str], theirs: Set[str]) -> set[str]:
+    """Return the more specific name of each pair that overlaps. An empty hostname matches any name."""
+    found = {each for each in ours if not theirs.isdisjoint(_patterns(each))}
+    found |= {each for each in theirs if not ours.isdisjoint(_patterns(each))}
+    return found - {""}
 
 
-def _more_specific(one: str, other: str) -> str | None:
-    """Return the more specific of two overlapping hostnames, or None if they do not overlap."""
-    if one == other or _covers(other, one):
-        return one
-    return other if _covers(one, other) else None
-
-
-def _covers(wildcard: str, name: str) -> bool:
-    """Return whether `wildcard` matches `name`. In the Gateway API, `*` matches one or more labels."""
-    return wildcard.startswith("*.") and name != wildcard and name.removeprefix("*").endswith(wildcard[1:])
+def _patterns(hostname: str) -> list[str]:
+    """Return the hostnames that match all of `hostname`. In the Gateway API, `*` matches one or more labels."""
+    wildcards = [f"*{hostname[index:]}" for index, char in enumerate(hostname[:MAX_HOSTNAME_CHARS]) if char == "."]
+    return ["", hostname, *wildcards]
 
 
 ACCEPTANCE_GRACE_S: Final = 300.0
@@ -290,145 +275,150 @@ def _remaining_grace_s(rejection: RouteParentStatus, now: datetime, grace_s: flo
     return grace_s - (now - since).total_seconds()
 
 
-NamespaceLabels = Mapping[str, Mapping[str, str]]
-
-
-def plan_endpoint(
-    gateway: Gateway,
-    routes: Iterable[Route],
-    labels: NamespaceLabels,
+def plan_route(
+    route: Route,
+    gateways: Sequence[Gateway],
+    labels: Mapping[str, str] | None,
     published: Published,
-    now: datetime,
-    grace_s: float = ACCEPTANCE_GRACE_S,
-    *,
-    unread_sources: Container[str] = (),
+    evaluation: RouteEvaluation,
 ) -> DesiredEndpoint:
-    """Compute the desired EndpointRecordSet of a Gateway.
+    """Compute a route's endpoint.
 
-    `published` holds the current hostnames. Those of routes with unknown acceptance are kept, as are those of
-    `unread_sources`, which are disabled or could not read all their routes. `labels` maps namespaces to their labels.
+    `gateways` are those of its parents that exist, in order. `labels` are those of the route's namespace, if known.
     """
-    requests = _HostnameRequests(gateway, published)
-    requests.keep_unread(unread_sources)
-    warnings: list[SourceWarning] = []
-    delays_s = []
-    for route in sorted((each for each in routes if each.active), key=lambda each: each.meta.key):
-        evaluation = evaluate_route(route, now, grace_s)
-        if evaluation.requeue_after_s is not None:
-            delays_s.append(evaluation.requeue_after_s)
-        warnings += route.annotations.warnings(ObjectReference.from_meta(route.ref, route.meta))
-        requests.add_route(route, evaluation, labels.get(route.meta.namespace))
-    hostnames = requests.build_hostnames()
-    desired = DesiredEndpoint(
-        hostnames, requests.select_skipped(), warnings, min(delays_s, default=None), requests.routes
-    )
-    # The Gateway's own annotations override its routes. If they exclude it, nothing is published. If one is invalid, the
-    # published hostnames stay as they are.
-    return gateway.annotations.apply(desired, published)
+    annotations = route.annotations
+    by_hostname: dict[str, list[Gateway]] = {}
+    warnings = list(_find_unsupported_parents(route))
+    for gateway in gateways:
+        listeners = attached_listeners(gateway, route, labels)
+        if not listeners:
+            continue  # Anyone can point a route at a Gateway, which must not reveal its settings.
+        for name in intersect_hostnames(set(route.hostnames), {each.hostname for each in listeners}):
+            by_hostname.setdefault(name, []).append(gateway)
+        warnings += gateway.annotations.warnings(ObjectReference.from_meta(GATEWAYS, gateway.meta))
+        if gateway.annotations.blockers:
+            annotations = annotations.blocked_by(f"Gateway {gateway.meta.key} has an annotation that cannot be used")
+
+    if _is_too_large(route, by_hostname):
+        annotations = annotations.blocked_by("The route has too many hostnames and labels for its number of Gateways")
+    if annotations.blockers:
+        desired = DesiredEndpoint(dict.fromkeys(by_hostname, DesiredHostname()))
+    else:
+        desired = _RoutePlan(route, gateways, published, evaluation).build(by_hostname)
+    desired = annotations.apply(desired, published)
+    return desired if annotations.excluded else replace(desired, warnings=[*desired.warnings, *warnings])
 
 
-class _HostnameRequests:
-    """The hostnames that the routes of one Gateway request.
+def _is_too_large(route: Route, by_hostname: Mapping[str, Sequence[Gateway]]) -> bool:
+    """Return whether planning the route would take too long. This runs before any grant is checked."""
+    if len(route.gateways) == 1:
+        return False
+    origins = [gateway for gateways in by_hostname.values() for gateway in gateways]
+    if sum(len(each.addresses.valid) + len(each.addresses.errors) for each in origins) > MAX_LIST_ITEMS:
+        return True
+    label_chars = sum(len(key) + len(value) for key, value in route.meta.labels.items())
+    return len(origins) * (label_chars + _ORIGIN_OVERHEAD_CHARS) > MAX_ORIGINS_CHARS
 
-    A route is *blocked* if its annotations have `blockers`, such as an invalid value. Its options are then unknown, so
-    it adds no hostnames, and those that are already published are *frozen*: they keep their published state.
-    """
 
-    def __init__(self, gateway: Gateway, published: Published) -> None:
-        self._gateway = gateway
+class _RoutePlan:
+    """The hostnames of one route. A hostname that is listed without targets keeps its records for the grace period."""
+
+    def __init__(
+        self, route: Route, gateways: Sequence[Gateway], published: Published, evaluation: RouteEvaluation
+    ) -> None:
+        self._route = route
         self._published = published
-        self._options: dict[str, list[EndpointOptions]] = {}
-        self._sources: dict[str, set[str]] = {}
-        self._origins: dict[str, list[Origin]] = {}
-        self._frozen: set[str] = set()
-        self._skipped = _SkippedHostnames()
-        self._disallowed = _SkippedHostnames()
-        self.routes: list[RouteRequest] = []
+        self._evaluation = evaluation
+        existing = {each.meta.key for each in gateways}
+        self._missing = [str(key) for key in route.gateways if key not in existing]
+        self._origins = {each.meta.key: _build_route_origin(route, each) for each in gateways}
+        self._skipped: list[SkippedHostname] = []
 
-    def keep_unread(self, unread_sources: Container[str]) -> None:
-        """Request the published hostnames that came from a source whose routes are unknown."""
-        for name, spec in self._published.items():
-            # A hostname without `sources` comes only from HTTPRoutes, whose source is named "gateway".
-            if unread := {each for each in spec.sources or ["gateway"] if each in unread_sources}:
-                self._options[name] = [spec.options]
-                self._sources[name] = unread
-                kinds = {ref.kind for ref, source in ROUTE_SOURCES.items() if source in unread}
-                self._origins[name] = [each for each in spec.origins or () if each.kind in kinds]
+    def build(self, by_hostname: Mapping[str, Sequence[Gateway]]) -> DesiredEndpoint:
+        """Plan the hostnames that listeners match, which `by_hostname` maps to their Gateways."""
+        route = self._route
+        names = set(by_hostname)
+        if self._missing:
+            # Without its listeners, a Gateway might match any name of the route.
+            names |= set(route.hostnames) - {""}
+            names |= intersect_hostnames(set(route.hostnames), self._published.keys()) & self._published.keys()
+        elif route.gateways:
+            self._skipped += _skip_unmatched(route, names)
+        if self._evaluation.acceptance is RouteAcceptance.REJECTED:
+            return DesiredEndpoint({}, [*self._skipped, *map(self._skip_unaccepted, sorted(names))])
+        hostnames = {name: self._plan_hostname(name, by_hostname.get(name, ())) for name in sorted(names)}
+        return DesiredEndpoint(hostnames, self._skipped, requeue_after_s=self._evaluation.requeue_after_s)
 
-    def add_route(self, route: Route, evaluation: RouteEvaluation, labels: Mapping[str, str] | None) -> None:
-        """Record a route's hostnames, and the reasons for those that it cannot have."""
-        matched = route_hostnames(self._gateway, route, labels)
-        # At most MAX_SKIPPED_HOSTNAMES are reported, and anyone can point a route at a Gateway. Routes that no listener
-        # allows are therefore listed last, where they cannot crowd out the others.
-        report = self._skipped if is_route_allowed(self._gateway, route, labels) else self._disallowed
-        self._skip(report, route, _skip_unmatched(self._gateway, route, matched))
-        requested = matched
-        if evaluation.acceptance is not RouteAcceptance.ACCEPTED:
-            # While its acceptance is unknown, a route keeps its published hostnames but gets no new ones.
-            is_rejected = evaluation.acceptance is RouteAcceptance.REJECTED
-            requested = set() if is_rejected else matched & self._published.keys()
-            self._skip(self._skipped, route, [_skip_unaccepted(each, evaluation) for each in matched - requested])
-        gateway = self._gateway
-        inferred = not gateway.annotations.targets
-        origin = build_origin(SourceKind(route.ref.kind), route.meta, inferred=inferred, gateway=gateway.meta.name)
-        for name in requested:
-            self._sources.setdefault(name, set()).add(ROUTE_SOURCES[route.ref])
-            self._origins.setdefault(name, []).append(origin)
-        if route.annotations.blockers:
-            self._skip(self._skipped, route, route.annotations.skip(requested))
-            self._frozen |= requested & self._published.keys()
-            return
-        regarding = ObjectReference.from_meta(route.ref, route.meta)
-        for name in requested:
-            self._options.setdefault(name, []).append(route.annotations.options)
-            self.routes.append(RouteRequest(regarding, name))
+    def _plan_hostname(self, name: str, gateways: Sequence[Gateway]) -> DesiredHostname:
+        before = _published_gateways(self._published.get(name))
+        if not gateways:
+            self._skipped.append(skip_without_targets(name, f"Gateway {self._missing[0]} does not exist."))
+            return DesiredHostname()
+        if self._evaluation.acceptance is RouteAcceptance.UNKNOWN:
+            # The hostname follows the Gateways that it has, and gets no new one.
+            gateways = [each for each in gateways if str(each.meta.key) in before]
+            if not gateways:
+                self._skipped.append(self._skip_unaccepted(name))
+                return DesiredHostname(standby=True)
 
-    def _skip(self, report: _SkippedHostnames, route: Route, skipped: Sequence[SkippedHostname]) -> None:
-        report.add(route, skipped)
-        regarding = ObjectReference.from_meta(route.ref, route.meta)
-        self.routes += (RouteRequest(regarding, each.hostname, each) for each in skipped)
+        serving = [each for each in gateways if each.addresses.valid]
+        unaddressed = [str(each.meta.key) for each in gateways if not each.addresses.valid]
+        # The others may belong in another Zone, so they cannot stand in for a Gateway that has lost its address.
+        lost = [each for each in (*self._missing, *unaddressed) if each in before]
+        is_incomplete = bool(serving and lost)
+        if is_incomplete:
+            self._skipped.append(skip_without_targets(name, f"Gateway {lost[0]} has no address."))
+        return DesiredHostname(
+            _combine_targets(gateways),
+            self._route.annotations.options,
+            incomplete=is_incomplete,
+            origins=self._select_origins(serving),
+        )
 
-    def build_hostnames(self) -> dict[str, DesiredHostname]:
-        hostnames = dict.fromkeys(self._frozen, KEEP)  # KEEP retains the published state without a time limit.
-        # A blocked route must not stop another route's hostname from following the Gateway.
-        for name, options in self._options.items():
-            retained = [self._published[name].options] if name in self._frozen else []
-            # The field is omitted in the usual case of only HTTPRoutes. `keep_unread` reads it back that way.
-            sources = None if self._sources[name] == {"gateway"} else tuple(sorted(self._sources[name]))
-            merged = merge_options(options + retained)
-            origins = limit_origins(self._origins[name], ORIGIN_BUDGET_CHARS // min(len(self._options), MAX_HOSTNAMES))
-            hostnames[name] = DesiredHostname(self._gateway.addresses, merged, sources=sources, origins=origins or None)
-        return hostnames
+    def _select_origins(self, gateways: Sequence[Gateway]) -> tuple[Origin, ...]:
+        if len(gateways) == 1:
+            return (self._origins[gateways[0].meta.key],)
+        origins = []
+        for gateway in gateways:
+            values = tuple(each.value for each in gateway.addresses.valid)
+            origins.append(self._origins[gateway.meta.key].model_copy(update={"targets": values}))
+        return tuple(origins)
 
-    def select_skipped(self) -> list[SkippedHostname]:
-        """Return the status entries for the hostnames that no route keeps up to date, in order of importance."""
-        return self._skipped.select(self._options) + self._disallowed.select(self._options)
+    def _skip_unaccepted(self, hostname: str) -> SkippedHostname:
+        return SkippedHostname(
+            hostname=hostname[:MAX_HOSTNAME_CHARS],
+            reason=EndpointReason.ROUTE_NOT_ACCEPTED,
+            message=self._evaluation.message,
+            waiting=self._evaluation.acceptance is RouteAcceptance.UNKNOWN or None,
+        )
 
 
-def limit_origins(origins: Iterable[Origin], budget_chars: int) -> tuple[Origin, ...]:
-    """Return the distinct origins of a hostname. The largest ones lose their labels if they exceed the budget."""
-    with_labels: list[Origin] = []
-    without_labels: dict[SourceKind, Origin] = {}
-    for origin in sorted(origins, key=_origin_chars):
-        if origin in with_labels:
-            continue
-        budget_chars -= _origin_chars(origin)
-        if budget_chars >= 0 and len(with_labels) < MAX_ORIGINS - len(ROUTE_SOURCES) and not origin.labels_omitted:
-            with_labels.append(origin)
-        else:
-            without_labels[origin.kind] = origin.model_copy(update={"labels": None, "labels_omitted": True})
-    return (*with_labels, *without_labels.values())
+def _build_route_origin(route: Route, gateway: Gateway) -> Origin:
+    inferred = not gateway.annotations.targets
+    return build_origin(SourceKind(route.ref.kind), route.meta, inferred=inferred, gateway=str(gateway.meta.key))
 
 
-def _origin_chars(origin: Origin) -> int:
-    return _ORIGIN_OVERHEAD_CHARS + sum(len(key) + len(value) + 6 for key, value in (origin.labels or {}).items())
+def _published_gateways(published: HostnameSpec | None) -> set[str | None]:
+    origins = published.origins if published is not None else None
+    return {each.gateway for each in origins or ()}
 
 
-def find_unsupported_parents(route: Route) -> Iterator[SourceWarning]:
+def _combine_targets(gateways: Sequence[Gateway]) -> Targets:
+    """Return the targets of all Gateways, even those that cannot be merged. Each Zone picks its own from them."""
+    if len(gateways) == 1:
+        return gateways[0].addresses
+    valid = {target for each in gateways for target in each.addresses.valid}
+    if len(valid) > MAX_TARGETS:
+        return Targets(errors=(f"The route's Gateways must have at most {MAX_TARGETS} addresses in total",))
+    errors = tuple(error for each in gateways for error in each.addresses.errors)
+    return Targets(tuple(sorted(valid, key=lambda each: each.value)), errors)
+
+
+def _find_unsupported_parents(route: Route) -> Iterator[SourceWarning]:
     """Yield a warning for each parent whose addresses the route's hostnames cannot get."""
     for parent in route.parents:
         is_mesh_route = parent.kind == "Service" and not any(route.hostnames)  # It does not ask for a DNS name.
-        if route.active and not parent.is_gateway and not is_mesh_route:
+        if not parent.is_gateway and not is_mesh_route:
             message = (
                 f"The parent {parent.kind} {parent.key} is not supported, so no records point to it. "
                 "Attach the route to a Gateway, or declare its hostnames in an EndpointRecordSet."
@@ -436,50 +426,11 @@ def find_unsupported_parents(route: Route) -> Iterator[SourceWarning]:
             yield SourceWarning("EndpointParentUnsupported", message)
 
 
-class _SkippedHostnames:
-    """Skipped hostnames by route namespace. Within a namespace, the last reason for a hostname wins."""
-
-    def __init__(self) -> None:
-        self._by_namespace: dict[str, dict[str, SkippedHostname]] = {}
-
-    def add(self, route: Route, found: Iterable[SkippedHostname]) -> None:
-        self._by_namespace.setdefault(route.meta.namespace, {}).update((each.hostname, each) for each in found)
-
-    def select(self, accepted: Container[str]) -> list[SkippedHostname]:
-        """Return a fair selection of the entries for hostnames that are not in `accepted`."""
-        by_namespace = {
-            namespace: [each for each in found.values() if each.hostname not in accepted]
-            for namespace, found in self._by_namespace.items()
-        }
-        return round_robin(by_namespace, MAX_SKIPPED_HOSTNAMES)
-
-
-def is_route_allowed(gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> bool:
-    """Return whether any referenced listener allows the route, regardless of hostnames."""
-    return any(True for _ in _attached_listeners(gateway, route, labels))
-
-
-def could_attach(gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> bool:
-    """Return whether any listener would allow the route if it referenced the Gateway."""
-    return any(_allows_route(listener, gateway, route, labels) for listener in gateway.listeners)
-
-
-def route_hostnames(gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> set[str]:
-    """Return the route's hostnames that match the Gateway's listeners, regardless of acceptance."""
-    found: set[str] = set()
-    for listener in _attached_listeners(gateway, route, labels):
-        for hostname in route.hostnames:
-            found |= intersect_hostnames([hostname] if hostname else [], listener.hostname)
-    return found
-
-
-def _attached_listeners(gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> Iterator[Listener]:
-    """Yield each listener that the route references and that allows it, once."""
+def attached_listeners(gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> list[Listener]:
+    """Return the listeners that the route references and that allow it, regardless of hostnames."""
     parents = [each for each in route.parents if each.is_gateway and each.key == gateway.meta.key]
-    for listener in gateway.listeners:
-        is_referenced = any(_matches_listener(parent, listener) for parent in parents)
-        if is_referenced and _allows_route(listener, gateway, route, labels):
-            yield listener
+    referenced = [each for each in gateway.listeners if any(_matches_listener(parent, each) for parent in parents)]
+    return [each for each in referenced if _allows_route(each, gateway, route, labels)]
 
 
 def _matches_listener(parent: ParentRef, listener: Listener) -> bool:
@@ -491,10 +442,10 @@ def _matches_listener(parent: ParentRef, listener: Listener) -> bool:
 def _allows_route(listener: Listener, gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> bool:
     if listener.protocol not in PROTOCOLS[route.ref] or (listener.kinds and route.ref.kind not in listener.kinds):
         return False
-    return allows_namespace(listener, gateway, route.meta.namespace, labels)
+    return _allows_namespace(listener, gateway, route.meta.namespace, labels)
 
 
-def allows_namespace(listener: Listener, gateway: Gateway, namespace: str, labels: Mapping[str, str] | None) -> bool:
+def _allows_namespace(listener: Listener, gateway: Gateway, namespace: str, labels: Mapping[str, str] | None) -> bool:
     """Return whether a listener accepts routes from a namespace. `labels` is None if the namespace is unknown."""
     match listener.namespaces:
         case "All":
@@ -507,20 +458,13 @@ def allows_namespace(listener: Listener, gateway: Gateway, namespace: str, label
             return False
 
 
-def _skip_unaccepted(hostname: str, evaluation: RouteEvaluation) -> SkippedHostname:
-    return SkippedHostname(
-        hostname=hostname[:253],
-        reason=EndpointReason.ROUTE_NOT_ACCEPTED,
-        message=evaluation.message,
-        waiting=evaluation.acceptance is RouteAcceptance.UNKNOWN or None,
-    )
-
-
-def _skip_unmatched(gateway: Gateway, route: Route, matched: set[str]) -> list[SkippedHostname]:
+def _skip_unmatched(route: Route, matched: Iterable[str]) -> list[SkippedHostname]:
     """Return an entry for each route hostname that matches no attached listener."""
-    message = f"No listener of Gateway {gateway.meta.key} both allows {route.ref.kind} {route.meta.key} and matches the hostname."
-    return [
-        SkippedHostname(hostname=each[:253], reason=EndpointReason.NO_MATCHING_LISTENER, message=message)
-        for each in route.hostnames
-        if each and each not in matched and not any(intersect_hostnames([each], found) for found in matched)
-    ]
+    gateways = format_list(route.gateways, MAX_LISTED_GATEWAYS)
+    message = (
+        f"No listener of Gateway {gateways} both allows {route.ref.kind} {route.meta.key} and matches the hostname."
+    )
+    reason: Final = EndpointReason.NO_MATCHING_LISTENER
+    used = {pattern for each in matched for pattern in _patterns(each)}
+    unmatched = sorted(set(route.hostnames) - used - {""})
+    return [SkippedHostname(hostname=each[:MAX_HOSTNAME_CHARS], reason=reason, message=message) for each in unmatched]

@@ -23,10 +23,9 @@ from controllers.apps.source.annotations import (
     normalize_hostname,
     parse_annotations,
 )
-from controllers.apps.source.controller import CACHE_SYNC_RETRY_S, MapFunc, Source, attach_sources, is_loading
+from controllers.apps.source.controller import MapFunc, Source, attach_sources, keep_while_unknown
 from controllers.apps.source.ingress import INGRESSES
 from controllers.apps.source.plan import (
-    KEEP,
     DesiredEndpoint,
     DesiredHostname,
     Published,
@@ -40,6 +39,7 @@ from controllers.apps.source.plan import (
 )
 from controllers.apps.source.writer import ISTIO_GROUP
 from controllers.runtime.controller import old_and_new
+from kube.client import Client
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
@@ -56,6 +56,9 @@ _SELECTOR_INDEX: Final = "selector"
 _INGRESS_INDEX: Final = "ingress"
 _GATEWAY_INDEX: Final = "gateway"
 _NOT_ADMITTED: Final = "No Gateway in spec.gateways admits this host from this namespace."
+_NO_ADDRESS: Final = (
+    "The Gateway has no address. Its Service must be in the same namespace, or in one that --istio-namespace lists."
+)
 _AMBIGUOUS: Final = Targets(
     errors=("Services in several namespaces match the Gateway's selector. Set the target annotation on the Gateway",)
 )
@@ -182,11 +185,42 @@ def _merge_by_name(
     return {name: merged[keys] for name, keys in admitted.items()}
 
 
+def _create_balancer_informer(client: Client) -> Informer[Balancer]:
+    balancers = Informer(client, SERVICES, _parse_balancer)
+    balancers.add_index(_SELECTOR_INDEX, lambda each: each.selector)
+    return balancers
+
+
+def _find_balancers(gateway: IstioGateway, balancers: Informer[Balancer]) -> list[Balancer]:
+    """Return the Services in all namespaces whose selector includes the Gateway's."""
+    if not gateway.selector:
+        return []
+    candidates = balancers.by_index(_SELECTOR_INDEX, min(gateway.selector))
+    return [each for each in candidates if gateway.selector <= each.selector]
+
+
+async def find_balancer_namespaces(client: Client) -> frozenset[str]:
+    """Return the namespaces that alone have Services for a Gateway in another namespace. Raises KubeError."""
+    gateways = Informer(client, ISTIO_GATEWAYS, parse_istio_gateway, other_versions=_OLDER_VERSIONS)
+    balancers = _create_balancer_informer(client)
+    await gateways.list_once()
+    await balancers.list_once()
+    found: set[str] = set()
+    for key, gateway in gateways.items():
+        if gateway.annotations.targets or gateway.ingress is not None:
+            continue
+        namespaces = {each.namespace for each in _find_balancers(gateway, balancers)}
+        if len(namespaces) == 1:
+            found |= namespaces - {key.namespace}
+    return frozenset(found)
+
+
 class IstioPlanner:
     """The mappings from Gateways and VirtualServices to endpoints, and the informers that they read."""
 
     def __init__(self, context: SourceContext) -> None:
         client = context.app.client
+        self._trusted_namespaces = context.istio_namespaces
         parse_gateway = partial(parse_istio_gateway, source_filter=context.filter)
         self._gateways = Informer(client, ISTIO_GATEWAYS, parse_gateway, other_versions=_OLDER_VERSIONS)
         self._gateways.add_index(_SELECTOR_INDEX, lambda each: sorted(each.selector)[:1])
@@ -194,8 +228,7 @@ class IstioPlanner:
         parse_route = partial(parse_virtual_service, source_filter=context.filter)
         self._routes = Informer(client, VIRTUAL_SERVICES, parse_route, other_versions=_OLDER_VERSIONS)
         self._routes.add_index(_GATEWAY_INDEX, lambda each: each.gateways)
-        self._balancers = Informer(client, SERVICES, _parse_balancer)
-        self._balancers.add_index(_SELECTOR_INDEX, lambda each: each.selector)
+        self._balancers = _create_balancer_informer(client)
         self._ingresses = Informer(client, INGRESSES, load_balancer_targets)
 
         to_gateways: dict[Informer[Any], MapFunc] = {
@@ -214,21 +247,23 @@ class IstioPlanner:
 
     def plan_gateway(self, gateway: IstioGateway, published: Published) -> DesiredEndpoint:
         """Compute a Gateway's endpoint from the hosts of its servers and its `hostname` annotation."""
-        if any(map(is_loading, self._related)):
-            return DesiredEndpoint(dict.fromkeys(published, KEEP), requeue_after_s=CACHE_SYNC_RETRY_S)
+        if kept := keep_while_unknown(self._related, published):
+            return kept
         annotations = gateway.annotations
         names = annotations.select_hostnames(sorted(host for _, host in gateway.hosts if "." in host))
-        hostname = DesiredHostname(self._find_targets(gateway), annotations.options)
+        targets = self._find_targets(gateway)
+        hostnames = dict.fromkeys(names, DesiredHostname(targets, annotations.options))
+        skipped = [skip_without_targets(name, _NO_ADDRESS) for name in names if targets == Targets()]
         origin = build_origin(SourceKind.ISTIO_GATEWAY, gateway.meta, inferred=not annotations.targets)
-        return annotations.apply(DesiredEndpoint(dict.fromkeys(names, hostname)).with_origin(origin), published)
+        return annotations.apply(DesiredEndpoint(hostnames, skipped).with_origin(origin), published)
 
     def plan_virtual_service(self, route: VirtualService, published: Published) -> DesiredEndpoint:
         """Compute a VirtualService's endpoint. One that only routes inside the mesh requests nothing."""
         annotations = route.annotations
         if not route.gateways and not annotations.targets:
             return DesiredEndpoint()
-        if any(map(is_loading, self._related)):
-            return DesiredEndpoint(dict.fromkeys(published, KEEP), requeue_after_s=CACHE_SYNC_RETRY_S)
+        if kept := keep_while_unknown(self._related, published):
+            return kept
         if any(key in self._gateways.undecodable for key in route.gateways):
             annotations = annotations.blocked_by("A Gateway in spec.gateways is too large or malformed")
         names = annotations.select_hostnames(route.hosts)
@@ -239,6 +274,7 @@ class IstioPlanner:
             targets = self._find_admitted(route, names)
         hostnames = {name: DesiredHostname(targets.get(name, Targets()), annotations.options) for name in names}
         skipped = [skip_without_targets(name, _NOT_ADMITTED) for name in names if name not in targets]
+        skipped += [skip_without_targets(name, _NO_ADDRESS) for name, each in targets.items() if each == Targets()]
         origin = build_origin(SourceKind.VIRTUAL_SERVICE, route.meta, inferred=not annotations.targets)
         return annotations.apply(DesiredEndpoint(hostnames, skipped).with_origin(origin), published)
 
@@ -260,12 +296,10 @@ class IstioPlanner:
             return gateway.annotated_targets
         if gateway.ingress is not None:
             return self._ingresses.get(gateway.ingress) or Targets()
-        if not gateway.selector:
-            return Targets()
-        candidates = self._balancers.by_index(_SELECTOR_INDEX, min(gateway.selector))
-        matching = [each for each in candidates if gateway.selector <= each.selector]
-        # Any tenant can copy the selector into a Service of its own. Merging namespaces would give it the traffic.
-        chosen = [each for each in matching if each.namespace == gateway.meta.namespace] or matching
+        # Any tenant can copy the selector into a Service of its own, which must not get the traffic.
+        matching = _find_balancers(gateway, self._balancers)
+        beside = [each for each in matching if each.namespace == gateway.meta.namespace]
+        chosen = beside or [each for each in matching if each.namespace in self._trusted_namespaces]
         if len({each.namespace for each in chosen}) > 1:
             return _AMBIGUOUS
         addresses = [each.addresses for each in chosen]
@@ -291,10 +325,12 @@ ISTIO_GATEWAY_SOURCE: Final = SourceRegistration(
     "Publish the hosts of Istio's Gateways. Requires its CRDs.",
     (ISTIO_GATEWAYS, SERVICES, INGRESSES),
     _attach,
+    custom_kinds=(ISTIO_GATEWAYS,),
 )
 VIRTUAL_SERVICE_SOURCE: Final = SourceRegistration(
     "istiovirtualservice",
     "Publish the hosts of Istio's VirtualServices. Requires its CRDs.",
     (VIRTUAL_SERVICES, ISTIO_GATEWAYS, SERVICES, INGRESSES),
     _attach,
+    custom_kinds=(VIRTUAL_SERVICES,),
 )

@@ -107,7 +107,8 @@ class DesiredHostname:
 
     Without targets or records, it keeps its published state for `keep_s` seconds. The default is a grace period,
     because a restarting load balancer controller may briefly clear the status. With `standby`, another object's
-    targets replace the kept ones instead of being merged with them.
+    targets replace the kept ones instead of being merged with them. An `incomplete` hostname lacks some of its
+    published targets, and keeps its published state for the same time before it gets the remaining ones.
     """
 
     targets: Targets = field(default_factory=Targets)
@@ -115,6 +116,7 @@ class DesiredHostname:
     records: tuple[EndpointRecords, ...] = ()
     keep_s: float | None = None
     standby: bool = False
+    incomplete: bool = False
     sources: tuple[str, ...] | None = None
     origins: tuple[Origin, ...] | None = None
 
@@ -137,15 +139,6 @@ class SourceWarning(NamedTuple):
     regarding: ObjectReference | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class RouteRequest:
-    """A hostname that a route requests from a Gateway. `skipped` is set if the route cannot have it."""
-
-    route: ObjectReference
-    hostname: str
-    skipped: SkippedHostname | None = None
-
-
 def skip_without_targets(hostname: str, message: str = "The source has no address.") -> SkippedHostname:
     return SkippedHostname(hostname=hostname[:253], reason=EndpointReason.NO_TARGETS, message=message, waiting=True)
 
@@ -154,15 +147,13 @@ def skip_without_targets(hostname: str, message: str = "The source has no addres
 class DesiredEndpoint:
     """The hostnames that an object requests, before validation.
 
-    `skipped` is in order of importance, and also explains the hostnames that are only kept. If `routes` is set, they get
-    the Events about their hostnames instead of the object.
+    `skipped` is in order of importance, and also explains the hostnames that are only kept.
     """
 
     hostnames: Mapping[str, DesiredHostname] = field(default_factory=dict)
     skipped: Sequence[SkippedHostname] = ()
     warnings: Sequence[SourceWarning] = ()
     requeue_after_s: float | None = None
-    routes: Sequence[RouteRequest] | None = None
 
     def with_origin(self, origin: Origin) -> DesiredEndpoint:
         """Return the endpoint with `origin` as the object that requests all its hostnames."""
@@ -192,3 +183,10 @@ class DesiredEndpoint:
                 yield SkippedHostname(hostname=name, reason=EndpointReason.INVALID_TARGET, message=message)
             else:
                 yield skip_without_targets(name)
+
+
+def freeze_unreadable(published: Published, message: str) -> DesiredEndpoint:
+    """Return an endpoint that keeps its hostnames, because the objects that decide them are unknown."""
+    reason: Final = EndpointReason.SOURCE_UNREADABLE
+    skipped = [SkippedHostname(hostname=each, reason=reason, message=message) for each in published]
+    return DesiredEndpoint(dict.fromkeys(published, KEEP), skipped)

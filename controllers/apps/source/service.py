@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
 from functools import partial
 from itertools import chain, islice, product
 from typing import Any, Final
 
-from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason
+from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason, HostnameSpec
 from controllers.api.group import ENDPOINT_SLICES, SERVICES
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
 from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.source.annotations import COMMON_NAMES, MAX_LIST_ITEMS, Annotations, parse_annotations
-from controllers.apps.source.controller import CACHE_SYNC_RETRY_S, MapFunc, Source, is_loading
+from controllers.apps.source.controller import MapFunc, Source, keep_while_unknown
 from controllers.apps.source.plan import (
     KEEP,
     DesiredEndpoint,
@@ -31,6 +31,7 @@ from controllers.apps.source.plan import (
     skip_without_targets,
 )
 from controllers.runtime.controller import old_and_new
+from kube.errors import NotFound, ResourceNotServed
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
@@ -41,6 +42,7 @@ MAX_CANDIDATES: Final = 20 * MAX_HOSTNAMES
 NAMESPACE_INDEX: Final = "namespace"
 SOURCE_INDEX: Final = "source"
 SERVICE_INDEX: Final = "service"
+_WITHOUT_PODS: Final = DesiredHostname(keep_s=0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,6 +173,17 @@ def _lacks_cluster_ip(service: Service, internal: bool) -> bool:
     return service.source == "clusterip" or (internal and service.source == "service")
 
 
+def _is_served(informer: Informer[Any]) -> bool:
+    """Return whether the API server has a built-in kind. The embedded one has no Nodes or Pods."""
+    return not isinstance(informer.persistent_error, NotFound | ResourceNotServed)
+
+
+def _is_requested(hostname: HostnameSpec, names: Container[str]) -> bool:
+    """Return whether a published hostname is one of `names`, or the per-Pod hostname of one."""
+    is_per_pod = hostname.sources == ("headless",) and hostname.hostname.partition(".")[2] in names
+    return hostname.hostname in names or is_per_pod
+
+
 class ServicePlanner:
     """The mapping from Services to endpoints, and the informers that it reads."""
 
@@ -195,9 +208,9 @@ class ServicePlanner:
 
     def plan(self, service: Service, published: Published) -> DesiredEndpoint:
         """Compute a Service's endpoint from its `hostname` and `internal-hostname` annotations."""
-        related = self._related.get(service.source, ())
-        if service.has_hostnames and any(map(is_loading, related)):
-            return DesiredEndpoint(dict.fromkeys(published, KEEP), requeue_after_s=CACHE_SYNC_RETRY_S)
+        related = [each for each in self._related.get(service.source, ()) if _is_served(each)]
+        if service.has_hostnames and (kept := keep_while_unknown(related, published)):
+            return kept
         annotations = service.annotations
         public = self._plan_names(service, annotations.hostnames, published, internal=False)
         internal = self._plan_names(service, annotations.internal_hostnames, published, internal=True)
@@ -235,6 +248,9 @@ class ServicePlanner:
             skipped = [skip_without_targets(each, "The Service has no spec.clusterIP.") for each in names]
         elif not hostnames:
             skipped = [skip_without_targets(each, "The Service has no ready Pods.") for each in names]
+            # The records are deleted without a grace period, unless the Service was restored ahead of its Pods.
+            requested = set(names)
+            hostnames = {name: _WITHOUT_PODS for name, each in published.items() if _is_requested(each, requested)}
         else:
             skipped = []
         return DesiredEndpoint(hostnames, skipped)
@@ -250,8 +266,7 @@ class ServicePlanner:
     def _from_disabled_source(self, names: set[str], published: Published) -> Iterator[str]:
         """Yield those of `names`, and their per-Pod hostnames, that a source published before it was disabled."""
         for name, each in published.items():
-            requested = name in names or (each.sources == ("headless",) and name.partition(".")[2] in names)
-            if requested and self._enabled.isdisjoint(each.sources or ["service"]):
+            if _is_requested(each, names) and self._enabled.isdisjoint(each.sources or ["service"]):
                 yield name
 
     def _find_targets(self, service: Service, internal: bool) -> list[tuple[str, Targets]]:

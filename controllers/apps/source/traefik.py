@@ -107,5 +107,9 @@ def _attach(context: SourceContext) -> AttachedApp:
 
 
 TRAEFIK_SOURCE: Final = SourceRegistration(
-    "traefik", "Publish the hostnames of Traefik's IngressRoutes. Requires its CRDs.", INGRESS_ROUTES, _attach
+    "traefik",
+    "Publish the hostnames of Traefik's IngressRoutes. Requires its CRDs.",
+    INGRESS_ROUTES,
+    _attach,
+    custom_kinds=INGRESS_ROUTES,
 )

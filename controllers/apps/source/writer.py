@@ -16,6 +16,8 @@ from controllers.api.endpoint_group import (
     MANAGED_BY_LABEL,
     OMITTED_HOSTNAMES_ANNOTATION,
     RETIREMENT_ANNOTATION,
+    SOURCE_CREATED_ANNOTATION,
+    SOURCE_UID_ANNOTATION,
 )
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, find_private_addresses
@@ -23,7 +25,7 @@ from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.hostnames import Hostnames, encode_skipped
 from controllers.apps.shared.names import hashed_name
 from controllers.apps.source.events import HostnameEvents
-from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published, SourceWarning
+from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published, SourceWarning, freeze_unreadable
 from controllers.generated.writes import write_generated
 from controllers.runtime.controller import Requeue
 from controllers.runtime.recorder import EventType
@@ -51,8 +53,6 @@ def source_kind(ref: ResourceRef) -> str:
 
 def endpoint_key(ref: ResourceRef, owner: ObjectKey) -> ObjectKey:
     """Return the key of a source object's EndpointRecordSet."""
-    if source_kind(ref) == "Gateway":
-        return ObjectKey(owner.namespace, hashed_name(f"{owner.namespace}-{owner.name}", tuple(owner)))
     return ObjectKey(owner.namespace, hashed_name(owner.name, (source_kind(ref), *owner)))
 
 
@@ -62,6 +62,18 @@ def find_owner(ref: ResourceRef, endpoint: ObjectMeta) -> ObjectKey | None:
     names = endpoint.annotations.get(annotation, "").partition("/")[2], endpoint.labels.get(f"{annotation}-name")
     owners = (ObjectKey(endpoint.namespace, name) for name in names if name)
     return next((each for each in owners if _is_owned(ref, each, endpoint)), None)
+
+
+def recorded_source(owner: ObjectKey, endpoint: EndpointRecordSet) -> ObjectMeta:
+    """Return the metadata of a source object, as far as its EndpointRecordSet has a copy."""
+    annotations = endpoint.meta.annotations
+    return ObjectMeta(
+        name=owner.name,
+        namespace=owner.namespace,
+        uid=annotations.get(SOURCE_UID_ANNOTATION, ""),
+        creation_timestamp=annotations.get(SOURCE_CREATED_ANNOTATION, ""),
+        annotations=annotations,
+    )
 
 
 def manager_label(kind: str) -> str:
@@ -98,6 +110,8 @@ class EndpointWriter:
         self._events = HostnameEvents(context.app)
         self._awaiting_targets = context.deletion_delay.awaiting_targets
         self._kept_since: dict[ObjectKey, dict[str, float]] = {}
+        self._seen_uids: dict[ObjectKey, str] = {}
+        """For each source, the last UID that this term has seen both on the object and on its EndpointRecordSet."""
 
     async def sync(
         self, owner: ObjectMeta, desired: DesiredEndpoint, existing: EndpointRecordSet | None
@@ -109,7 +123,7 @@ class EndpointWriter:
             message = f"EndpointRecordSet {existing.key} already exists and has a different owner."
             self._warn(owner, SourceWarning("EndpointNotOwned", message))
             return Requeue(REJECTED_RETRY_S)
-        published = existing.spec.by_hostname if existing is not None else {}
+        published = self._read_published(owner, existing) if existing is not None else {}
         hostnames = desired.partition(published)
         valid = {name: desired.hostnames[name] for name in hostnames.published}
         errors = dict.fromkeys(error for each in valid.values() for error in each.targets.errors[:MAX_WARNING_EVENTS])
@@ -122,9 +136,33 @@ class EndpointWriter:
             delay_s = min(delay_s, REJECTED_RETRY_S)
         elif existing is not None:
             regarding = ObjectReference.from_meta(self._ref, owner)
-            delay_s = min(delay_s, self._events.record(regarding, desired.routes, existing))
+            delay_s = min(delay_s, self._events.record(regarding, existing))
         delay_s = min(delay_s, desired.requeue_after_s or math.inf)
         return Requeue(delay_s) if delay_s < math.inf else None
+
+    async def freeze(self, owner: ObjectKey, existing: EndpointRecordSet | None, message: str) -> Requeue | None:
+        """Keep the hostnames of an object that cannot be read, and report why. Raises KubeError."""
+        requeue = None
+        if existing is not None and not existing.deleting and _is_owned(self._ref, owner, existing.meta):
+            desired = freeze_unreadable(existing.spec.by_hostname, message)
+            requeue = await self.sync(recorded_source(owner, existing), desired, existing)
+        # If the object returns with another UID, it has been restored.
+        self._seen_uids.pop(owner, None)
+        return requeue
+
+    def _read_published(self, owner: ObjectMeta, existing: EndpointRecordSet) -> Published:
+        """Return the hostnames of an EndpointRecordSet, marked as `restored` if its source has just been restored.
+
+        The load balancer of the original object may still serve. But if an object is replaced while we watch, its
+        address has been released and may be given to a stranger.
+        """
+        published = existing.spec.by_hostname
+        recorded_uid = existing.meta.annotations.get(SOURCE_UID_ANNOTATION, owner.uid)
+        if recorded_uid == owner.uid:
+            self._seen_uids[owner.key] = owner.uid
+        if self._seen_uids.get(owner.key) == recorded_uid:
+            return published
+        return {name: each.model_copy(update={"restored": True}) for name, each in published.items()}
 
     def preview(self, owner: ObjectMeta, desired: DesiredEndpoint, published: Published) -> dict[str, Any]:
         """Return the manifest that `sync` would apply."""
@@ -147,18 +185,20 @@ class EndpointWriter:
         specs = []
         delay_s = math.inf
         for name, desired in hostnames.items():
-            if desired.targets.valid or desired.records:
+            has_content = bool(desired.targets.valid or desired.records)
+            if has_content and not desired.incomplete:
                 specs.append(_build_hostname(name, desired))
                 continue
-            remaining_s = self._keep_time_s(desired)
+            remaining_s = self._keep_time_s(desired, published.get(name))
             has_deadline = remaining_s < math.inf
             if has_deadline:
                 since = previous.get(name, now)
                 self._kept_since.setdefault(owner, {})[name] = since
                 remaining_s -= now - since
             if remaining_s <= 0:
-                continue
-            if name in published:
+                if has_content:
+                    specs.append(_build_hostname(name, desired))
+            elif name in published:
                 specs.append(published[name].model_copy(update={"standby": desired.standby or None}))
                 delay_s = min(delay_s, remaining_s)
             elif has_deadline:
@@ -166,15 +206,17 @@ class EndpointWriter:
                 self._awaiting_targets.setdefault(key, {})[name] = now + remaining_s
         return specs, delay_s
 
-    def _keep_time_s(self, desired: DesiredHostname) -> float:
+    def _keep_time_s(self, desired: DesiredHostname, published: HostnameSpec | None) -> float:
         """Return how long a hostname without targets keeps its published state."""
-        if desired.targets.unknown:
+        awaits_first_address = published is not None and published.restored and not desired.incomplete
+        if desired.targets.unknown or awaits_first_address:
             return math.inf
         return self._grace_s if desired.keep_s is None else desired.keep_s
 
     async def delete(self, owner: ObjectKey, existing: EndpointRecordSet | None) -> None:
         """Clean up after a deleted object, unless its EndpointRecordSet changed since it was read. Raises KubeError."""
         self._kept_since.pop(owner, None)
+        self._seen_uids.pop(owner, None)
         self._awaiting_targets.pop(endpoint_key(self._ref, owner), None)
         await self._delete(owner, existing)
 
@@ -190,6 +232,8 @@ class EndpointWriter:
     ) -> bool:
         """Apply the EndpointRecordSet. If the API server rejects it, emit an Event and return False."""
         key, annotations = endpoint_key(self._ref, owner.key), _build_annotations(self._ref, owner, hostnames)
+        annotations[SOURCE_UID_ANNOTATION] = owner.uid or None
+        annotations[SOURCE_CREATED_ANNOTATION] = owner.creation_timestamp or None
         if existing is not None:
             current = {name: existing.meta.annotations.get(name) for name in annotations}
             if (existing.spec, current) == (spec, annotations):

@@ -43,6 +43,9 @@
 {{- if (.Values.endpoint.ingressSource).ignoreTLSSpec }}
 - --ignore-ingress-tls-spec
 {{- end }}
+{{- range .Values.endpoint.istioNamespaces }}
+- --istio-namespace={{ . }}
+{{- end }}
 {{- with .Values.endpoint.labelFilter }}
 - {{ printf "--label-filter=%s" . | quote }}
 {{- end }}

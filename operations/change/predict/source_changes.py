@@ -64,6 +64,7 @@ async def _read_config(client: Client) -> AppsConfig:
         record_set_namespace=values.get("endpoint-recordset-namespace") or None,
         sources=frozenset(each.name for each in SOURCES if source_switch(each.name).key not in switches.off),
         ingress_classes=frozenset(split_list(values.get("ingress-class", ""))),
+        istio_namespaces=frozenset(split_list(values.get("istio-namespace", ""))),
         filter=SourceFilter(labels, annotations, values.get("ignore-ingress-tls-spec", "false") != "false"),
     )
 

@@ -17,6 +17,7 @@ from controllers.api.group import NAMESPACES, PROVIDERS, ZONE_CLASSES, ZONES
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.apps.endpoint.selection import domain_suffixes
+from controllers.apps.source.istio import ISTIO_GATEWAY_SOURCE, VIRTUAL_SERVICE_SOURCE, find_balancer_namespaces
 from controllers.apps.source.traefik import INGRESS_ROUTES, TRAEFIK_SOURCE
 from controllers.core.preview.dry_run import ClusterState, ZoneDiff, make_plan
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, ListedZone, SettingError
@@ -79,6 +80,10 @@ async def run_trial(client: Client, flags: ExternalDnsFlags, namespace: str, ado
         module = import_module(f"controllers.providers.{settings.provider}.account")
     except ModuleNotFoundError as error:
         raise CommandError(missing_extra_message("This migration", settings.provider)) from error
+    if settings.apps.sources & {ISTIO_GATEWAY_SOURCE.name, VIRTUAL_SERVICE_SOURCE.name}:
+        # external-dns takes the Services of every namespace, and dns-api only those of the listed ones.
+        apps = replace(settings.apps, istio_namespaces=await find_balancer_namespaces(client))
+        settings = replace(settings, apps=apps)
     namespaces = (await client.list(NAMESPACES)).items
     # The ID of external-dns alone does not qualify: clusters often share it, and would overwrite each other's snapshot.
     owner = derive_owner_id(settings.owner_id, _find_cluster_uid(namespaces))
@@ -310,6 +315,11 @@ class Trial:
             yield f"external-dns has filters within {', '.join(closed)}, so new names there need a grant in allowedRecordSets"
         if any(each.spec.name.startswith("*") for each in generated.record_sets.values()):
             yield "the values grant only the present wildcards, so new ones need a pattern in allowedRecordSets"
+        if trusted := sorted(self.settings.apps.istio_namespaces):
+            yield (
+                f"Services in {', '.join(trusted)} can supply the address of any Istio Gateway; "
+                "remove the namespaces of tenants from endpoint.istioNamespaces"
+            )
         if self.owner is None:
             yield (
                 "ownership tracking is off; if the service stores TXT values of 3,500 octets, "

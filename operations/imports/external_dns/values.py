@@ -124,6 +124,8 @@ def _source_values(apps: AppsConfig) -> Manifest:
             values[key] = {"enabled": is_enabled}
     if apps.ingress_classes:
         values.setdefault("ingressSource", {})["classes"] = sorted(apps.ingress_classes)
+    if apps.istio_namespaces:
+        values["istioNamespaces"] = sorted(apps.istio_namespaces)
     if apps.filter.ignore_ingress_tls:
         values.setdefault("ingressSource", {})["ignoreTLSSpec"] = True
     for key, selector in (("labelFilter", apps.filter.labels), ("annotationFilter", apps.filter.annotations)):

@@ -162,7 +162,7 @@ def test_conversion_does_not_duplicate_addresses(addresses: list[str]) -> None:
     ],
 )
 def test_route_and_listener_hostname_intersection(routes: list[str], listener: str, found: set[str]) -> None:
-    assert intersect_hostnames(routes, listener) == found
+    assert intersect_hostnames(set(routes or [""]), {listener}) == found
 
 
 ELB = "a.eu-west-1.elb.amazonaws.com"

@@ -14,7 +14,7 @@ from controllers.apps.registry import AppsConfig
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
-from controllers.apps.source.gateway_plan import GATEWAYS
+from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES
 from kube.objects import ObjectKey, ResourceRef
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 from tests.controllers.apps.provider_harness import READY, ProviderHarness
@@ -138,29 +138,19 @@ async def test_deleting_service_ends_grace_period(harness: Harness) -> None:
     await wait_until(withdrawn)
 
 
-async def test_deleting_gateway_ends_grace_period(harness: Harness, clock: Clock) -> None:
+@pytest.mark.parametrize("is_deleted", [False, True])
+async def test_gateway_records_are_deleted_after_grace_period(harness: Harness, clock: Clock, is_deleted: bool) -> None:
     await harness.gateway("edge", "192.0.2.1")
     await harness.route("one", "edge", "shop.example.test")
     await harness.until_records(RECORD)
-    await harness.status(GATEWAYS, "edge", {"addresses": []})
-    await harness.route("two", "edge", "new.example.test")
-    clock.now_s += 299
+    if is_deleted:
+        await harness.client.delete(GATEWAYS, namespace=NAMESPACE, name="edge")
+    else:
+        await harness.status(GATEWAYS, "edge", {"addresses": []})
     await harness.gateway("second", "192.0.2.7")
     await harness.route("three", "second", "marker.example.test")
     await harness.until_records(RECORD, MARKER)
-    await harness.client.delete(GATEWAYS, namespace=NAMESPACE, name="edge")
-    await harness.until_records(MARKER)
-
-
-async def test_gateway_records_are_deleted_after_grace_period(harness: Harness, clock: Clock) -> None:
-    await harness.gateway("edge", "192.0.2.1")
-    await harness.route("one", "edge", "shop.example.test")
-    await harness.until_records(RECORD)
-    await harness.status(GATEWAYS, "edge", {"addresses": []})
-    await harness.gateway("second", "192.0.2.7")
-    await harness.route("three", "second", "marker.example.test")
-    await harness.until_records(RECORD, MARKER)
-    await expire_grace_period(harness, clock, GATEWAYS, "edge")
+    await expire_grace_period(harness, clock, HTTP_ROUTES, "one")
 
 
 async def test_grace_period_expires_without_watch_event(tmp_path: Path) -> None:

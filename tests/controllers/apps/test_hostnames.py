@@ -11,7 +11,7 @@ from controllers.api.group import RECORD_SETS, SERVICES
 from controllers.apps.registry import AppsConfig
 from controllers.apps.shared.hostnames import Hostnames, partition_hostnames
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION, parse_annotations
-from controllers.apps.source.gateway_plan import GATEWAYS
+from controllers.apps.source.gateway_plan import HTTP_ROUTES
 from kube.errors import Invalid
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 from tests.controllers.apps.provider_harness import READY, ProviderHarness
@@ -92,5 +92,5 @@ async def test_sources_share_one_record_set_until_the_last_is_deleted(tmp_path: 
         await harness.until_programmed("app")
         (after,) = (await harness.client.list(RECORD_SETS)).items
         assert after["metadata"]["uid"] == before["metadata"]["uid"]
-        await harness.client.delete(GATEWAYS, namespace=NAMESPACE, name="edge")
+        await harness.client.delete(HTTP_ROUTES, namespace=NAMESPACE, name="one")
         await harness.until_records()

@@ -24,13 +24,14 @@ from controllers.apps.endpoint.selection import MAX_ZONES_PER_DOMAIN
 from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, build_status, find_private_addresses
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.shared.filters import SourceFilter, parse_selector
-from controllers.apps.source.gateway_plan import find_unsupported_parents, limit_origins, parse_route
+from controllers.apps.source.gateway_plan import parse_route
 from controllers.apps.source.ingress import SOLVER_LABEL, parse_ingress, plan_ingress
 from controllers.core.webhook.claims import require_selector
 from controllers.core.webhook.zone_sources import validate_sources
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
+from tests.controllers.apps.conftest import target
 from zonemodel.field import Field
 
 PUBLIC, PRIVATE = "203.0.113.7", "10.0.0.7"
@@ -117,25 +118,45 @@ def test_each_zone_merges_the_sources_that_it_selects(views: Views, outside: Any
 @pytest.mark.parametrize(
     ("selector", "expected"),
     [
-        ({"gateways": [{"name": "edge"}]}, [PUBLIC]),
+        ({"gateways": [{"name": "edge", "namespace": "gateways"}]}, [PUBLIC]),
         ({"gateways": [{"name": "other"}]}, []),
-        ({"gateways": [{"name": "edge", "namespace": "other"}]}, []),
+        ({"gateways": [{"name": "edge"}]}, []),
         ({"kinds": ["HTTPRoute"], "labels": {"matchLabels": {"dns": "yes"}}}, [PUBLIC]),
         ({"kinds": ["GRPCRoute"], "labels": {"matchLabels": {"dns": "yes"}}}, []),
-        ({"labels": {"matchLabels": {"dns": "no"}}}, "SourceUnknown"),
-        ({"kinds": ["TLSRoute"]}, [PUBLIC]),
+        ({"labels": {"matchLabels": {"dns": "no"}}}, []),
         ({"ingressClasses": ["edge"]}, []),
     ],
 )
 def test_one_route_must_match_all_fields_of_a_selector(selector: Any, expected: Any) -> None:
     views = Views()
-    origins = [
-        {"kind": "HTTPRoute", "gateway": "edge", "labels": {"dns": "yes"}},
-        {"kind": "TLSRoute", "gateway": "edge", "labelsOmitted": True},
-    ]
+    origins = [{"kind": "HTTPRoute", "gateway": "gateways/edge", "labels": {"dns": "yes"}}]
     views.endpoint("edge", PUBLIC, {"origins": origins})
     views.view("zone", select=[selector])
     assert views.targets("edge") == {"zone": expected}
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "selector", "expected"),
+    [
+        (PUBLIC, "10.0.0.9", {"gateways": [{"name": "first"}]}, {"selecting": [PUBLIC], "default": ["10.0.0.9"]}),
+        ("a.test", "b.test", {"gateways": [{"name": "second"}]}, {"selecting": ["b.test"], "default": ["a.test"]}),
+        (PUBLIC, "10.0.0.9", {"kinds": ["HTTPRoute"]}, {"selecting": ["10.0.0.9", PUBLIC], "default": []}),
+        (PUBLIC, "b.test", {"kinds": ["HTTPRoute"]}, {"selecting": [PUBLIC], "default": []}),
+        ("b.test", PUBLIC, {"kinds": ["HTTPRoute"]}, {"selecting": ["b.test"], "default": []}),
+    ],
+)
+def test_zone_gets_only_the_targets_of_the_gateways_that_it_selects(
+    first: str, second: str, selector: Any, expected: Any
+) -> None:
+    views = Views()
+    origins = [
+        {"kind": "HTTPRoute", "gateway": f"{NAMESPACE}/{name}", "targets": [value], "inferred": True}
+        for name, value in (("first", first), ("second", second))
+    ]
+    views.endpoint("route", first, {"origins": origins, "targets": [target(each) for each in sorted((first, second))]})
+    views.view("selecting", select=[selector])
+    views.view("default")
+    assert views.targets("route") == expected
 
 
 def test_handwritten_endpoint_is_selected_by_its_own_labels() -> None:
@@ -320,32 +341,13 @@ def test_filters_use_the_syntax_of_kubectl(field: str, selector: str, matches: b
     source_filter: Any = {field: parse_selector(selector)}
     obj = ingress(**{field: {"a.io/k": "v"}})
     assert parse_ingress(obj, SourceFilter(**source_filter)).ignored is not matches
-    assert parse_route(obj, source_filter=SourceFilter(**source_filter)).active is matches
+    assert parse_route(obj, source_filter=SourceFilter(**source_filter)).ignored is not matches
 
 
 @pytest.mark.parametrize("text", ["a=b=c", "a in b", "a,", "=b", "a > 1"])
 def test_invalid_filter_is_rejected(text: str) -> None:
     with pytest.raises(ValueError, match="must be written like"):
         parse_selector(text)
-
-
-@pytest.mark.parametrize(
-    ("kind", "hostnames", "warns"),
-    [("Gateway", [HOSTNAME], False), ("ListenerSet", [], True), ("Service", [], False), ("Service", [HOSTNAME], True)],
-)
-def test_unsupported_parent_gets_a_warning(kind: str, hostnames: list[str], warns: bool) -> None:
-    spec = {"hostnames": hostnames, "parentRefs": [{"kind": kind, "name": "parent"}]}
-    route = parse_route({"metadata": {"namespace": NAMESPACE, "name": "route"}, "spec": spec})
-    assert len(list(find_unsupported_parents(route))) == warns
-
-
-def test_large_labels_of_one_route_do_not_displace_those_of_others() -> None:
-    small, large = (Origin(kind=SourceKind.HTTP_ROUTE, labels={"a": "b" * size}) for size in (1, 1000))
-    omitted = Origin(kind=SourceKind.HTTP_ROUTE, labels_omitted=True)
-    assert limit_origins([large, small, small], 600) == (small, omitted)
-    assert limit_origins([omitted], 600) == limit_origins([omitted, large], 600) == (omitted,)
-    many = [Origin(kind=SourceKind.HTTP_ROUTE, labels={"a": str(number)}) for number in range(40)]
-    assert limit_origins(many, 10**6)[13:] == (omitted,)
 
 
 @pytest.mark.parametrize(
@@ -373,12 +375,6 @@ def test_large_labels_of_one_route_do_not_displace_those_of_others() -> None:
 def test_admission_of_sources(sources: Any, path: str | None) -> None:
     errors = validate_sources(Field("sources", sources), require_selector)
     assert [each.field for each in errors] == ([f"sources.{path}"] if path else [])
-
-
-def test_terminating_route_gets_no_warning_about_its_parent() -> None:
-    metadata = {"namespace": NAMESPACE, "name": "route", **DELETING}
-    route = parse_route({"metadata": metadata, "spec": {"parentRefs": [{"kind": "ListenerSet", "name": "parent"}]}})
-    assert list(find_unsupported_parents(route)) == []
 
 
 def test_other_records_are_published_although_all_addresses_are_excluded() -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -14,20 +13,17 @@ from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION, MAX_LIST_ITEMS, PREFIXES, parse_annotations
 from controllers.apps.source.controller import SourceController
 from controllers.apps.source.dns_endpoint import parse_dns_endpoint, plan_dns_endpoint
-from controllers.apps.source.gateway import GatewayPlanner
-from controllers.apps.source.gateway_plan import is_route_allowed, parse_gateway, parse_route
 from controllers.apps.source.ingress import parse_ingress, plan_ingress
 from controllers.apps.source.plan import KEEP
 from controllers.apps.source.service import ServicePlanner, parse_service
 from controllers.apps.source.writer import EndpointWriter, _owner_labels, _status_warnings, endpoint_key
 from kube.informer import Change
-from kube.objects import ObjectKey, ObjectMeta
+from kube.objects import ObjectKey
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
 from tests.controllers.apps.test_sources import BALANCED, annotated, manifest, targets
 
 PUBLISHED = {HOSTNAME: HostnameSpec(hostname=HOSTNAME)}
 TOO_MANY_NAMES = [f"h{number}.example.test" for number in range(MAX_LIST_ITEMS + 1)]
-LISTENER = {"name": "http", "port": 80, "protocol": "HTTP"}
 SERVICE = ObjectKey(NAMESPACE, "web")
 
 
@@ -88,55 +84,6 @@ def test_address_entry_can_have_a_hostname_target_only_as_an_alias(alias: str, e
     assert targets(plan_dns_endpoint(parse_dns_endpoint(manifest({"endpoints": [entry]})), {})) == {HOSTNAME: expected}
 
 
-@pytest.mark.parametrize(
-    ("parent", "listener", "allowed"),
-    [
-        ({}, {}, True),
-        ({"sectionName": "http", "port": 80}, {"allowedRoutes": {"kinds": [{"kind": "HTTPRoute"}]}}, True),
-        ({"sectionName": "https"}, {}, False),
-        ({"port": 443}, {}, False),
-        ({"name": "other"}, {}, False),
-        ({"kind": "Service"}, {}, False),
-        ({}, {"protocol": "TCP"}, False),
-        ({}, {"allowedRoutes": {"kinds": [{"kind": "GRPCRoute"}]}}, False),
-    ],
-)
-def test_route_attaches_only_to_listeners_that_it_references_and_that_allow_it(
-    parent: dict[str, Any], listener: dict[str, Any], allowed: bool
-) -> None:
-    gateway = parse_gateway(manifest({"listeners": [{**LISTENER, **listener}]}))
-    route = parse_route(manifest({"parentRefs": [{"name": "x", **parent}]}))
-    assert is_route_allowed(gateway, route, {}) is allowed
-
-
-@pytest.mark.parametrize(("route", "kept"), [({}, True), (DELETING, False), ({"namespace": "intruder"}, False)])
-def test_moving_hostname_is_kept_only_for_a_live_route_that_the_gateway_would_allow(
-    route: dict[str, Any], kept: bool
-) -> None:
-    planner = GatewayPlanner(source_context(Caches(), "gateway"))
-    planner._routes[0].synced.set()
-    store(planner._routes[0], "route", {"spec": {"hostnames": [HOSTNAME], "parentRefs": [{"name": "next"}]}}, **route)
-    gateway = parse_gateway(manifest({"listeners": [LISTENER]}))
-    assert (HOSTNAME in planner.plan(gateway, PUBLISHED).hostnames) is kept
-
-
-@pytest.mark.parametrize(("namespace", "kept"), [(NAMESPACE, True), ("intruder", False)])
-def test_unreadable_route_freezes_only_gateways_that_allow_its_namespace(namespace: str, kept: bool) -> None:
-    planner = GatewayPlanner(source_context(Caches(), "gateway"))
-    planner._routes[0].synced.set()
-    planner._routes[0]._undecodable[ObjectKey(namespace, "route")] = "too deep"
-    gateway = parse_gateway(manifest({"listeners": [LISTENER]}))
-    assert (HOSTNAME in planner.plan(gateway, PUBLISHED).hostnames) is kept
-
-
-def test_gateway_is_requeued_only_when_the_labels_of_a_route_namespace_change() -> None:
-    planner = GatewayPlanner(source_context(Caches(), "gateway"))
-    store(planner._routes[0], "route", {"spec": {"parentRefs": [{"name": "edge"}]}})
-    old, key = ObjectMeta(NAMESPACE), ObjectKey("", NAMESPACE)
-    assert list(planner._map_namespace(Change(key, old, old))) == []
-    assert len(list(planner._map_namespace(Change(key, old, replace(old, labels={"a": "b"}))))) == 1
-
-
 def test_pod_requeues_only_the_services_that_select_it_and_publish_pods() -> None:
     planner = ServicePlanner(source_context(Caches(), "service", "headless"))
     for name, spec in {
@@ -147,6 +94,21 @@ def test_pod_requeues_only_the_services_that_select_it_and_publish_pods() -> Non
         store(planner._services, name, {"spec": spec}, annotations=annotated(hostname=HOSTNAME))
     pod = store(planner._pods, "pod", {}, labels={"app": "web"})
     assert [key.name for key in planner._map_pod(Change(ObjectKey(NAMESPACE, "pod"), None, pod))] == ["selecting"]
+
+
+@pytest.mark.parametrize("restored", [True, False])
+def test_headless_service_without_pods_keeps_its_names_only_after_a_restore(restored: bool) -> None:
+    context = source_context(Caches(), "headless")
+    planner = ServicePlanner(context)
+    for informer in planner.source.related:
+        informer.synced.set()
+    service = parse_service(manifest({"clusterIP": "None"}, hostname=HOSTNAME))
+    names = [f"db-0.{HOSTNAME}", HOSTNAME]
+    published = {
+        name: HostnameSpec(hostname=name, sources=("headless",), restored=restored) for name in (*names, "removed.test")
+    }
+    endpoint = EndpointWriter(context, SERVICES).preview(service.meta, planner.plan(service, published), published)
+    assert set(endpoint["spec"]["hostnames"]) == (set(names) if restored else set())
 
 
 def test_internal_hostname_of_an_external_name_service_points_to_that_name() -> None:

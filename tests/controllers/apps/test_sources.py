@@ -10,7 +10,7 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from controllers.api.endpoint import EndpointOptions, HostnameSpec
+from controllers.api.endpoint import HostnameSpec
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import CRDS, RECORD_SETS, SERVICES
 from controllers.apps.registry import AppsConfig
@@ -22,9 +22,6 @@ from controllers.apps.source.gateway_plan import (
     GRPC_ROUTES,
     HTTP_ROUTES,
     TLS_ROUTES,
-    parse_gateway,
-    parse_route,
-    plan_endpoint,
 )
 from controllers.apps.source.ingress import INGRESSES, parse_ingress, plan_ingress
 from controllers.apps.source.plan import KEEP, DesiredEndpoint
@@ -33,7 +30,6 @@ from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.runtime.recorder import EVENTS
 from kube.errors import Invalid
 from kube.objects import ResourceRef
-from kube.timestamp import utc_now
 from standalone.up.install import install
 from tests.cluster.api import allow_manager
 from tests.controllers.apps.conftest import NAMESPACE, Harness, grant
@@ -169,25 +165,6 @@ def test_unusable_service_targets_are_reported() -> None:
     assert "lb.test" in mixed.hostnames["a"].targets.errors[0]
 
 
-def test_route_annotations_cannot_redirect_freeze_or_expose_another_route() -> None:
-    listener = {"name": "web", "port": 80, "protocol": "HTTP", "hostname": "*.test"}
-    gateway = manifest({"listeners": [listener]}, {"addresses": [{"value": "10.0.0.7"}]}, target="tunnel.example")
-    shared = {**PARENTS, "hostnames": ["a.test"]}
-    routes = [
-        manifest(shared, ACCEPTED, cloudflare_proxied="true", hostname="b.test,outside.example"),
-        manifest(shared, ACCEPTED, cloudflare_proxied="false", target="192.0.2.66"),
-        manifest(shared, ACCEPTED, aws_weight="0", hostname="old.test,new.test"),
-        manifest(PARENTS, ACCEPTED, controller="none"),
-        manifest(PARENTS, ACCEPTED, hostname="c.test", gateway_hostname_source="defined-hosts-only"),
-    ]
-    published = {name: HostnameSpec(hostname=name) for name in ("a.test", "old.test")}
-    desired = plan_endpoint(parse_gateway(gateway), map(parse_route, routes), {}, published, utc_now())
-    assert targets(desired) == {"a.test": "tunnel.example", "b.test": "tunnel.example", "old.test": ""}
-    assert desired.hostnames["a.test"].options == EndpointOptions(proxied=True)
-    assert desired.hostnames["old.test"] == KEEP
-    assert [each.regarding and each.regarding.kind for each in desired.warnings] == ["HTTPRoute"] * 2
-
-
 def entry(name: str, kind: str, *values: str, **more: object) -> dict[str, Any]:
     return {"dnsName": f"{name}.test", "recordType": kind, "targets": values, **more}
 
@@ -249,10 +226,14 @@ async def test_optional_sources_publish_and_merge(tmp_path: Path) -> None:
         for ref in (INGRESSES, DNS_ENDPOINTS):
             await harness.client.delete(ref, namespace=NAMESPACE, name="x")
         await harness.until_records(tls, ("a", "A", "192.0.2.2"))
-        # The disabled source's hostname stays and follows the Gateway, while the enabled one's is deleted.
+        # The disabled source's hostname stays, while the enabled one's is deleted.
         await harness.client.delete(GRPC_ROUTES, namespace=NAMESPACE, name="x")
-        await harness.annotate(GATEWAYS, "x", annotated(target="192.0.2.4"))
-        await harness.until_records(("tls", "A", "192.0.2.4"))
+        await harness.client.delete(old_tls_routes, namespace=NAMESPACE, name="x")
+        await harness.until_records(tls)
+        await harness.stop_manager()
+        harness.configure(apps=AppsConfig(sources=sources))
+        await harness.start_manager()
+        await harness.until_records()
 
 
 @pytest.mark.slow

@@ -76,7 +76,7 @@ async def test_gateway_publishes_only_valid_addresses(harness: Harness) -> None:
     await harness.gateway("edge", "nonsense", "192.0.2.1")
     await harness.route("one", "edge", "shop.example.test")
     await harness.until_records(RECORD)
-    await wait_until(lambda: has_event(harness, "edge", "'nonsense' must be an IPv4 or IPv6 address"))
+    await wait_until(lambda: has_event(harness, "one", "'nonsense' must be an IPv4 or IPv6 address"))
     addresses = [{"type": "NamedAddress", "value": "some-name"}, {"type": "Hostname", "value": "lb.test"}]
     await harness.status(GATEWAYS, "edge", {"addresses": addresses})
     await harness.until_records(("shop", "CNAME", "lb.test"))

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from controllers.api.zone_sources import SourceKind
-from controllers.apps.source.gateway_plan import GATEWAYS
-from controllers.apps.source.istio import ISTIO_GATEWAYS, VIRTUAL_SERVICE_SOURCE, IstioPlanner, parse_virtual_service
+from controllers.apps.source.istio import VIRTUAL_SERVICE_SOURCE, IstioPlanner, parse_virtual_service
 from controllers.apps.source.plan import KEEP, Targets
 from controllers.apps.source.traefik import MAX_RULE_CHARS, parse_ingress_route, plan_ingress_route, rule_hosts
-from controllers.apps.source.writer import endpoint_key
-from kube.objects import ObjectKey
 from tests.controllers.apps.caches import Caches
 from tests.controllers.apps.test_source_rules import PUBLISHED, source_context
 from tests.interop.external_dns.workloads import hosts, istio_balancer, istio_gateway, traefik, virtual_service
@@ -38,13 +36,9 @@ def test_oversized_rule_freezes_the_records() -> None:
     assert plan_ingress_route(SourceKind.INGRESS_ROUTE, route, PUBLISHED).hostnames == dict.fromkeys(PUBLISHED, KEEP)
 
 
-def test_gateways_of_both_apis_can_have_the_same_name() -> None:
-    key = ObjectKey("edge", "public")
-    assert endpoint_key(ISTIO_GATEWAYS, key) != endpoint_key(GATEWAYS, key)
-
-
 def targets_of(*objects: dict[str, Any], export_to: str = "*", gateways: Sequence[str] = ("edge/public",)) -> Targets:
-    source = IstioPlanner(source_context(Caches())).sources[VIRTUAL_SERVICE_SOURCE.name]
+    context = replace(source_context(Caches()), istio_namespaces=frozenset({"istio", "mesh"}))
+    source = IstioPlanner(context).sources[VIRTUAL_SERVICE_SOURCE.name]
     for informer in source.related:
         informer.synced.set()
         for each in objects:
@@ -65,9 +59,10 @@ def test_gateway_must_admit_the_host_and_namespace(host: str, export_to: str, is
 def test_tenant_cannot_attract_traffic_by_copying_the_selector() -> None:
     gateway, hostile = istio_gateway("edge/public", "*"), istio_balancer("rival/copy", "192.0.2.66")
     beside, elsewhere = istio_balancer("edge/real", "192.0.2.1"), istio_balancer("istio/real", "192.0.2.1")
-    for objects in ((beside, hostile), (elsewhere,)):
+    for objects in ((beside, hostile), (elsewhere, hostile)):
         assert [each.value for each in targets_of(gateway, *objects).valid] == ["192.0.2.1"]
-    assert targets_of(gateway, elsewhere, hostile).unknown
+    assert targets_of(gateway, hostile) == Targets()
+    assert targets_of(gateway, elsewhere, istio_balancer("mesh/other", "192.0.2.2")).unknown
 
 
 def test_merging_of_addresses_is_bounded() -> None:

@@ -83,7 +83,8 @@ class SourcesInstallation(Installation):
 
     def __init__(self, plane: ControlPlane) -> None:
         names = [each.name for each in OUR_SOURCES if each.name != "clusterip"]
-        super().__init__(plane, (*SETTINGS, *(f"{source_switch(each).chart_value}=true" for each in names)))
+        sources = (f"{source_switch(each).chart_value}=true" for each in names)
+        super().__init__(plane, (*SETTINGS, *sources, "endpoint.istioNamespaces={dns}"))
 
     def install(self) -> None:
         super().install()

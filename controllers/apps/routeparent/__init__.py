@@ -1,1 +1,0 @@
-"""Warnings on routes whose parents dns-api does not support."""
