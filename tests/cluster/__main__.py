@@ -56,6 +56,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         "tests/cluster/test_lifecycle.py",
         "tests/cluster/test_doctor.py",
         "tests/cluster/test_existing_zones.py",
+        "tests/cluster/test_gateway_move.py",
         "tests/cluster/test_moves.py",
         "tests/cluster/test_name_server.py",
         "tests/cluster/test_release.py",

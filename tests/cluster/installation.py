@@ -9,13 +9,15 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
+import yaml
+
 from tests.controllers.apps.gateway_api import definitions as gateway_definitions
 from tests.helm.chart import PROVIDERS, container, find_object, only_providers
 from tests.helm.rbac import Permission, granted_permissions
 from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
 from tools.certificates import CertificateAuthority, KeyPairFiles
-from tools.chart import BIN, CHART, NAMESPACE, Manifest, render
+from tools.chart import BIN, CHART, NAMESPACE, Manifest, helm, render
 from tools.control_plane import ControlPlane
 
 SETTINGS: Final = (*only_providers(*PROVIDERS), "endpoint.gatewaySource.enabled=true")
@@ -131,6 +133,20 @@ class Installation:
         else:
             copy["spec"]["caBundle"] = bundle
         return copy
+
+
+class ValuesInstallation(Installation):
+    """The chart with files of values, as a user installs it."""
+
+    def install_values(self, *files: Path) -> None:
+        rendered = helm("template", "dns-api", str(CHART), "-n", NAMESPACE, *(f"--values={each}" for each in files))
+        assert rendered.returncode == 0, rendered.stderr
+        self.manifests = [each for each in yaml.safe_load_all(rendered.stdout) if each]
+        self.kubectl.ok("apply", "--server-side", "-f", str(CHART / "crds"))
+        self.kubectl.ok("wait", "--for=condition=Established", "crd", "--all", "--timeout=60s")
+        self.apply_rbac()
+        self._apply(each for each in self.manifests if each["kind"] != ADMISSION)
+        self.enable_admission()
 
 
 def gateway_opt_in(namespace: str) -> list[Manifest]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock, MagicMock
@@ -112,6 +113,7 @@ def test_chart_creates_the_objects_that_the_trial_assumes(tmp_path: Path, owner:
         *("--policy=upsert-only", "--exclude-target-net=10.0.0.0/8"),
         *("--source=service", "--source=istio-gateway", "--ingress-class=public", "--label-filter=dns in (a,b)"),
     )
+    settings = replace(settings, apps=replace(settings.apps, istio_namespaces=frozenset({"istio"})))
     identity = {"accountID": "012345678901", "region": "eu-west-1", "credentials": {"runtime": {}}}
     grants = build_grants(ZONE.domain, [GrantedName("shop", "*.apps", ("A",))], is_open=True)
     values = build_values(
@@ -129,6 +131,7 @@ def test_chart_creates_the_objects_that_the_trial_assumes(tmp_path: Path, owner:
     assert rendered["ZoneClass"]["spec"]["parameters"]["recordDeletionPolicy"] == "Retain"
     for flag in ("--istiogateway-source-enabled=true", "--ingress-class=public", "--label-filter=dns in (a,b)"):
         assert flag in done.stdout
+    assert "--istio-namespace=istio" in done.stdout
 
 
 def test_namespaces_share_a_grant_only_beyond_the_limit() -> None:

@@ -9,9 +9,15 @@ from typing import Any
 import pytest
 
 from controllers.api.zone_sources import SourceKind
-from controllers.apps.source.istio import VIRTUAL_SERVICE_SOURCE, IstioPlanner, parse_virtual_service
+from controllers.apps.source.istio import (
+    VIRTUAL_SERVICE_SOURCE,
+    IstioPlanner,
+    find_balancer_namespaces,
+    parse_virtual_service,
+)
 from controllers.apps.source.plan import KEEP, Targets
 from controllers.apps.source.traefik import MAX_RULE_CHARS, parse_ingress_route, plan_ingress_route, rule_hosts
+from kube.informer import Informer
 from tests.controllers.apps.caches import Caches
 from tests.controllers.apps.test_source_rules import PUBLISHED, source_context
 from tests.interop.external_dns.workloads import hosts, istio_balancer, istio_gateway, traefik, virtual_service
@@ -63,6 +69,19 @@ def test_tenant_cannot_attract_traffic_by_copying_the_selector() -> None:
         assert [each.value for each in targets_of(gateway, *objects).valid] == ["192.0.2.1"]
     assert targets_of(gateway, hostile) == Targets()
     assert targets_of(gateway, elsewhere, istio_balancer("mesh/other", "192.0.2.2")).unknown
+
+
+async def test_migration_trusts_only_a_namespace_that_alone_serves_a_gateway(monkeypatch: pytest.MonkeyPatch) -> None:
+    objects = [istio_gateway("edge/public", "*"), istio_balancer("istio/real", "192.0.2.1")]
+
+    async def list_once(informer: Informer[Any]) -> None:
+        for each in objects:
+            informer.assume_manifest(each)
+
+    monkeypatch.setattr(Informer, "list_once", list_once)
+    assert await find_balancer_namespaces(Caches().client) == {"istio"}
+    objects.append(istio_balancer("rival/copy", "192.0.2.66"))
+    assert await find_balancer_namespaces(Caches().client) == set()
 
 
 def test_merging_of_addresses_is_bounded() -> None:

@@ -11,12 +11,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 from moto.core.responses import BaseResponse
 from moto.route53.models import Route53Backend
 
 from tests.cli.command import with_overrides
-from tests.cluster.installation import ADMISSION, Installation
+from tests.cluster.installation import ValuesInstallation
 from tests.cluster.product import ClusterProduct
 from tests.interop.external_dns.scenario import (
     OWNERSHIP_LABELS,
@@ -41,7 +40,7 @@ from tests.interop.external_dns.workloads import (
     with_metadata,
 )
 from tests.support.objects import new_namespace
-from tools.chart import CHART, NAMESPACE, Manifest, helm
+from tools.chart import NAMESPACE, Manifest
 from tools.ports import free_port
 from tools.process import ManagedProcess
 
@@ -124,18 +123,6 @@ class Observer:
         base = self.snapshots[index].items()
         changed = {key for each in self.snapshots[index:] for key, _ in base ^ each.items()}
         return {key for key in changed if not key[0].startswith(OWNERSHIP_LABELS)}
-
-
-class ValuesInstallation(Installation):
-    def install_values(self, values: Path) -> None:
-        rendered = helm("template", "dns-api", str(CHART), "-n", NAMESPACE, "-f", str(values))
-        assert rendered.returncode == 0, rendered.stderr
-        self.manifests = [each for each in yaml.safe_load_all(rendered.stdout) if each]
-        self.kubectl.ok("apply", "--server-side", "-f", str(CHART / "crds"))
-        self.kubectl.ok("wait", "--for=condition=Established", "crd", "--all", "--timeout=60s")
-        self.apply_rbac()
-        self._apply(each for each in self.manifests if each["kind"] != ADMISSION)
-        self.enable_admission()
 
 
 def start(stack: ExitStack, process: ManagedProcess) -> ManagedProcess:

@@ -1,0 +1,221 @@
+"""Routes on shared Gateways, and sources about which information is missing."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from controllers.api.group import CRDS
+from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES
+from controllers.apps.source.writer import NO_TARGETS_GRACE_S
+from kube.objects import ResourceRef
+from tests.simulation.cluster import Features, Object, run_cluster
+from tests.simulation.site import OUTSIDER, PLATFORM, SHOP, Site, create_namespaces, only
+from tests.simulation.test_hostname_states import SETTLE_S, events, findings, gauge, states
+from tests.support.gateway_move import EDGE, NEW_ADDRESS, OLD_ADDRESS, GatewayMove, gateway, ingress, route, without
+from tests.support.objects import new_namespace
+
+pytestmark = pytest.mark.slow
+
+WWW = "www.example.test"
+WEB = {"namespace": SHOP, "name": "web"}
+EXPIRY_S = NO_TARGETS_GRACE_S + 3 * SETTLE_S
+UNREADABLE = {WWW: "Frozen/SourceUnreadable"}
+
+
+def grant(namespace: str, pattern: str) -> Object:
+    selector = {"matchLabels": {"kubernetes.io/metadata.name": namespace}}
+    return {"namespaces": {"selector": selector}, "records": [{"name": {"pattern": pattern}, "types": ["A"]}]}
+
+
+@contextmanager
+def run_site(*, internal: bool = False) -> Iterator[Site]:
+    """Start a zone at Route 53 with the chart's settings."""
+    with run_cluster(Features(providers=("route53",), sources=frozenset({"ingress", "gateway"}))) as cluster:
+        create_namespaces(cluster)
+        cluster.apply(new_namespace(EDGE))
+        site = Site(cluster, "example", "route53", internal=internal)
+        site.create()
+        ownership = {"mode": "Snapshot", "ownerID": "prod"}
+        cluster.patch(site.public.zone_class(), {"spec": {"parameters": {"ownership": ownership}}})
+        grants = [{"namespaces": {"from": "All"}}, grant(SHOP, "@|[*][.]shop")]
+        cluster.apply(site.public.zone(allowedRecordSets=grants))
+        yield site
+        assert cluster.world.logged_errors() == ""
+
+
+@pytest.fixture
+def site() -> Iterator[Site]:
+    with run_site() as found:
+        yield found
+
+
+def create(site: Site, *objects: Object) -> None:
+    for each in objects:
+        site.cluster.apply(without(each, "status"))
+        if "status" in each:
+            site.cluster.apply(without(each, "spec"), subresource="status")
+
+
+def publish(site: Site, *objects: Object) -> None:
+    create(site, *objects)
+    site.public.wait_for("www", OLD_ADDRESS)
+    site.cluster.world.sleep(SETTLE_S)
+
+
+def crd_of(site: Site, ref: ResourceRef) -> Object:
+    found = site.cluster.find(CRDS, name=f"{ref.plural}.{ref.group}")
+    assert found is not None
+    metadata = {name: found["metadata"][name] for name in ("name", "annotations")}
+    return without(found, "status") | {"metadata": metadata}
+
+
+def assert_after_expiry(site: Site, state: str, *addresses: str) -> None:
+    site.cluster.world.sleep(EXPIRY_S)
+    assert (site.public.answers("www"), states(site)) == (only(*addresses), {WWW: state})
+
+
+def assert_deletion_works(site: Site, source: Object) -> None:
+    site.cluster.delete(source)
+    site.cluster.world.sleep(2 * SETTLE_S)
+    assert site.public.answers("www") == only()
+
+
+def test_team_moves_its_names_to_a_shared_gateway(site: Site) -> None:
+    cluster = site.cluster
+    backend: Any = cluster.backends["route53"]
+    GatewayMove(
+        site.domain,
+        backend._aws.route53,
+        apply=lambda obj, subresource: cluster.apply(obj, subresource=subresource),
+        delete=cluster.delete,
+        endpoints=lambda: cluster.list(ENDPOINT_RECORD_SETS),
+        wait=cluster.world.poll_until,
+    ).run()
+
+
+def test_route_cannot_use_the_grant_of_its_gateway(site: Site) -> None:
+    site.cluster.apply(site.public.zone(allowedRecordSets=[grant(EDGE, "www"), grant(PLATFORM, "sso")]))
+    create(site, gateway(NEW_ADDRESS), route({"namespace": OUTSIDER, "name": "web"}, WWW))
+    site.cluster.world.sleep(SETTLE_S)
+    assert (site.public.answers("www"), states(site)) == (only(), {WWW: "Refused/NotAllowedByZone"})
+    assert [each["subject"] for each in findings(site)] == [f"{WWW} (HTTPRoute {OUTSIDER}/web)"]
+    assert f"HTTPRoute {OUTSIDER}/web" in site.cluster.cli.run("trace", WWW).stdout
+
+
+def test_ingress_stays_published_while_its_successor_waits_for_acceptance(site: Site) -> None:
+    old, new = ingress(WEB, WWW), route(WEB, WWW)
+    publish(site, gateway(NEW_ADDRESS), old)
+    create(site, without(new, "status"))
+    site.cluster.delete(old)
+    site.cluster.world.sleep(NO_TARGETS_GRACE_S / 2)
+    assert site.public.answers("www") == only(OLD_ADDRESS)
+    create(site, new)
+    site.public.wait_for("www", NEW_ADDRESS)
+
+
+def test_each_view_follows_only_its_own_gateway_of_a_route() -> None:
+    with run_site(internal=True) as site:
+        assert site.internal is not None
+        sources = {"select": [{"gateways": [{"namespace": EDGE, "name": "internal"}]}]}
+        site.cluster.apply(site.internal.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}], sources=sources))
+        both = route(WEB, WWW, gateways=("internal", "public"))
+        publish(site, gateway(OLD_ADDRESS), gateway("10.0.0.7", "internal"), both)
+        assert (site.public.answers("www"), site.internal.answers("www")) == (only(OLD_ADDRESS), only("10.0.0.7"))
+
+        create(site, gateway("", "internal"))
+        site.cluster.world.sleep(NO_TARGETS_GRACE_S / 2)
+        assert (site.internal.answers("www"), states(site)) == (only("10.0.0.7"), {WWW: "Frozen/NoTargets"})
+        assert_after_expiry(site, "Live/Programmed", OLD_ADDRESS)
+        assert site.internal.answers("www") == only()
+
+
+def test_plan_shows_the_records_of_an_edited_route(site: Site, tmp_path: Path) -> None:
+    publish(site, gateway(OLD_ADDRESS), route(WEB, WWW))
+    (file := tmp_path / "route.json").write_text(json.dumps(without(route(WEB, WWW, "new.example.test"), "status")))
+    output = site.cluster.cli.run("plan", "-f", str(file)).stdout
+    assert "new" in output
+    assert OLD_ADDRESS in output
+
+
+@pytest.mark.parametrize("kind", ["Ingress", "HTTPRoute"])
+def test_restored_source_keeps_its_names_until_it_has_had_an_address(site: Site, kind: str) -> None:
+    def objects(address: str) -> list[Object]:
+        return [ingress(WEB, WWW, address=address)] if kind == "Ingress" else [gateway(address), route(WEB, WWW)]
+
+    publish(site, *objects(OLD_ADDRESS))
+    site.cluster.remove_managers()
+    site.cluster.delete(*objects(""))
+    create(site, *(without(each, "status") for each in objects("")))
+    site.cluster.restore_managers()
+    site.cluster.world.sleep(6 * SETTLE_S)
+    site.cluster.remove_managers()  # The next leader must know about the restore too.
+    site.cluster.restore_managers()
+    assert_after_expiry(site, "Frozen/NoTargets", OLD_ADDRESS)
+    assert "HostnameFrozen" in [each["reason"] for each in events(site, SHOP)]
+
+    create(site, *objects(NEW_ADDRESS))
+    site.public.wait_for("www", NEW_ADDRESS)
+    create(site, *objects(""))
+    assert_after_expiry(site, "Waiting/NoTargets")
+
+
+def test_address_of_an_object_that_is_replaced_while_the_manager_runs_expires(site: Site) -> None:
+    publish(site, ingress(WEB, WWW))
+    site.cluster.delete(ingress(WEB, WWW))
+    create(site, ingress(WEB, WWW, address=""))
+    assert_after_expiry(site, "Waiting/NoTargets")
+
+
+@pytest.mark.parametrize("ref", [HTTP_ROUTES, GATEWAYS], ids=["routes", "gateways"])
+@pytest.mark.parametrize("restarts", [False, True])
+def test_kind_that_is_not_served_freezes_its_names(site: Site, ref: ResourceRef, restarts: bool) -> None:
+    def serve(is_served: bool) -> None:
+        crd = crd_of(site, ref)
+        site.cluster.patch(crd, {"spec": {"versions": [crd["spec"]["versions"][0] | {"served": is_served}]}})
+
+    publish(site, gateway(OLD_ADDRESS), route(WEB, WWW))
+    uid = site.cluster.list(HTTP_ROUTES)[0]["metadata"]["uid"]
+    serve(False)
+    if restarts:
+        site.cluster.remove_managers()
+        site.cluster.restore_managers()
+    assert_after_expiry(site, "Frozen/SourceUnreadable", OLD_ADDRESS)
+    assert ("HostnameFrozen", uid) in [(each["reason"], each["involvedObject"]["uid"]) for each in events(site, SHOP)]
+    assert gauge("objects", "SourceUnreadable") == 1
+
+    serve(True)
+    site.cluster.world.poll_until(lambda: states(site) == {WWW: "Live/Programmed"}, "the name to be live again")
+    assert_deletion_works(site, route(WEB, WWW))
+
+
+@pytest.mark.parametrize("is_watched", [True, False])
+def test_names_outlast_the_deletion_of_their_crd(site: Site, is_watched: bool) -> None:
+    cluster, crd = site.cluster, crd_of(site, HTTP_ROUTES)
+    publish(site, gateway(OLD_ADDRESS), route(WEB, WWW))
+    if not is_watched:
+        cluster.remove_managers()
+    cluster.delete(crd)
+    cluster.world.sleep(6 * SETTLE_S)
+    cluster.apply(crd)
+    if not is_watched:
+        cluster.restore_managers()
+    assert_after_expiry(site, "Frozen/SourceUnreadable", OLD_ADDRESS)
+
+    create(site, route(WEB, WWW), gateway(NEW_ADDRESS))
+    site.public.wait_for("www", NEW_ADDRESS)
+    assert_deletion_works(site, route(WEB, WWW))
+
+
+def test_deleting_a_namespace_deletes_its_frozen_names(site: Site) -> None:
+    publish(site, gateway(OLD_ADDRESS), route(WEB, WWW))
+    site.cluster.delete(crd_of(site, HTTP_ROUTES))
+    site.cluster.world.poll_until(lambda: states(site) == UNREADABLE, "the name to be frozen")
+    assert_deletion_works(site, new_namespace(SHOP))
+    assert site.cluster.get(new_namespace(SHOP)) is None
