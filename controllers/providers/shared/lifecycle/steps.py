@@ -415,10 +415,17 @@ class Steps:
             if item.deleting and not self._may_have_records(item):
                 results[item.key] = DELETED
             else:
-                results[item.key] = self._result(
-                    item, PROGRAMMED if self.store.was_programmed(item) else item_condition
-                )
+                results[item.key] = self._result(item, self._last_observed(item) or item_condition)
         return Report(self.access.accepted, zone_condition, results)
+
+    def _last_observed(self, item: Item) -> ConditionResult | None:
+        """Return the item's condition if the last listing showed its records, or someone else's in their place."""
+        if self.store.was_programmed(item):
+            return PROGRAMMED
+        last = self.store.last_condition(item)
+        if last is None or item.deleting or last.reason != Reason.PROVIDER_CONFLICT:
+            return None
+        return condition_false(Reason.PROVIDER_CONFLICT, last.message)
 
     def _result(self, item: Item, condition: ConditionResult) -> Result:
         return Result(condition, self.store.record_sets[item.key])
