@@ -238,6 +238,12 @@ class EndpointOptions(Model):
         """The types of the RecordSets for a target that becomes an alias."""
         return (RecordType(self.alias_type),) if self.alias_type else (RecordType.A, RecordType.AAAA)
 
+    @property
+    def is_weighted(self) -> bool:
+        """Whether all targets belong to the members of a weighted policy."""
+        sets = self.routing.sets if self.routing is not None else None
+        return bool(sets) and all(each.weight is not None for each in sets or ())
+
     def for_targets(self, targets: tuple[EndpointTarget, ...]) -> EndpointOptions:
         """Return options whose routing sets keep these targets and settings when they are merged with others."""
         if self.routing is None or not self.routing.sets:

@@ -47,13 +47,18 @@ from controllers.apps.endpoint.inputs import (
     HOSTNAME_INDEX,
     NAMESPACE_INDEX,
     OWNED_ZONE_INDEX,
+    REQUEST_INDEX,
     SUFFIX_INDEX,
+    WEIGHTED_INDEX,
     EndpointInformers,
     EndpointInputs,
     endpoint_hostnames,
     gather,
     generated_hostnames,
+    has_conflict,
     owner_key,
+    waiting_for,
+    weighted_hostnames,
 )
 from controllers.apps.endpoint.plan import (
     GeneratedRecordSet,
@@ -71,6 +76,7 @@ from controllers.apps.endpoint.plan import (
 from controllers.apps.endpoint.portable import convert_for_all_places
 from controllers.apps.endpoint.selection import SOURCE_MANAGERS
 from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, build_status, find_private_addresses
+from controllers.apps.endpoint.weights import add_other_members
 from controllers.apps.endpoint.writer import AddressRetirer, RecordSetWriter
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.deletion_delay import DeletionDelay
@@ -199,11 +205,14 @@ class EndpointController:
             return converted
 
         async def plan(request: HostnameRequest | HostnamePlan) -> HostnamePlan:
+            if isinstance(request, HostnameRequest):
+                request = await add_other_members(request, convert, inputs)
             if not isinstance(request, HostnameRequest):
                 return request
             chosen, converted = await convert_for_all_places(request, convert, inputs)
             async with turn():
-                return replace(plan_hostname(chosen, converted, inputs), zone=request.zone)
+                planned = plan_hostname(chosen, converted, inputs)
+            return replace(planned, zone=request.zone, omits_own_targets=request.omits_own_targets)
 
         async def plan_all_zones(hostname: str) -> list[HostnamePlan]:
             """Include the Zones that the hostname is moving out of, which stay unchanged if conversion fails."""
@@ -280,6 +289,18 @@ class EndpointController:
         if old is None or new is None or _metadata_fingerprint(old.meta) != _metadata_fingerprint(new.meta):
             yield change.key
             yield from self._sharing({name for each in old_and_new(change) for name in endpoint_hostnames(each)})
+            yield from self._sharing_weights(old_and_new(change))
+
+    def _sharing_weights(self, endpoints: Iterable[EndpointRecordSet]) -> Iterator[ObjectKey]:
+        """Yield the endpoints of all namespaces whose RecordSets can have the weighted members of `endpoints`."""
+        keys_by_index = self._informers.endpoints.keys_by_index
+        for endpoint in endpoints:
+            own = set(weighted_hostnames(endpoint))
+            for hostname in endpoint.spec.hostnames:
+                # An endpoint without weights can override or invalidate the members of others in its namespace.
+                namespaces = {key.namespace for key in keys_by_index(WEIGHTED_INDEX, hostname)}
+                if hostname in own or endpoint.meta.namespace in namespaces:
+                    yield from keys_by_index(REQUEST_INDEX, hostname)
 
     def _sharing(self, hostnames: Iterable[tuple[str, str]]) -> Iterator[ObjectKey]:
         """Yield the endpoints that list one of the hostnames or still own its RecordSets."""
@@ -324,6 +345,11 @@ class EndpointController:
         owners = {owner_key(each) for each in (change.old, change.new) if each is not None}
         yield from (each for each in owners if each is not None)
         yield from self._sharing({name for each in old_and_new(change) for name in generated_hostnames(each)})
+        # The state of an equal request follows the holder's RecordSets. Requests that wait do not affect each other.
+        for each in old_and_new(change):
+            if each.status.conditions and not has_conflict(each):
+                waiting = waiting_for(each, self._context)
+                yield from self._sharing({name for other in waiting for name in generated_hostnames(other)})
 
     def _map_namespace(self, change: Change[ObjectMeta]) -> Iterator[ObjectKey]:
         old, new = change.old, change.new
@@ -332,6 +358,7 @@ class EndpointController:
         if self._namespace == change.key.name:
             yield from (key for key, _ in self._informers.endpoints.items())
         yield from self._informers.endpoints.keys_by_index(NAMESPACE_INDEX, change.key.name)
+        yield from self._sharing_weights(self._informers.endpoints.by_index(NAMESPACE_INDEX, change.key.name))
 
 
 def _not_live(endpoint: EndpointRecordSet | None) -> Iterator[tuple[str, str, float]]:

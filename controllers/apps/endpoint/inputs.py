@@ -49,6 +49,10 @@ SUFFIX_INDEX: Final = "endpoint/suffix"
 NAMESPACE_INDEX: Final = "endpoint/namespace"
 HOSTNAME_INDEX: Final = "endpoint/hostname"
 """Index of endpoints and their RecordSets by (endpoint namespace, hostname)."""
+REQUEST_INDEX: Final = "endpoint/request"
+"""Index of the endpoints of all namespaces by hostname."""
+WEIGHTED_INDEX: Final = "endpoint/weighted"
+"""Index of endpoints by the hostnames for which they have weighted members."""
 CAPABILITY_INDEX: Final = "endpoint/provider"
 
 
@@ -66,6 +70,8 @@ class EndpointInformers:
         endpoints.add_index(SUFFIX_INDEX, lambda endpoint: _domains(_requested_hostnames(endpoint)))
         endpoints.add_index(NAMESPACE_INDEX, lambda endpoint: (endpoint.meta.namespace,))
         endpoints.add_index(HOSTNAME_INDEX, endpoint_hostnames)
+        endpoints.add_index(REQUEST_INDEX, lambda endpoint: endpoint.spec.hostnames)
+        endpoints.add_index(WEIGHTED_INDEX, weighted_hostnames)
         context.record_sets.add_index(HOSTNAME_INDEX, generated_hostnames)
         capabilities = Informer(context.client, ENDPOINT_PROVIDER_CAPABILITIES, parse_endpoint_provider_capability)
         capabilities.add_index(CAPABILITY_INDEX, lambda capability: (capability.spec.provider,))
@@ -128,6 +134,17 @@ class EndpointInputs:
             claims = [Claim.of(each, hostname) for each in self.members.get(hostname, ())]
             self.placed[key] = place(zone, self.zones_for_domain(zone.spec.domain_name), claims)
         return self.placed[key]
+
+    def weighted_namespaces(self, hostname: str) -> set[str]:
+        """Return the namespaces that request weighted members for a hostname."""
+        return {key.namespace for key in self.informers.endpoints.keys_by_index(WEIGHTED_INDEX, hostname)}
+
+    def placement_for(self, namespace: str, hostname: str, zone: Zone) -> Placement:
+        """Return what another namespace requests for a hostname in a Zone."""
+        endpoints = self.informers.endpoints.by_index(HOSTNAME_INDEX, (namespace, hostname))
+        oldest_first = sorted(endpoints, key=lambda each: (each.meta.creation_timestamp, each.key))
+        claims = [Claim.of(each, hostname) for each in oldest_first]
+        return place(zone, self.zones_for_domain(zone.spec.domain_name), claims)
 
     def is_unwanted(self, hostname: str, record_set: RecordSet) -> bool:
         """Return whether no endpoint has the hostname published in the RecordSet's Zone any more."""
@@ -259,6 +276,10 @@ def endpoint_hostnames(endpoint: EndpointRecordSet) -> list[tuple[str, str]]:
     return [(endpoint.meta.namespace, name) for name in endpoint.spec.hostnames if not endpoint.deleting]
 
 
+def weighted_hostnames(endpoint: EndpointRecordSet) -> list[str]:
+    return [each.hostname for each in endpoint.spec.overrides or () if each.options.is_weighted]
+
+
 def generated_hostnames(record_set: RecordSet) -> list[tuple[str, str]]:
     owner = owner_key(record_set)
     return [(owner.namespace, record_set.meta.annotations.get(HOSTNAME_ANNOTATION, ""))] if owner else []
@@ -266,7 +287,17 @@ def generated_hostnames(record_set: RecordSet) -> list[tuple[str, str]]:
 
 def lost_conflict(existing: RecordSet, context: AppContext) -> bool:
     """Return whether the RecordSet was never published because another one owns its name."""
-    return accepted_reason(existing) == Reason.RECORD_SET_CONFLICT and not context.is_published(existing)
+    return has_conflict(existing) and not context.is_published(existing)
+
+
+def waiting_for(record_set: RecordSet, context: AppContext) -> list[RecordSet]:
+    """Return the other RecordSets with the same name in the Zone that report a conflict."""
+    others = context.record_sets.by_index(RECORD_KEY_INDEX, record_key(record_set))
+    return [each for each in others if each.key != record_set.key and has_conflict(each)]
+
+
+def has_conflict(record_set: RecordSet) -> bool:
+    return accepted_reason(record_set) == Reason.RECORD_SET_CONFLICT
 
 
 def accepted_reason(record_set: RecordSet) -> str | None:

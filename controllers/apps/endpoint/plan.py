@@ -32,6 +32,7 @@ from controllers.api.endpoint import (
 from controllers.api.endpoint_group import (
     ENDPOINT_MANAGER,
     HOSTNAME_ANNOTATION,
+    LEAVING_ANNOTATION,
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
@@ -70,16 +71,22 @@ from zonemodel.records import RecordType
 
 ALTERNATE_NAMES: Final = 8
 COPIED_ANNOTATIONS: Final = (RETIREMENT_ANNOTATION, PTR_ANNOTATION)
+OPTIONAL_ANNOTATIONS: Final = (*COPIED_ANNOTATIONS, LEAVING_ANNOTATION)
+"""Annotations that are removed from a RecordSet unless its plan has them."""
 
 
 @dataclass(frozen=True, slots=True)
 class HostnameRequest:
-    """A conversion request for one hostname, with its Zone and the API to call. Without targets, `input` is None."""
+    """A conversion request for one hostname, with its Zone and the API to call. Without targets, `input` is None.
+
+    `omits_own_targets` is set if `spec` has only the weighted members of other namespaces.
+    """
 
     zone: Zone
     api: ResourceRef
     spec: HostnameSpec
     input: ConversionInput | None
+    omits_own_targets: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +105,7 @@ class GeneratedRecordSet:
         existing = self.existing
         if existing is None or existing.deleting or existing.spec != self.spec:
             return False
-        stale = any(each in existing.meta.annotations and each not in self.annotations for each in COPIED_ANNOTATIONS)
+        stale = any(each in existing.meta.annotations and each not in self.annotations for each in OPTIONAL_ANNOTATIONS)
         return (
             not stale
             and _contains_all(existing.meta.labels, self.labels)
@@ -108,11 +115,7 @@ class GeneratedRecordSet:
     @property
     def programmed(self) -> bool:
         """Whether the RecordSet is up to date and Programmed at its current generation."""
-        if self.existing is None or not self.up_to_date:
-            return False
-        found = find_condition(self.existing.status.conditions, ConditionType.PROGRAMMED)
-        current = found is not None and found.observed_generation == self.existing.meta.generation
-        return current and found is not None and found.status is ConditionStatus.TRUE
+        return self.existing is not None and self.up_to_date and is_programmed(self.existing)
 
     def manifest(self) -> dict[str, Any]:
         """Build the manifest for server-side apply, with a UID precondition if the RecordSet exists."""
@@ -132,7 +135,8 @@ class GeneratedRecordSet:
 class HostnamePlan:
     """The desired RecordSets of a hostname in one Zone, or the failure that prevents publishing it.
 
-    `previous` holds the desired state of its RecordSets in Zones that it is moving out of.
+    `previous` holds the desired state of its RecordSets in Zones that it is moving out of. `omits_own_targets` is as
+    in HostnameRequest.
     """
 
     hostname: str
@@ -140,6 +144,7 @@ class HostnamePlan:
     desired: tuple[GeneratedRecordSet, ...] = ()
     failure: EndpointFailure | None = None
     previous: tuple[GeneratedRecordSet, ...] = ()
+    omits_own_targets: bool = False
 
     @property
     def resolved(self) -> bool:
@@ -257,6 +262,12 @@ def report_unused_targets(plan: HostnamePlan, inputs: EndpointInputs) -> Hostnam
     """Mark the plan as failed if merging dropped any of this endpoint's targets."""
     if plan.zone is None:
         return plan
+    if plan.omits_own_targets:
+        message = (
+            "The targets cannot be merged with the weighted members of other namespaces. "
+            "Use a valid weight, the same kind of target, and the same health check and backup."
+        )
+        return plan.with_failure(EndpointReason.TARGET_CONFLICT, message)
     placement = inputs.placement(plan.hostname, plan.zone)
     if placement.spec is None or set(placement.verdicts[inputs.key].targets).issubset(placement.spec.targets or ()):
         return plan
@@ -275,7 +286,7 @@ def hosted_zone_id(zone: Zone) -> str | None:
     return str(data["hostedZoneID"]) if data and "hostedZoneID" in data else None
 
 
-def _relative_name(hostname: str, zone: Zone) -> str:
+def relative_name(hostname: str, zone: Zone) -> str:
     name = relative_to(Fqdn(hostname), Fqdn(zone.spec.domain_name))
     assert name is not None, "the hostname must be inside the selected zone"
     return name
@@ -298,7 +309,7 @@ def _conversion_input(spec: HostnameSpec, zone: Zone, default_ttl_s: int) -> Con
     options = spec.options if default_ttl_s == DEFAULT_TTL_S else _with_default_ttl(spec.options, default_ttl_s)
     return ConversionInput(
         hostname=spec.hostname,
-        name=_relative_name(spec.hostname, zone),
+        name=relative_name(spec.hostname, zone),
         zone=ConversionZone(domain_name=zone.spec.domain_name, id=hosted_zone_id(zone) if spec.options.alias else None),
         targets=spec.targets,
         options=options if options != NO_OPTIONS else None,
@@ -309,7 +320,7 @@ def _literal_fragments(spec: HostnameSpec, zone: Zone, default_ttl_s: int) -> It
     """Yield a fragment without record data for each type in `spec.records`."""
     for kind in sorted({each.type for each in spec.records}):
         ttl_s = min(each.ttl or default_ttl_s for each in spec.records if each.type == kind)
-        yield Fragment(type=kind, name=_relative_name(spec.hostname, zone), ttl=ttl_s)
+        yield Fragment(type=kind, name=relative_name(spec.hostname, zone), ttl=ttl_s)
 
 
 def _parse_literal_records(spec: HostnameSpec, inputs: EndpointInputs) -> dict[RecordType, dict[str, Any]]:
@@ -460,6 +471,14 @@ def record_set_name(owner: ObjectKey, hostname: str, zone: Zone, fragment: Fragm
 
 def _failed_plan(hostname: str, zone: Zone | None, reason: EndpointReason, message: str) -> HostnamePlan:
     return HostnamePlan(hostname, zone, failure=EndpointFailure(reason, message))
+
+
+def is_programmed(record_set: RecordSet) -> bool:
+    """Return whether a RecordSet is Programmed at its current generation."""
+    found = find_condition(record_set.status.conditions, ConditionType.PROGRAMMED)
+    if found is None or found.observed_generation != record_set.meta.generation:
+        return False
+    return found.status is ConditionStatus.TRUE
 
 
 def _contains_all(existing: Mapping[str, str], desired: Mapping[str, str]) -> bool:

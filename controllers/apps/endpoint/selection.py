@@ -294,21 +294,27 @@ def merge_sources(specs: Sequence[HostnameSpec]) -> HostnameSpec:
     if len(specs) == 1:
         return specs[0]
     with_targets = [each for each in specs if each.targets]
-    options = merge_options(each.options.for_targets(each.targets or ()) for each in with_targets)
     groups = [each.targets or () for each in with_targets]
-    has_sets = options.routing is not None and bool(options.routing.sets)
+    if any(each.options.routing is not None and each.options.routing.sets for each in with_targets):
+        # Each set is an answer of its own, so their hostnames do not compete.
+        targets = tuple(dict.fromkeys(chain(*groups)))[:MAX_TARGETS]
+    else:
+        targets = _merge_targets(groups)
+        # A source whose targets are left out must not change the records of the others through its settings.
+        with_targets = [each for each in with_targets if not set(targets).isdisjoint(each.targets or ())]
     return HostnameSpec(
         hostname=specs[0].hostname,
-        # Each set is an answer of its own, so their hostnames do not compete.
-        targets=tuple(dict.fromkeys(chain(*groups)))[:MAX_TARGETS] if has_sets else _merge_targets(groups),
-        options=options,
+        targets=targets,
+        options=merge_options(each.options.for_targets(each.targets or ()) for each in with_targets),
         records=tuple(chain.from_iterable(each.records for each in specs)),
     )
 
 
 def _merge_targets(groups: Sequence[tuple[EndpointTarget, ...]]) -> tuple[EndpointTarget, ...]:
-    """Return the addresses of all groups. A CNAME has one target, so without addresses the first group wins."""
+    """Return the first group's targets, and the addresses of the others if it has addresses too."""
+    if not groups:
+        return ()
+    if all(each.type is TargetType.HOSTNAME for each in groups[0]):
+        return groups[0]  # A CNAME has one target.
     addresses = dict.fromkeys(each for each in chain.from_iterable(groups) if each.type is TargetType.IP_ADDRESS)
-    if addresses:
-        return tuple(sorted(islice(addresses, MAX_TARGETS), key=lambda each: each.value))
-    return groups[0] if groups else ()
+    return tuple(sorted(islice(addresses, MAX_TARGETS), key=lambda each: each.value))

@@ -20,16 +20,18 @@ from controllers.api.condition import (
     find_condition,
 )
 from controllers.api.endpoint import (
+    CONVERTED_TYPES,
     MAX_STATE_MESSAGE_CHARS,
     UNKNOWN_REASONS,
     EndpointReason,
     HostnameState,
     Publication,
 )
+from controllers.api.equal_requests import is_answered_by, weighted_members
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
-from controllers.api.record_set import RecordSet
-from controllers.apps.endpoint.inputs import EndpointInputs
-from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan
+from controllers.api.record_set import RecordSet, is_active
+from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, EndpointInputs, has_conflict, record_key
+from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, is_programmed
 from controllers.apps.endpoint.selection import candidate_zones
 from controllers.apps.shared.hostnames import SkippedHostname
 
@@ -98,7 +100,7 @@ def planned_state(
     if failure is not None and failure.reason is EndpointReason.ZONE_NOT_FOUND:
         return None
     if failure is None:
-        states = [_record_set_state(each, own, inputs) for each in plan.desired]
+        states = [_record_set_state(each, plan, own, inputs) for each in plan.desired]
         worst = min(states, key=lambda each: _WORST_FIRST.index(each.state), default=LIVE)
         if skipped is not None and worst.state is HostnameState.LIVE:
             return explain(HostnameState.FROZEN, skipped.reason, skipped.message)
@@ -157,17 +159,48 @@ def with_start_time(new: Publication | None, before: Publication | None, now: st
     return new.model_copy(update={"since": now})
 
 
-def _record_set_state(desired: GeneratedRecordSet, own: Sequence[RecordSet], inputs: EndpointInputs) -> Publication:
-    existing = desired.existing
-    if existing is None or not desired.up_to_date or existing.status.observed_generation != existing.meta.generation:
-        return explain(HostnameState.WAITING, Reason.PROVIDER_CHANGE_PENDING, _NOT_PUBLISHED)
-    conditions = existing.status.conditions
-    if desired.programmed:
-        remark = find_condition(conditions, AdvisoryType.WARNING)
-        if remark is not None and remark.reason == Reason.HIDDEN_BY_DELEGATION:
-            return _explain_condition(HostnameState.REFUSED, remark)
-        return LIVE
+def find_answering(desired: GeneratedRecordSet, plan: HostnamePlan, inputs: EndpointInputs) -> RecordSet | None:
+    """Return the RecordSet of the name's holder if `desired` waits for the name, and is an equal request."""
+    existing, context = desired.existing, inputs.context
+    # The core controller reports a conflict only after it has checked grants and evictions.
+    if existing is None or not desired.up_to_date or not has_conflict(existing):
+        return None
+    at_name = context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
+    held = [each for each in at_name if not has_conflict(each) and context.is_published(each)]
+    # Clients would reach other targets through an address type that only the holder has.
+    other_types = {each.spec.type for each in held if not each.deleting} - {each.spec.type for each in plan.desired}
+    wants_all_traffic = desired.spec.type in CONVERTED_TYPES and not weighted_members(desired.spec.options)
+    if wants_all_traffic and not other_types.isdisjoint(CONVERTED_TYPES):
+        return None
+    equal = (each for each in held if is_answered_by(desired.spec, each.spec))
+    return next((each for each in equal if find_condition(each.status.conditions, STALLED) is None), None)
 
+
+def is_served(holder: RecordSet) -> bool:
+    """Return whether the provider has the current records of a RecordSet, and is to keep them."""
+    return is_programmed(holder) and is_active(holder)
+
+
+def _programmed_state(record_set: RecordSet) -> Publication:
+    remark = find_condition(record_set.status.conditions, AdvisoryType.WARNING)
+    if remark is not None and remark.reason == Reason.HIDDEN_BY_DELEGATION:
+        return _explain_condition(HostnameState.REFUSED, remark)
+    return LIVE
+
+
+def _record_set_state(
+    desired: GeneratedRecordSet, plan: HostnamePlan, own: Sequence[RecordSet], inputs: EndpointInputs
+) -> Publication:
+    existing = desired.existing
+    pending = explain(HostnameState.WAITING, Reason.PROVIDER_CHANGE_PENDING, _NOT_PUBLISHED)
+    if existing is None or not desired.up_to_date or existing.status.observed_generation != existing.meta.generation:
+        return pending
+    if desired.programmed:
+        return _programmed_state(existing)
+    if (holder := find_answering(desired, plan, inputs)) is not None:
+        return _programmed_state(holder) if is_served(holder) else pending
+
+    conditions = existing.status.conditions
     accepted = find_condition(conditions, ConditionType.ACCEPTED)
     if accepted is not None and accepted.status is ConditionStatus.FALSE:
         zone = inputs.zone_for(existing)

@@ -52,7 +52,9 @@ from controllers.apps.endpoint.plan import (
 )
 from controllers.apps.endpoint.selection import Verdict
 from controllers.apps.endpoint.state import (
+    find_answering,
     is_outside_zones,
+    is_served,
     planned_state,
     skipped_state,
     with_start_time,
@@ -101,7 +103,7 @@ def build_status(
         generated_record_set_count=sum(len(each.record_sets) for each in found),
         hostnames=tuple(found),
         conditions=with_health(
-            conditions, generation, endpoint.status.conditions, _unprogrammed(plans, generation, now)
+            conditions, generation, endpoint.status.conditions, _unprogrammed(plans, inputs, generation, now)
         ),
     )
 
@@ -166,13 +168,16 @@ def find_private_addresses(status: EndpointRecordSetStatus) -> Iterator[str]:
                 yield f"{entry.hostname}: {placement.warning}"
 
 
-def _unprogrammed(plans: Mapping[str, HostnamePlan], generation: int, now: str) -> Iterator[Condition]:
-    """Yield a condition for each desired RecordSet that is not Programmed yet."""
-    for each in (each for _, plan in sorted(plans.items()) for each in plan.desired if not each.programmed):
-        existing = each.existing
-        stalled = None
-        if existing is not None and each.up_to_date and existing.status.observed_generation == existing.meta.generation:
-            stalled = find_condition(existing.status.conditions, STALLED)
+def _unprogrammed(
+    plans: Mapping[str, HostnamePlan], inputs: EndpointInputs, generation: int, now: str
+) -> Iterator[Condition]:
+    """Yield a condition for each desired RecordSet whose records are not served yet."""
+    unprogrammed = ((plan, each) for _, plan in sorted(plans.items()) for each in plan.desired if not each.programmed)
+    for plan, each in unprogrammed:
+        holder = find_answering(each, plan, inputs)
+        if holder is not None and is_served(holder):
+            continue
+        stalled = _find_stalled(each) if holder is None else None
         yield Condition(
             type=ConditionType.PROGRAMMED,
             status=ConditionStatus.FALSE,
@@ -183,6 +188,13 @@ def _unprogrammed(plans: Mapping[str, HostnamePlan], generation: int, now: str) 
             if stalled
             else "Waiting for the RecordSets to be Programmed.",
         )
+
+
+def _find_stalled(desired: GeneratedRecordSet) -> Condition | None:
+    existing = desired.existing
+    if existing is None or not desired.up_to_date or existing.status.observed_generation != existing.meta.generation:
+        return None
+    return find_condition(existing.status.conditions, STALLED)
 
 
 def _hostname_status(

@@ -6,6 +6,7 @@ then RecordSets are applied, then orphans are deleted. Withdrawals are never upd
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
@@ -16,6 +17,7 @@ import structlog
 from controllers.api.condition import Reason
 from controllers.api.endpoint import EndpointReason
 from controllers.api.endpoint_group import (
+    LEAVING_ANNOTATION,
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
@@ -37,10 +39,12 @@ from controllers.apps.endpoint.inputs import (
     EndpointInputs,
     absolute_name,
     accepted_reason,
+    has_conflict,
     lost_conflict,
     record_key,
+    waiting_for,
 )
-from controllers.apps.endpoint.plan import COPIED_ANNOTATIONS, GeneratedRecordSet, HostnamePlan, Plans, find_orphans
+from controllers.apps.endpoint.plan import OPTIONAL_ANNOTATIONS, GeneratedRecordSet, HostnamePlan, Plans, find_orphans
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.names import hashed_name
 from controllers.generated.writes import REJECTION_ERRORS, write_generated
@@ -92,29 +96,35 @@ class AddressRetirer:
         retained = {
             (self._name(each.key.namespace, each.spec), text) for each in changes for text in _addresses(each.spec)
         }
-        affected_keys = {each.key for each in changes} | {each.key for each in removals}
+        removed_keys = {each.key for each in removals}
+        affected_keys = {each.key for each in changes} | removed_keys
         updated = [each.existing for each in changes if each.existing is not None]
         for existing in (*updated, *removals):
             zone = inputs.zone_for(existing)
             if zone is None or not self._needs_withdrawal(inputs, existing, zone):
                 continue
             name = absolute_name(existing.spec.name, zone)
+            # A RecordSet that waits for the name gets it only if this one goes.
+            reasons = ACTIVE_REASONS if existing.key in removed_keys else (Reason.ACCEPTED,)
+            remaining = self._find_remaining(existing, reasons, affected_keys)
             for address in _addresses(existing.spec):
-                if (name, address) not in retained and not self._is_still_published(existing, address, affected_keys):
+                if (name, address) not in retained and address not in remaining:
                     yield RetiredAddress(existing, zone, address)
 
     def _name(self, namespace: str, spec: RecordSetSpec) -> str | None:
         zone = self._context.zones.get(spec.zone_ref.resolve_key(namespace))
         return absolute_name(spec.name, zone) if zone is not None else None
 
-    def _is_still_published(self, existing: RecordSet, address: str, affected_keys: Container[ObjectKey]) -> bool:
-        """Return whether another RecordSet with the same name publishes the address, or is waiting to.
+    def _find_remaining(
+        self, existing: RecordSet, reasons: Sequence[Reason], affected_keys: Container[ObjectKey]
+    ) -> set[str]:
+        """Return the addresses of the other RecordSets with the same name and one of these Accepted `reasons`.
 
         Only the same Zone counts, because another Zone for the same domain may use different name servers.
         """
         found = self._context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
         others = (each for each in found if each.key not in affected_keys and not each.deleting)
-        return any(accepted_reason(each) in ACTIVE_REASONS and address in _addresses(each.spec) for each in others)
+        return {address for each in others if accepted_reason(each) in reasons for address in _addresses(each.spec)}
 
     def _needs_withdrawal(self, inputs: EndpointInputs, existing: RecordSet, zone: Zone) -> bool:
         """Return whether removed addresses need a withdrawal. On a terminating Zone, one would block deletion
@@ -265,8 +275,31 @@ class RecordSetWriter:
         await run_concurrently(map(apply_all, outdated))
         rejected: list[GeneratedRecordSet] = []
         await run_concurrently(self._apply_previous(each, rejected) for each in previous if not each.up_to_date)
-        await run_concurrently(self._delete(each) for each in list(find_orphans(inputs, after)))
+        await run_concurrently(self._delete_together(each, inputs) for each in _by_name(find_orphans(inputs, after)))
         return after, bool(rejected)
+
+    async def _delete_together(self, record_sets: Sequence[RecordSet], inputs: EndpointInputs) -> None:
+        """Delete RecordSets that have the same name in one Zone.
+
+        If another request waits for the name, announce all deletions first. The core controller can then hand over all
+        types at once. The announcement causes another reconcile, which deletes them.
+        """
+        own = {each.key for each in record_sets}
+        has_successor = any(each.key not in own for each in waiting_for(record_sets[0], inputs.context))
+        held = [each for each in record_sets if not has_conflict(each)]
+        unannounced = [each for each in held if LEAVING_ANNOTATION not in each.meta.annotations]
+        if has_successor and len(held) > 1 and unannounced:
+            await run_concurrently(map(self._announce_deletion, unannounced))
+        else:
+            await run_concurrently(map(self._delete, record_sets))
+
+    async def _announce_deletion(self, existing: RecordSet) -> None:
+        meta = existing.meta
+        patch = {"metadata": {"uid": meta.uid, "annotations": {LEAVING_ANNOTATION: "true"}}}
+        try:
+            await self._client.patch_merge(RECORD_SETS, patch, namespace=meta.namespace, name=meta.name)
+        except REJECTION_ERRORS:
+            await self._delete(existing)  # A RecordSet that cannot be edited must not stay published.
 
     async def _apply_previous(self, previous: GeneratedRecordSet, rejected: list[GeneratedRecordSet]) -> None:
         """Update a RecordSet in a previous Zone. A rejection does not affect the hostname's status."""
@@ -287,12 +320,19 @@ class RecordSetWriter:
         return plan
 
     async def _apply(self, desired: GeneratedRecordSet) -> None:
-        await write_generated(self._client, RECORD_SETS, desired.manifest(), desired.existing, COPIED_ANNOTATIONS)
+        await write_generated(self._client, RECORD_SETS, desired.manifest(), desired.existing, OPTIONAL_ANNOTATIONS)
 
     async def _delete(self, existing: RecordSet) -> None:
         """Delete a RecordSet unless it has changed since its ownership was checked."""
         if await delete_unchanged(self._client, RECORD_SETS, existing.meta):
             _log.info("orphaned RecordSet deleted", record_set=str(existing.key))
+
+
+def _by_name(record_sets: Iterable[RecordSet]) -> list[list[RecordSet]]:
+    groups = defaultdict(list)
+    for each in record_sets:
+        groups[record_key(each)].append(each)
+    return list(groups.values())
 
 
 def _retained(previous: Iterable[GeneratedRecordSet], to_delete: Iterable[RecordSet]) -> list[GeneratedRecordSet]:

@@ -29,7 +29,7 @@ from controllers.core.declaration.hostname import HostnameIndex
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
 from controllers.core.declaration.payload_rule import resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result, with_adoption_right
-from controllers.core.declaration.refusal import Refusals
+from controllers.core.declaration.refusal import Rank, Refusals
 from controllers.core.declaration.zone_rule import (
     check_zone_unit_binding,
     describe_finalizers,
@@ -68,8 +68,10 @@ from controllers.core.zoneunit.replacement import (
     AWAITING_DISPLACED,
     find_reserved,
     hold_for_included_records,
+    hold_for_other_types,
     hold_in_accepted_zone,
     hold_in_rejected_zone,
+    is_heir,
     may_be_replaced,
 )
 from controllers.core.zoneunit.single_unit import MERGING, UnitCapacity, find_merge_obstacle
@@ -542,6 +544,7 @@ class _ZoneComposer:
             self._reconcile_item(key)
         capacity = UnitCapacity(self.draft.inputs, self.draft.stored)
         self._apply_updates(capacity)
+        hold_for_other_types(self.draft, self._find_claim)
         moving = hold_for_replacement_zone(self.draft)
         overrides = hold_for_included_records(self.draft, self._find_claim)
         # The guard comes before additions, so that nothing takes a name whose deletion is blocked.
@@ -678,7 +681,12 @@ class _ZoneComposer:
             else:
                 valid.append((claim, evaluated))
         rank = self._refusals.rank
-        return sorted(valid, key=lambda pair: (gives_way(pair[0]), hostnames.is_newcomer(pair[1]), rank(*pair)))
+
+        def precedence(pair: tuple[RecordSet, UnitRecordSet]) -> tuple[bool, bool, bool, Rank]:
+            claim, item = pair
+            return gives_way(claim), hostnames.is_newcomer(item), not is_heir(self.draft, claim, item), rank(*pair)
+
+        return sorted(valid, key=precedence)
 
     def _admit(
         self, additions: Sequence[RecordSet], hostnames: HostnameIndex, capacity: UnitCapacity

@@ -7,7 +7,8 @@ from datetime import datetime
 from functools import partial
 from typing import Final
 
-from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, find_condition
+from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, Reason, find_condition
+from controllers.api.endpoint_group import OWNER_NAME_LABEL
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
@@ -59,6 +60,8 @@ def _pending_reason(claim: Zone | RecordSet | None) -> tuple[str, float] | None:
         if condition is None and isinstance(kind, ConditionType):
             return NO_CONDITION_REASON, datetime.fromisoformat(claim.meta.creation_timestamp).timestamp()
         if condition is not None and condition.status is not ConditionStatus.TRUE:
+            if condition.reason == Reason.RECORD_SET_CONFLICT and OWNER_NAME_LABEL in claim.meta.labels:
+                return None  # It can be an equal request. If not, the gauges count its hostname.
             since = condition.last_transition_time or claim.meta.creation_timestamp
             return condition.reason, datetime.fromisoformat(since).timestamp()
     return None

@@ -20,12 +20,15 @@ from controllers.api.condition import (
     find_condition,
 )
 from controllers.api.derived import INCLUDED, derivation_of, gives_way, included_from, is_generated, possible_tenants
+from controllers.api.endpoint_group import LEAVING_ANNOTATION
+from controllers.api.equal_requests import is_answered_by
 from controllers.api.include import overrides
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.replacement import can_replace, find_replacements, replacement_blocked
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.zoneunit.draft import Draft
 from kube.objects import ObjectKey
+from zonemodel.hostname import hostnames_of
 from zonemodel.records import RecordType
 
 _OTHER_ADDRESS_TYPE: Final = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}
@@ -36,6 +39,50 @@ AWAITING_DISPLACED: Final = condition_unknown(
 AWAITING_COPY: Final = condition_unknown(
     Reason.RECONCILING, "The records stay until the included records that they override have been copied."
 )
+AWAITING_OTHER_TYPES: Final = condition_unknown(
+    Reason.RECONCILING, "The records stay until the other RecordSets of the hostname are deleted too."
+)
+
+
+def hold_for_other_types(draft: Draft, claim_of: Callable[[ObjectKey], RecordSet | None]) -> None:
+    """Undo the deletions at a hostname whose other types are about to be deleted too.
+
+    The hostname passes to the next namespace with its last record, so the first would be missing until then. Only the
+    holder's own RecordSets decide this. Call it before additions are admitted.
+    """
+    if not draft.inputs.has_atomic_replacement:
+        return
+    for item in list(draft.new_deletions()):
+        if not item.allowed or is_active(draft.claims[item.key]) or not hostnames_of(item.name, item.type):
+            continue
+        others = (draft.items.get(key) for key in draft.stored.keys_at[item.name])
+        same_holder = (each for each in others if each is not None and _have_same_holder(each, item))
+        if any(_is_leaving(claim_of(each.key), draft) for each in same_holder):
+            draft.keep_stored(item.key, AWAITING_OTHER_TYPES)
+
+
+def _have_same_holder(first: UnitRecordSet, second: UnitRecordSet) -> bool:
+    return (first.record_set_namespace, first.tenant) == (second.record_set_namespace, second.tenant)
+
+
+def _is_leaving(claim: RecordSet | None, draft: Draft) -> bool:
+    """Return whether a RecordSet still exists, but the endpoint controller or its namespace will delete it."""
+    if claim is None or not is_active(claim):
+        return False
+    return LEAVING_ANNOTATION in claim.meta.annotations or claim.meta.namespace in draft.inputs.terminating_namespaces
+
+
+def is_heir(draft: Draft, claim: RecordSet, item: UnitRecordSet) -> bool:
+    """Return whether a source's new item equals one that is being deleted. Its hostname was live, and must stay so."""
+    if not is_generated(claim):
+        return False
+    for key in draft.stored.keys_at.get(item.name, ()):
+        old, result = draft.items.get(key) or draft.stored.items[key], draft.stored.results.get(key)
+        # Copying a request that was evicted or refused gives no precedence.
+        was_rightful = old.allowed and not (result is not None and result.is_refusal)
+        if old.deletion_requested and was_rightful and is_answered_by(item, old):
+            return True
+    return False
 
 
 def hold_in_accepted_zone(draft: Draft, additions: Iterable[RecordSet]) -> set[ObjectKey]:

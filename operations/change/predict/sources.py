@@ -8,7 +8,11 @@ from itertools import chain
 
 from controllers.api.endpoint import EndpointReason, EndpointRecordSet, parse_endpoint_record_set
 from controllers.api.record_set import RecordSet, parse_record_set
-from controllers.apps.endpoint.conversion_client import EndpointConversionClient, EndpointFailure
+from controllers.apps.endpoint.conversion_client import (
+    EndpointConversionClient,
+    EndpointConversionResult,
+    EndpointFailure,
+)
 from controllers.apps.endpoint.inputs import EndpointInformers, EndpointInputs, gather
 from controllers.apps.endpoint.plan import (
     GeneratedRecordSet,
@@ -19,6 +23,7 @@ from controllers.apps.endpoint.plan import (
     plan_hostname,
 )
 from controllers.apps.endpoint.state import is_outside_zones
+from controllers.apps.endpoint.weights import add_other_members
 from controllers.apps.registry import AppsConfig, attach_enabled_sources
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
@@ -127,11 +132,14 @@ def _build_caches(client: Client, state: ClusterState, endpoints: Endpoints) -> 
 async def _plan_hostname(
     hostname: str, inputs: EndpointInputs, conversions: EndpointConversionClient
 ) -> list[HostnamePlan]:
+    async def convert(request: HostnameRequest) -> EndpointConversionResult:
+        return await conversions.convert(request.api, request.input) if request.input else ()
+
     plans = []
-    for request in build_requests(hostname, inputs):
+    for own in build_requests(hostname, inputs):
+        request = await add_other_members(own, convert, inputs) if isinstance(own, HostnameRequest) else own
         if isinstance(request, HostnameRequest):
-            converted = await conversions.convert(request.api, request.input) if request.input else ()
-            plans.append(plan_hostname(request, converted, inputs))
+            plans.append(plan_hostname(request, await convert(request), inputs))
         else:
             plans.append(request)
     return plans

@@ -9,6 +9,7 @@ from datetime import datetime, timedelta
 from typing import Any, Final
 
 from controllers.api.condition import AdvisoryType, Reason
+from controllers.api.endpoint_group import OWNER_NAME_LABEL
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.move import MovePhase
 from controllers.providers.hosted.servers import live_endpoints, unready_servers
@@ -59,6 +60,8 @@ async def check_objects(reader: Reader) -> AsyncIterator[Finding]:
 async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding]:
     total = pending = unhealthy = 0
     async for obj in scan(reader, ref):
+        if _is_waiting_source(obj):
+            continue  # It can be an equal request. If not, the check of hostnames reports it.
         total += 1
         reasons = pending_reasons({**obj, "kind": ref.kind}, plain=True)
         if not reasons:
@@ -74,6 +77,13 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
         yield ok("objects", ref.plural, f"{pluralize(total, 'object')} ready" if total else "none")
     if (more := pending - MAX_REPORTED_OBJECTS) > 0:
         yield failed("objects", ref.plural, f"{more} more not ready", f"dns-api get {ref.plural} -A")
+
+
+def _is_waiting_source(obj: Object) -> bool:
+    """Return whether an object is a RecordSet that was generated for a source, and waits for its name."""
+    conditions = (obj.get("status") or {}).get("conditions") or ()
+    has_conflict = any(each.get("reason") == Reason.RECORD_SET_CONFLICT for each in conditions)
+    return has_conflict and OWNER_NAME_LABEL in (obj["metadata"].get("labels") or {})
 
 
 def _health_problem(obj: Object) -> str | None:

@@ -1,0 +1,228 @@
+"""Weighted members from several namespaces, each of which needs a grant that lists the name.
+
+A name and type have one RecordSet in the zone. So each of these namespaces requests the members of all: the holder's
+RecordSet is published, and the others are equal requests, one of which inherits the name.
+
+Members must have the same *form*, which is all that they share: addresses or a CNAME, the health check and the backup.
+The published form stays while any namespace asks for it. Whoever differs is left out, even if that is the holder.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from pydantic import ValidationError
+
+from controllers.api.endpoint import (
+    CONVERTED_TYPES,
+    MAX_TARGETS,
+    EndpointOptions,
+    EndpointReason,
+    EndpointRouting,
+    EndpointTarget,
+    Fragment,
+    HostnameSpec,
+    RoutingSet,
+)
+from controllers.api.equal_requests import weighted_members, without_members
+from controllers.api.record_set import RecordSetSpec
+from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBERS, WeightedMember
+from controllers.apps.endpoint.conversion_client import EndpointFailure
+from controllers.apps.endpoint.inputs import EndpointInputs, record_key
+from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest, build_request, relative_name
+from controllers.apps.endpoint.portable import Converter
+from controllers.apps.endpoint.routing import has_own_options
+from controllers.apps.endpoint.selection import Placement
+from kube.objects import ObjectKey
+from zonemodel.records import RecordType
+
+_MEMBER_FIELDS: Final = ("weight", "values")
+_Form = frozenset[tuple[bool, str]]
+
+
+@dataclass(frozen=True, slots=True)
+class _Share:
+    """The weighted members that one namespace requests."""
+
+    namespace: str
+    targets: tuple[EndpointTarget, ...]
+    routing: EndpointRouting
+    form: _Form
+
+    @property
+    def sets(self) -> tuple[RoutingSet, ...]:
+        return self.routing.sets or ()
+
+
+@dataclass(frozen=True, slots=True)
+class _Member:
+    """The sets that have one identifier in a namespace."""
+
+    namespace: str
+    id: str | None
+    sets: tuple[RoutingSet, ...]
+
+
+async def add_other_members(
+    request: HostnameRequest, convert: Converter, inputs: EndpointInputs
+) -> HostnameRequest | HostnamePlan:
+    """Return the request with the members of the other namespaces, or a failed plan if those are unknown."""
+    hostname, own = request.spec.hostname, inputs.key.namespace
+    specs = _find_other_specs(request, inputs)
+    if not specs:
+        return request
+    if request.spec.options.is_weighted:
+        specs[own] = request.spec
+
+    shares = []
+    for namespace, spec in specs.items():
+        alone = build_request(Placement(request.zone, spec=spec), hostname, inputs)
+        if isinstance(alone, HostnamePlan):
+            return alone
+        converted = await convert(alone)
+        if isinstance(converted, EndpointFailure):
+            if converted.reason is EndpointReason.CONVERSION_FAILED:
+                continue  # One namespace's mistake must not freeze the members of the others.
+            return HostnamePlan(hostname, request.zone, failure=converted)
+        if _can_share(namespace, alone, converted, inputs):
+            shares.append(_build_share(namespace, spec, converted))
+
+    chosen = _choose(shares, _published_form(request, inputs), own)
+    if all(each.namespace == own for each in chosen):
+        return request
+    joined = build_request(Placement(request.zone, spec=_join(request.spec, chosen)), hostname, inputs)
+    is_left_out = bool(request.spec.targets) and all(each.namespace != own for each in chosen)
+    return replace(joined, omits_own_targets=is_left_out)
+
+
+def _find_other_specs(request: HostnameRequest, inputs: EndpointInputs) -> dict[str, HostnameSpec]:
+    """Return the weighted requests of the other namespaces, if they and this one may share the name."""
+    hostname, own = request.spec.hostname, inputs.key.namespace
+
+    # This comes before any conversion, so that a namespace without such a grant causes no work.
+    def may_share(namespace: str) -> bool:
+        return any(_is_listed(namespace, request, kind, inputs) for kind in CONVERTED_TYPES)
+
+    others = inputs.weighted_namespaces(hostname) - {own}
+    if not others or not may_share(own):
+        return {}
+    specs = {}
+    for namespace in filter(may_share, sorted(others)):
+        spec = inputs.placement_for(namespace, hostname, request.zone).spec
+        if spec is not None and spec.options.is_weighted:
+            specs[namespace] = spec
+    return specs
+
+
+def _is_listed(namespace: str, request: HostnameRequest, kind: RecordType, inputs: EndpointInputs) -> bool:
+    """Return whether a grant lists the name and type for a namespace, and the Zone has not evicted it."""
+    zone, context = request.zone, inputs.context
+    if namespace == zone.meta.namespace:
+        return True
+    name = relative_name(request.spec.hostname, zone)
+    if any(each.namespace == namespace and each.covers(name, kind) for each in zone.spec.evictions or ()):
+        return False
+    meta = context.namespaces.get(ObjectKey("", namespace))
+    return meta is not None and context.evaluate_grant(zone, meta.labels, name, kind, adopts=True).accepted
+
+
+def _can_share(namespace: str, request: HostnameRequest, fragments: Sequence[Fragment], inputs: EndpointInputs) -> bool:
+    """Return whether a namespace's members are granted, and would not make this namespace's RecordSets invalid."""
+    if not fragments or any(target.value == request.spec.hostname for target in request.spec.targets or ()):
+        return False
+    for fragment in fragments:
+        if not all(_is_listed(each, request, fragment.type, inputs) for each in (namespace, inputs.key.namespace)):
+            return False
+    return _are_members_valid(request.spec, fragments)
+
+
+def _are_members_valid(spec: HostnameSpec, fragments: Sequence[Fragment]) -> bool:
+    members = [{"id": each.id, "weight": each.weight} for each in _routing_of(spec).sets or ()]
+    for fragment in fragments:
+        for member in weighted_members(fragment.options):
+            members.append({"id": "any", **{name: member.get(name) for name in _MEMBER_FIELDS}})
+    try:
+        for each in members:
+            WeightedMember.model_validate(each)
+    except ValidationError:
+        return False
+    return True
+
+
+def _routing_of(spec: HostnameSpec) -> EndpointRouting:
+    return spec.options.routing or EndpointRouting()
+
+
+def _build_share(namespace: str, spec: HostnameSpec, fragments: Sequence[Fragment]) -> _Share:
+    """Move a namespace's targets and settings into its sets, so that they do not apply to those of others."""
+    options, targets = spec.options, spec.targets or ()
+    if has_own_options(_routing_of(spec).sets or ()):
+        options = EndpointOptions(routing=options.routing)
+    routing = options.for_targets(targets).routing or EndpointRouting()
+    return _Share(namespace, targets, routing, _form_of(fragments))
+
+
+def _form_of(record_sets: Iterable[Fragment | RecordSetSpec]) -> _Form:
+    return frozenset(
+        (each.type is RecordType.CNAME, json.dumps(without_members(each.options), sort_keys=True))
+        for each in record_sets
+    )
+
+
+def _published_form(request: HostnameRequest, inputs: EndpointInputs) -> _Form:
+    """Return the form of this namespace's weighted records. It is empty unless the namespace holds the name."""
+    published = []
+    for each in inputs.record_sets_for(request.spec.hostname):
+        is_in_zone = record_key(each)[0] == request.zone.key and not each.deleting
+        if is_in_zone and weighted_members(each.spec.options) and inputs.context.is_published(each):
+            published.append(each.spec)
+    return _form_of(published)
+
+
+def _choose(shares: Sequence[_Share], published: _Form, own: str) -> list[_Share]:
+    """Return the shares that have the published form, or else that of this namespace, as far as they fit."""
+    candidates = [each for each in shares if each.form == published]
+    if not candidates:
+        own_form = next((each.form for each in shares if each.namespace == own), None)
+        candidates = [each for each in shares if each.form == own_form]
+    chosen: list[_Share] = []
+    # The smallest come first, so that a namespace cannot crowd out others. Every namespace arrives at this order.
+    for share in sorted(candidates, key=lambda each: (max(len(each.sets), len(each.targets)), each.namespace)):
+        if _fit_together([*chosen, share]):
+            chosen.append(share)
+    return chosen
+
+
+def _fit_together(shares: Sequence[_Share]) -> bool:
+    routing = shares[0].routing
+    max_targets = MAX_CHECKED_VALUES - len(routing.backup or ()) if routing.health_checks else MAX_TARGETS
+    targets = {target for each in shares for target in each.targets}
+    return len(targets) <= max_targets and sum(len(each.sets) for each in shares) <= MAX_MEMBERS
+
+
+def _join(own: HostnameSpec, shares: Sequence[_Share]) -> HostnameSpec:
+    """Return a namespace's request with the members of `shares` in place of its targets."""
+    members = _distinct_members(shares)
+    # Sets with the same identifier would be merged, which would let a namespace change another's member.
+    has_duplicates = len({each.id for each in members}) < len(members)
+    sets = []
+    for member in members:
+        set_id = f"{member.namespace}/{member.id}"[:MAX_ID_CHARS] if has_duplicates else member.id
+        sets += [each.model_copy(update={"id": set_id}) for each in member.sets]
+    routing = shares[0].routing.model_copy(update={"sets": tuple(sorted(sets, key=lambda each: each.id or ""))})
+    targets = tuple(dict.fromkeys(target for share in shares for target in share.targets))
+    return own.model_copy(update={"targets": targets, "options": EndpointOptions(routing=routing)})
+
+
+def _distinct_members(shares: Sequence[_Share]) -> list[_Member]:
+    """Return the members of all shares. One that several namespaces request, for example through a Gateway, counts once."""
+    members: dict[frozenset[RoutingSet], _Member] = {}
+    for share in shares:
+        for set_id in dict.fromkeys(each.id for each in share.sets):
+            sets = tuple(each for each in share.sets if each.id == set_id)
+            without_ttls = frozenset(each.model_copy(update={"ttl": None}) for each in sets)
+            members.setdefault(without_ttls, _Member(share.namespace, set_id, sets))
+    return list(members.values())

@@ -1,0 +1,352 @@
+"""Several sources for one hostname: the holder decides, equal requests are live and inherit, and weights can be shared."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any, cast
+
+import pytest
+from prometheus_client import REGISTRY
+
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, LEAVING_ANNOTATION
+from controllers.api.group import RECORD_SETS, ZONE_UNITS
+from controllers.api.routing import MAX_MEMBER_VALUES
+from controllers.apps.endpoint.writer import RecordSetWriter
+from controllers.apps.source.routing import HEALTH_CHECK_ANNOTATION
+from controllers.runtime.recorder import EVENTS
+from tests.product.harness import condition
+from tests.simulation import faults
+from tests.simulation.cluster import Object
+from tests.simulation.site import (
+    FOREIGN,
+    FOREIGN_ADDRESS,
+    HOSTED,
+    OUTSIDER,
+    PLATFORM,
+    RIVAL,
+    SHOP,
+    Change,
+    Site,
+    manifest,
+    only,
+    wait_until_programmed,
+)
+from tests.simulation.test_zone_restore import SETTLE_S, publish, run_shared_site
+from tests.support.objects import new_namespace
+
+ANNOTATION = "external-dns.alpha.kubernetes.io/"
+LABEL = "api"
+BLUE, GREEN, RED, BLUE_V6 = "198.51.100.1", "198.51.100.2", "198.51.100.3", "2001:db8::1"
+BALANCER = "one-1.us-east-1.elb.amazonaws.com"
+LIVE, CONFLICT = "Live/Programmed", "Refused/RecordSetConflict"
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def site() -> Iterator[Site]:
+    with run_shared_site("route53", tracking=True) as created:
+        yield created
+        assert created.cluster.world.logged_errors() == ""
+
+
+def request(
+    site: Site, namespace: str, *targets: str, name: str = "web", label: str = LABEL, **annotations: str
+) -> Object:
+    """Apply an Ingress whose load balancer has these addresses or this hostname, and let it take effect."""
+    prefixed = {ANNOTATION + key.replace("_", "-"): value for key, value in annotations.items()}
+    if check := prefixed.pop(f"{ANNOTATION}health-check", None):
+        prefixed[HEALTH_CHECK_ANNOTATION] = check
+    metadata = {"namespace": namespace, "name": name, "annotations": prefixed}
+    obj = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata}
+    balancers = [{"ip" if each[-1].isdigit() else "hostname": each} for each in targets]
+    site.cluster.apply(obj | {"spec": {"rules": [{"host": f"{label}.{site.domain}"}]}})
+    site.cluster.apply(obj | {"status": {"loadBalancer": {"ingress": balancers}}}, subresource="status")
+    site.cluster.world.sleep(SETTLE_S)
+    return obj
+
+
+def member(site: Site, namespace: str, target: str, weight: int = 50, **annotations: str) -> Object:
+    return request(site, namespace, target, **{"set_identifier": namespace, "aws_weight": str(weight), **annotations})
+
+
+def in_namespace(site: Site, ref: Any, namespace: str) -> list[Object]:
+    return [each for each in site.cluster.list(ref) if each["metadata"]["namespace"] == namespace]
+
+
+def states(site: Site, namespace: str) -> list[str]:
+    endpoints = in_namespace(site, ENDPOINT_RECORD_SETS, namespace)
+    entries = (entry for each in endpoints for entry in each["status"]["hostnames"])
+    return sorted("{state}/{reason}".format(**each["publication"]) for each in entries)
+
+
+def refusals(site: Site, namespace: str) -> int:
+    return sum(each["count"] for each in in_namespace(site, EVENTS, namespace) if each["reason"] == "HostnameRefused")
+
+
+def items(site: Site) -> list[Object]:
+    (unit,) = site.cluster.list(ZONE_UNITS)
+    return [each for each in unit["spec"]["recordSets"] if each["name"] == LABEL]
+
+
+def holders(site: Site) -> set[str]:
+    return {each["recordSetNamespace"] for each in items(site)}
+
+
+def at_route53(site: Site) -> list[Object]:
+    zone = cast(Any, site.cluster.backends["route53"])._zone(site.domain)
+    record_sets = (each.to_response() for each in zone.sorted())
+    return [each for each in record_sets if each["Name"] == f"{LABEL}.{site.domain}."]
+
+
+def weights(site: Site) -> dict[str, tuple[int, str]]:
+    return {
+        each["SetIdentifier"]: (int(each["Weight"]), each["ResourceRecords"][0]["Value"]) for each in at_route53(site)
+    }
+
+
+@contextmanager
+def types_after_each_batch(site: Site) -> Iterator[set[frozenset[str]]]:
+    seen = {frozenset(each["Type"] for each in at_route53(site))}
+    with faults.after_provider_write(
+        site.cluster, "route53", lambda: seen.add(frozenset(each["Type"] for each in at_route53(site)))
+    ):
+        yield seen
+
+
+def grant(site: Site, *namespaces: str, **more: object) -> None:
+    """Let all namespaces publish, and list the name for some."""
+    records = [{"name": {"pattern": LABEL}, "types": ["A", "AAAA", "CNAME"]}]
+    selectors = ({"matchLabels": {"kubernetes.io/metadata.name": each}} for each in namespaces)
+    listed = [{"namespaces": {"selector": each}, "records": records} for each in selectors]
+    site.cluster.apply(site.public.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}, *listed], **more))
+    site.cluster.world.sleep(SETTLE_S)
+
+
+def failed_checks(site: Site) -> set[str]:
+    findings = json.loads(site.cluster.cli.run("doctor", "-o", "json").stdout)["findings"]
+    return {each["check"] for each in findings if each["result"] == "failed"} & {"objects", "hostnames"}
+
+
+@pytest.mark.parametrize(("first", "second"), [("lb.example.net", BLUE), (BLUE, "lb.example.net")])
+def test_oldest_source_keeps_the_name_if_targets_cannot_be_merged(first: str, second: str) -> None:
+    with run_shared_site() as site:
+        request(site, SHOP, first, name="older")
+        before = items(site)
+
+        request(site, SHOP, second, name="another", ttl="7")
+
+        assert items(site) == before
+        assert states(site, SHOP) == [LIVE, "Refused/TargetConflict"]
+
+
+def test_equal_request_is_live_until_the_holder_changes_its_targets(site: Site) -> None:
+    request(site, SHOP, BLUE)
+    before = items(site)
+    request(site, RIVAL, BLUE, ttl="7")
+    assert (states(site, RIVAL), refusals(site, RIVAL), items(site)) == ([LIVE], 0, before)
+    (endpoint,) = in_namespace(site, ENDPOINT_RECORD_SETS, RIVAL)
+    assert condition(endpoint, "Stalled") is None
+    assert failed_checks(site) == set()
+    labels = {"kind": "RecordSet", "reason": "RecordSetConflict"}
+    assert not REGISTRY.get_sample_value("dns_api_unprogrammed_objects", labels)
+
+    request(site, SHOP, GREEN)
+
+    assert site.public.answers(LABEL) == only(GREEN)
+    assert (states(site, SHOP), states(site, RIVAL)) == ([LIVE], [CONFLICT])
+    assert failed_checks(site) == {"hostnames"}
+
+
+@pytest.mark.parametrize(("held", "requested"), [((BLUE, BLUE_V6), (BLUE,)), ((BLUE,), (BLUE, BLUE_V6))])
+def test_request_for_other_address_types_is_not_equal(site: Site, held: list[str], requested: list[str]) -> None:
+    request(site, SHOP, *held)
+    request(site, RIVAL, *requested)
+    assert states(site, RIVAL) == [CONFLICT]
+
+
+def test_equal_request_needs_its_own_grant(site: Site) -> None:
+    request(site, PLATFORM, BLUE, label="*")
+    request(site, RIVAL, BLUE, label="*")
+    assert states(site, RIVAL) == ["Refused/NotAllowedByZone"]
+
+
+def test_equal_request_does_not_keep_a_type_that_the_holder_drops(site: Site) -> None:
+    request(site, SHOP, BLUE, BLUE_V6)
+    request(site, RIVAL, BLUE, BLUE_V6)
+
+    request(site, SHOP, BLUE)
+
+    assert (site.public.answers(LABEL, "AAAA"), holders(site)) == (only(), {SHOP})
+
+
+@pytest.mark.parametrize("successor", [BALANCER, "two-2.us-east-1.elb.amazonaws.com"])
+def test_all_types_change_hands_in_one_batch(site: Site, monkeypatch: pytest.MonkeyPatch, successor: str) -> None:
+    delete = RecordSetWriter._delete
+
+    async def delete_slowly(writer: RecordSetWriter, existing: Any) -> None:
+        if existing.spec.type == "AAAA":
+            await asyncio.sleep(2 * SETTLE_S)
+        await delete(writer, existing)
+
+    monkeypatch.setattr(RecordSetWriter, "_delete", delete_slowly)
+    first = request(site, SHOP, BALANCER)
+    request(site, RIVAL, successor)
+
+    with types_after_each_batch(site) as seen:
+        site.cluster.delete(first)
+        site.cluster.world.sleep(5 * SETTLE_S)
+
+    assert seen == {frozenset({"A", "AAAA"})}
+    assert (holders(site), states(site, RIVAL)) == ({RIVAL}, [LIVE])
+    assert refusals(site, RIVAL) == (0 if successor == BALANCER else 1)
+
+
+def test_equal_request_inherits_from_a_deleted_namespace_before_an_older_one(site: Site) -> None:
+    request(site, SHOP, BLUE, BLUE_V6)
+    request(site, OUTSIDER, RED)
+    request(site, RIVAL, BLUE, BLUE_V6)
+
+    with types_after_each_batch(site) as seen:
+        site.cluster.delete(new_namespace(SHOP))
+        site.cluster.world.sleep(SETTLE_S)
+
+    assert seen == {frozenset({"A", "AAAA"})}
+    assert (holders(site), site.cluster.get(new_namespace(SHOP))) == ({RIVAL}, None)
+
+
+def test_announced_deletion_is_withdrawn_when_the_source_returns(site: Site) -> None:
+    request(site, SHOP, BLUE, BLUE_V6)
+    for each in in_namespace(site, RECORD_SETS, SHOP):
+        site.cluster.patch(each, {"metadata": {"annotations": {LEAVING_ANNOTATION: "true"}}})
+    site.cluster.world.sleep(SETTLE_S)
+    assert not any(
+        LEAVING_ANNOTATION in each["metadata"]["annotations"] for each in in_namespace(site, RECORD_SETS, SHOP)
+    )
+
+
+def test_refused_request_stays_refused_while_other_names_change(site: Site) -> None:
+    request(site, RIVAL, BLUE, label=FOREIGN)
+    seen = set()
+    site.cluster.listeners.append(lambda _: seen.update(states(site, RIVAL)))
+
+    for number in range(3):
+        publish(site, "ingress", site.change(SHOP, f"other-{number}"))
+        site.cluster.world.sleep(SETTLE_S)
+
+    assert (seen, refusals(site, RIVAL)) == ({"Refused/ProviderConflict"}, 1)
+
+
+def test_refused_request_does_not_keep_the_owner_from_adopting(site: Site) -> None:
+    request(site, RIVAL, BLUE, label=FOREIGN)
+    adopter = site.public.record_set(Change(PLATFORM, FOREIGN, FOREIGN_ADDRESS))
+    adopter["spec"]["adoption"] = site.cluster.backends["route53"].record_adoption(
+        site.domain, f"{FOREIGN}.{site.domain}"
+    )
+
+    site.cluster.apply(adopter)
+
+    wait_until_programmed(site.cluster, adopter)
+    assert site.public.answers(FOREIGN) == only(FOREIGN_ADDRESS)
+
+
+# Weighted members
+
+
+def test_granted_namespaces_share_a_weighted_name_until_the_holder_leaves(site: Site) -> None:
+    grant(site, SHOP, RIVAL)
+    blue = member(site, SHOP, BLUE)
+    request(site, OUTSIDER, RED)
+    member(site, RIVAL, GREEN)
+    assert weights(site) == {SHOP: (50, BLUE), RIVAL: (50, GREEN)}
+
+    member(site, RIVAL, GREEN, 200)
+    assert weights(site) == {SHOP: (50, BLUE), RIVAL: (200, GREEN)}
+    assert (states(site, SHOP), states(site, RIVAL)) == ([LIVE], [LIVE])
+
+    with types_after_each_batch(site) as seen:
+        site.cluster.delete(blue)
+        site.cluster.world.sleep(SETTLE_S)
+    assert (seen, weights(site)) == ({frozenset({"A"})}, {RIVAL: (200, GREEN)})
+    assert (states(site, RIVAL), refusals(site, RIVAL)) == ([LIVE], 0)
+
+
+def test_hosted_zone_has_the_members_of_both_namespaces() -> None:
+    with run_shared_site(HOSTED) as site:
+        grant(site, RIVAL)
+        member(site, PLATFORM, BLUE, 0)
+        green = member(site, RIVAL, GREEN)
+        assert (site.public.answers(LABEL), states(site, RIVAL)) == (only(GREEN), [LIVE])
+
+        site.cluster.delete(green)
+
+        site.public.wait_for(LABEL, BLUE)
+
+
+@pytest.mark.parametrize("granted", [SHOP, RIVAL])
+def test_each_namespace_needs_a_grant_that_lists_the_name(site: Site, granted: str) -> None:
+    grant(site, granted)
+    member(site, SHOP, BLUE)
+    member(site, RIVAL, GREEN)
+    assert (weights(site), states(site, RIVAL)) == ({SHOP: (50, BLUE)}, [CONFLICT])
+
+
+def test_member_goes_with_its_grant_or_an_eviction(site: Site) -> None:
+    member(site, SHOP, BLUE)
+    member(site, RIVAL, GREEN)
+    for namespaces, more, expected in (
+        ((SHOP, RIVAL), {}, {SHOP, RIVAL}),
+        ((SHOP,), {}, {SHOP}),
+        ((SHOP, RIVAL), {"evictions": [{"namespace": RIVAL}]}, {SHOP}),
+    ):
+        grant(site, *namespaces, **more)
+        assert weights(site).keys() == expected
+
+
+def test_same_set_identifier_does_not_take_over_a_member(site: Site) -> None:
+    grant(site, SHOP, RIVAL)
+    member(site, SHOP, BLUE)
+    member(site, RIVAL, BLUE, set_identifier=SHOP)
+    assert (weights(site), states(site, RIVAL)) == ({SHOP: (50, BLUE)}, [LIVE])
+
+    member(site, RIVAL, GREEN, 1, set_identifier=SHOP)
+    assert weights(site) == {f"{SHOP}/{SHOP}": (50, BLUE), f"{RIVAL}/{SHOP}": (1, GREEN)}
+
+
+@pytest.mark.parametrize("deviant", [SHOP, RIVAL], ids=["holder", "other"])
+@pytest.mark.parametrize("change", ["hostname", "health check", "no weight"])
+def test_namespace_that_differs_loses_only_its_own_member(site: Site, deviant: str, change: str) -> None:
+    grant(site, SHOP, RIVAL)
+    member(site, SHOP, BLUE)
+    member(site, RIVAL, GREEN)
+    other = RIVAL if deviant == SHOP else SHOP
+
+    match change:
+        case "hostname":
+            member(site, deviant, "lb.example.net")
+        case "health check":
+            member(site, deviant, RED, health_check="tcp://:1")
+        case _:
+            request(site, deviant, RED)
+    member(site, other, "198.51.100.9", 7)
+
+    assert weights(site) == {other: (7, "198.51.100.9")}
+    assert (states(site, other), states(site, deviant)[0].split("/")[0]) == ([LIVE], "Refused")
+
+
+@pytest.mark.parametrize(("set_id", "count"), [("tab\t", 1), (None, 1), ("many", MAX_MEMBER_VALUES + 1)])
+def test_invalid_member_does_not_freeze_the_others(site: Site, set_id: str | None, count: int) -> None:
+    grant(site, SHOP, RIVAL)
+    hostname = f"{LABEL}.{site.domain}"
+    spec = {
+        "hostnames": [hostname],
+        "targets": [{"type": "IPAddress", "value": f"203.0.113.{number}"} for number in range(count)],
+        "overrides": [{"hostname": hostname, "options": {"routing": {"sets": [{"id": set_id, "weight": 1}]}}}],
+    }
+    site.cluster.apply(manifest("EndpointRecordSet", RIVAL, "web", spec, ENDPOINT_RECORD_SETS.api_version))
+
+    member(site, SHOP, BLUE)
+
+    assert (weights(site), states(site, SHOP)) == ({SHOP: (50, BLUE)}, [LIVE])
