@@ -239,6 +239,18 @@ def test_address_is_retired_unless_another_record_set_publishes_it(
     assert [each.address for each in found] == retired
 
 
+def test_waiting_record_set_does_not_keep_a_replaced_address_from_being_retired(
+    caches: Caches, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(writer.AddressRetirer, "_supports_withdrawal", lambda *_: True)
+    monkeypatch.setattr(writer, "_wants_withdrawals", lambda *_: True)
+    caches.record_set()
+    caches.record_set("waiting", status=status("Accepted", "False", "RecordSetConflict"), labels={})
+    caches.endpoint(target="192.0.2.2")
+    found = writer.AddressRetirer(caches.context)._find_retired(caches.inputs(), caches.plan().desired, [])
+    assert [each.address for each in found] == ["192.0.2.1"]
+
+
 def test_deleted_namespace_is_assumed_to_have_had_a_grant_only_for_the_endpoint(caches: Caches) -> None:
     retirer, zone = writer.AddressRetirer(caches.context), caches.zone()
     assert retirer._is_granted(caches.record_set(labels={**owner_labels(), OWNER_NAMESPACE_LABEL: "deleted"}), zone)

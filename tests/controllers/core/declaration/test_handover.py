@@ -1,0 +1,68 @@
+"""A hostname passes to another namespace with all its types, and to an equal request first."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from controllers.api.endpoint_group import LEAVING_ANNOTATION, OWNER_NAME_LABEL
+from tests.controllers.core.declaration.tenants import SharedZone, grant
+from zonemodel.records.address import ABody
+
+LEAVING = {"annotations": {LEAVING_ANNOTATION: "true"}}
+GENERATED = {"labels": {OWNER_NAME_LABEL: "web"}}
+OF_A, OF_B = {"a shop A", "a shop AAAA"}, {"b shop A", "b shop AAAA"}
+
+
+@pytest.mark.parametrize("is_announced", [True, False], ids=["announced", "namespace deleted"])
+def test_first_deletion_waits_for_the_last(is_announced: bool) -> None:
+    zone = SharedZone()
+    for each in sorted(OF_A | OF_B):
+        zone.add(each, **(LEAVING if is_announced else {}))
+    zone.overrides["terminating_namespaces"] = frozenset(() if is_announced else ["a"])
+
+    zone.delete("a shop A")
+    assert zone.published() == OF_A
+    zone.delete("a shop AAAA")
+    assert zone.published() == OF_B
+
+
+def test_only_the_holder_can_delay_its_deletion() -> None:
+    zone = SharedZone()
+    zone.add("team shop A")
+    zone.add("team shop HTTPS")
+    zone.add("b shop A", **LEAVING)
+    zone.add("a shop TXT", **LEAVING)
+    zone.delete("team shop A")
+    assert zone.published() == {"team shop HTTPS", "a shop TXT"}
+
+
+def test_namespace_without_a_grant_cannot_delay_its_deletion() -> None:
+    zone = SharedZone()
+    for each in sorted(OF_A):
+        zone.add(each, **LEAVING)
+    zone.spec["allowedRecordSets"] = [grant("b")]
+    zone.reconcile()
+    zone.delete("a shop A")
+    assert zone.published() == {"a shop AAAA"}
+
+
+@pytest.mark.parametrize("atomic", [True, False])
+@pytest.mark.parametrize(("is_evicted", "heir"), [(False, "c shop A"), (True, "b shop A")])
+def test_equal_request_inherits_unless_the_holder_was_evicted(atomic: bool, is_evicted: bool, heir: str) -> None:
+    zone = SharedZone(atomic=atomic)
+    zone.add("a shop A")
+    zone.declare("b shop A", **GENERATED)
+    older = zone.claims["b shop A"]
+    zone.claims["b shop A"] = replace(older, spec=older.spec.model_copy(update={"a": ABody(addresses=("192.0.2.2",))}))
+    zone.add("c shop A", **GENERATED)
+
+    if is_evicted:
+        zone.spec["evictions"] = [{"namespace": "a"}]
+    else:
+        zone.delete("a shop A")
+    zone.reconcile()
+    zone.finish_deletions()
+
+    assert zone.published() == {heir}
