@@ -279,8 +279,11 @@ def _merge(zone: Zone, sources: list[Source]) -> dict[str, Spec]:
     """Return the record sets for the sources of one namespace and name, by type."""
     admitted = [each for each in sources if not _is_excluded(zone, each)]
     sharing = [each for each in admitted if each.is_declared] or admitted
-    used = [each for each in sharing if each.type != "CNAME"] or sharing[:1]
-    ttl_s = min((each.ttl_s for each in sharing if each.ttl_s), default=zone.default_ttl_s)
+    if sharing and sharing[0].type == "CNAME":
+        used = [each for each in sharing if each.target == sharing[0].target]
+    else:
+        used = [each for each in sharing if each.type != "CNAME"]
+    ttl_s = min((each.ttl_s for each in used if each.ttl_s), default=zone.default_ttl_s)
     specs = {}
     for rdtype in sorted({each.type for each in used}):
         suffix = "." if rdtype == "CNAME" else ""
