@@ -111,6 +111,7 @@ class Model:
         others: Hosted zones of the owner, for aliases and their targets.
         forward: The zones that `reverse` selects.
         sources: By the name of their object.
+        first_sources: The object that has had each author's name the longest, and so wins if targets cannot be merged.
         healthy: The answer of a RecordSet with a health check.
         pointees: The name that each address points to.
     """
@@ -122,6 +123,7 @@ class Model:
     forward: list[Zone] = field(default_factory=list)
     delegation: Delegation | None = None
     sources: dict[str, Source] = field(default_factory=dict)
+    first_sources: dict[tuple[str, str], str] = field(default_factory=dict)
     healthy: frozenset[str] = frozenset()
     pointees: dict[str, Pointee] = field(default_factory=dict)
 
@@ -161,9 +163,18 @@ class Model:
 
     # Sources (docs/reference/sources.md)
 
+    def _sources_by_precedence(self) -> list[Source]:
+        """A source stays the first of its name until it leaves. The oldest of the others follows it."""
+        remaining = {(each.author, each.name, name) for name, each in self.sources.items()}
+        self.first_sources = {key: name for key, name in self.first_sources.items() if (*key, name) in remaining}
+        for name, each in self.sources.items():
+            self.first_sources.setdefault((each.author, each.name), name)
+        names = sorted(self.sources, key=lambda name: name not in self.first_sources.values())
+        return [self.sources[name] for name in names]
+
     def _generate_claims(self, zone: Zone) -> None:
         wanted: dict[tuple[str, str, str], Spec] = {}
-        selected = [each for each in self.sources.values() if each.is_internal == (zone is self.view)]
+        selected = [each for each in self._sources_by_precedence() if each.is_internal == (zone is self.view)]
         for author, name in dict.fromkeys((each.author, each.name) for each in selected):
             sharing = [each for each in selected if (each.author, each.name) == (author, name)]
             wanted |= {(author, name, rdtype): spec for rdtype, spec in _merge(zone, sharing).items()}
