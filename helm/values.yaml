@@ -15,6 +15,7 @@ zones:
   # Required unless each domain has its own.
   allowedRecordSets: null
   # Each has a name, and optionally the zoneID of an existing cloud zone, adoptRecords, allowedRecordSets, sources, moves and annotations.
+  # A domain below another one is delegated in it, except with a webhook or the record deletion policy Retain.
   domains: []
 
 # DNS providers. A disabled provider has no controllers, webhooks or RBAC permissions. Its CRDs are still installed.

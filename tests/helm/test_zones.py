@@ -100,6 +100,20 @@ def test_owner_id_decides_whether_ownership_is_tracked(
     assert zone_class["spec"]["parameters"].get("ownership") == expected
 
 
+@pytest.mark.parametrize(
+    ("settings", "expected"),
+    [
+        ("", {"dev.a.test"}),
+        (", parameters: {recordDeletionPolicy: Retain}", set()),
+        (", provider: webhook, identity: {}, parameters: {endpoint: pdns}", set()),
+    ],
+)
+def test_domain_below_another_is_delegated(tmp_path: Path, settings: str, expected: set[str]) -> None:
+    domains = "domains: [{name: dev.a.test}, {name: a.test}, {name: data.test}]"
+    zones = [each for each in parse(template(tmp_path, "route53", domains + settings)) if each["kind"] == "Zone"]
+    assert {each["spec"]["domainName"] for each in zones if "delegation" in each["spec"]} == expected
+
+
 def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
     own = "zoneID: Z1, adoptRecords: true, allowedRecordSets: [], sources: {excludeNetworks: [private]}"
     own += ", moves: [{zoneClassRef: {name: next}, provider: {name: hosted.dns.appthrust.io, version: v1alpha1}}]"

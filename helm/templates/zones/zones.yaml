@@ -44,7 +44,11 @@ spec:
 
 {{- /* A provider that adopts zones by ID has that as the only required field of spec.adoption. */}}
 {{- $idField := dig "zone" "schemas" "adoption" "openAPIV3Schema" "required" list $version | first }}
+{{- /* A webhook cannot tell a delegation from the child's own NS records, and with Retain, none could be removed. */}}
+{{- $canDelegate := and (ne $name "webhook") (ne (get $parameters "recordDeletionPolicy") "Retain") }}
 {{- range $index, $domain := $zones.domains }}
+{{- $hasParent := false }}
+{{- range $zones.domains }}{{ if hasSuffix (printf ".%s" .name) $domain.name }}{{ $hasParent = true }}{{ end }}{{ end }}
 {{- $annotations := deepCopy ($domain.annotations | default dict) }}
 {{- if $domain.adoptRecords }}{{ $_ := set $annotations "endpoint.dns.appthrust.io/route53-recordset-adoption" "enabled" }}{{ end }}
 ---
@@ -61,6 +65,9 @@ spec:
   {{- fail (printf "zones.domains[%d].zoneID: must not be set, because the %s provider has no zone IDs" $index $name) }}
   {{- end }}
   adoption: {{ dict $idField . | toJson }}
+  {{- end }}
+  {{- if and $hasParent $canDelegate }}
+  delegation: {}
   {{- end }}
   allowedRecordSets:
     {{- dig "allowedRecordSets" $zones.allowedRecordSets $domain | toYaml | nindent 4 }}
