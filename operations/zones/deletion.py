@@ -311,7 +311,11 @@ async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = REL
     # A tenant can label a record as part of a delegation. The manager would never delete it, and the Zone would stay.
     delegations = [each for each in deletion.records if is_for_child_zone(each.manifest) and not deletion.keeps_records]
     # A released Zone can be gone before the manager has deleted the RecordSets of sources. It then leaves them waiting.
-    for each in (*delegations, *deletion.generated_records):
+    generated = deletion.generated_records
+    has_parent = find_condition(zone.manifest, "Delegated") is not None
+    if has_parent and not deletion.keeps_records:
+        generated = []  # They must stay until the manager has published their names in the parent.
+    for each in (*delegations, *generated):
         with suppress(Conflict, Forbidden, NotFound):
             await client.delete(RECORD_SETS, **each.key._asdict(), uid=each.meta.uid or None)
     if deletion.keeps_records:  # The Zone is gone already, so waiting for it would not cover them.

@@ -15,7 +15,6 @@ from controllers.api.condition import (
     Reason,
     changed_conditions,
     find_condition,
-    is_condition_true,
     summarize_condition,
 )
 from controllers.api.endpoint import (
@@ -352,14 +351,15 @@ def _metadata_fingerprint(meta: ObjectMeta) -> tuple[object, ...]:
 def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
     annotations = [zone.meta.annotations.get(name) for name in ZONE_ANNOTATIONS]
     accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
-    is_delegated = is_condition_true(zone.status.conditions, AdvisoryType.DELEGATED)
+    delegated = find_condition(zone.status.conditions, AdvisoryType.DELEGATED)
     return (
         zone.meta.uid,
         zone.spec,
         zone.deleting,
         annotations,
         accepted,
-        is_delegated,
+        delegated.status if delegated is not None else None,
+        zone.status.name_servers,
         hosted_zone_id(zone),
         other_place(zone),
     )

@@ -1,7 +1,7 @@
 """Pure planning of the RecordSets to apply and delete for an EndpointRecordSet.
 
-A failure never deletes records. A RecordSet is deleted only when its hostname is removed, its Zone is
-terminating or does not select it, or it has been replaced.
+A failure never deletes records. A RecordSet is deleted only when its hostname is removed, its terminating Zone
+has released it, its Zone does not select it, or it has been replaced.
 A replacement in another Zone must be Programmed first; until then the old
 RecordSet keeps tracking the targets.
 """
@@ -14,11 +14,19 @@ from itertools import chain
 from typing import Any, Final
 
 from controllers.api.adoption import generated_adoption
-from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, find_condition, is_condition_true
+from controllers.api.condition import (
+    STALLED,
+    AdvisoryType,
+    ConditionStatus,
+    ConditionType,
+    find_condition,
+    is_condition_true,
+)
 from controllers.api.endpoint import (
     CONVERSION_KIND,
     EXPECTED_RECORDS_SIZE,
     NO_OPTIONS,
+    UNKNOWN_REASONS,
     ConversionInput,
     ConversionZone,
     EndpointOptions,
@@ -37,7 +45,7 @@ from controllers.api.endpoint_group import (
     OWNER_NAMESPACE_LABEL,
     RETIREMENT_ANNOTATION,
 )
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import KEEP_RECORDS, RECORD_SETS
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.replacement import can_replace
@@ -113,6 +121,12 @@ class GeneratedRecordSet:
         found = find_condition(self.existing.status.conditions, ConditionType.PROGRAMMED)
         current = found is not None and found.observed_generation == self.existing.meta.generation
         return current and found is not None and found.status is ConditionStatus.TRUE
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether the RecordSet is Programmed, or will not be without someone's help."""
+        is_stalled = self.existing is not None and is_condition_true(self.existing.status.conditions, STALLED)
+        return self.programmed or is_stalled
 
     def manifest(self) -> dict[str, Any]:
         """Build the manifest for server-side apply, with a UID precondition if the RecordSet exists."""
@@ -521,9 +535,43 @@ def _is_orphaned(existing: RecordSet, hostname: str | None, plans: Plans, inputs
     if hostname is None:
         return False  # Both the Zone and the hostname annotation are missing.
     zone = inputs.zone_for(existing)
-    if hostname not in plans or (zone is not None and zone.deleting):
+    if hostname not in plans:
         return True
+    if zone is not None and zone.deleting:
+        return _may_leave_terminating(existing, zone, plans[hostname], inputs)
+    if zone is None and _is_served_below(existing, plans[hostname], inputs):
+        return False  # The child is being undeleted or restored, and resolvers still ask it.
     return inputs.is_unwanted(hostname, existing) or _is_replaced(existing, zone, plans[hostname], inputs)
+
+
+def _may_leave_terminating(
+    existing: RecordSet, zone: Zone, plans: Sequence[HostnamePlan], inputs: EndpointInputs
+) -> bool:
+    """Return whether a RecordSet in a terminating Zone can go. As long as it stays, its namespace holds the name."""
+    domains = {plan.zone.spec.domain_name for plan in plans if plan.zone is not None}
+    if zone.spec.domain_name in domains:
+        return True  # The core controller keeps the records until the Zone's successor serves them.
+    accepted = find_condition(existing.status.conditions, ConditionType.ACCEPTED)
+    is_kept = zone.meta.annotations.get(KEEP_RECORDS) == zone.meta.uid
+    is_released = is_kept or accepted is None or accepted.status is ConditionStatus.FALSE
+    if not is_released:
+        return False
+    return all(map(_is_settled, plans)) or not inputs.context.is_published(existing)
+
+
+def _is_settled(plan: HostnamePlan) -> bool:
+    """Return whether waiting would get the hostname no further in a plan's Zone."""
+    if plan.failure is not None:
+        return plan.failure.reason not in UNKNOWN_REASONS
+    return all(each.is_settled for each in plan.desired)
+
+
+def _is_served_below(existing: RecordSet, plans: Sequence[HostnamePlan], inputs: EndpointInputs) -> bool:
+    """Return whether a RecordSet has records in the ZoneUnits of a child of the plans' Zones."""
+    units = inputs.context.units_of(record_key(existing)[0])
+    above = ancestors(units[0].spec.zone.domain_name) if units else ()
+    is_child = any(plan.zone is not None and plan.zone.spec.domain_name in above for plan in plans)
+    return is_child and inputs.context.is_published(existing)
 
 
 def _is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[HostnamePlan], inputs: EndpointInputs) -> bool:

@@ -30,8 +30,10 @@ from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.record_set import RecordSet
 from controllers.apps.endpoint.inputs import EndpointInputs
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan
+from controllers.apps.endpoint.reach import find_undelegated
 from controllers.apps.endpoint.selection import candidate_zones
 from controllers.apps.shared.hostnames import SkippedHostname
+from zonemodel.name import ancestors
 
 LIVE: Final = Publication(state=HostnameState.LIVE, reason=Reason.PROGRAMMED)
 
@@ -61,6 +63,7 @@ _FIXES: Final[dict[str, str]] = {
     Reason.PROVIDER_CONFLICT: "Use another hostname, or ask the Zone's owner to adopt or delete the existing records.",
     Reason.PROVIDER_INVALID_REQUEST: "Follow the Programmed condition of the hostname's RecordSets.",
     Reason.HIDDEN_BY_DELEGATION: "Publish the hostname in the delegated zone, or use another one.",
+    Reason.NOT_DELEGATED: "Ask the Zone's owner to turn delegation on, or to import the parent's NS records for it.",
 }
 _NEUTRAL_MESSAGES: Final[dict[str, str]] = {
     EndpointReason.TARGET_CONFLICT: "Another source publishes the hostname, and the targets cannot be merged.",
@@ -100,6 +103,7 @@ def planned_state(
     if failure is None:
         states = [_record_set_state(each, own, inputs) for each in plan.desired]
         worst = min(states, key=lambda each: _WORST_FIRST.index(each.state), default=LIVE)
+        worst = _as_resolvers_see_it(worst, plan, own, inputs)
         if skipped is not None and worst.state is HostnameState.LIVE:
             return explain(HostnameState.FROZEN, skipped.reason, skipped.message)
         return worst
@@ -155,6 +159,25 @@ def with_start_time(new: Publication | None, before: Publication | None, now: st
     if before is not None and before.is_live == new.is_live:
         return new.model_copy(update={"since": before.since})
     return new.model_copy(update={"since": now})
+
+
+def _as_resolvers_see_it(
+    state: Publication, plan: HostnamePlan, own: Sequence[RecordSet], inputs: EndpointInputs
+) -> Publication:
+    """Correct the state that a hostname has in its Zone, if resolvers get their answer from another one."""
+    if plan.zone is None or not (state.is_live or state.reason == Reason.HIDDEN_BY_DELEGATION):
+        return state
+    for zone in filter(None, map(inputs.zone_for, own)):
+        is_child = plan.zone.spec.domain_name in ancestors(zone.spec.domain_name)
+        if is_child and zone.deleting and find_undelegated(zone, inputs) is None:
+            message = f"The hostname keeps its records until the zone {zone.spec.domain_name} has been deleted."
+            return explain(HostnameState.FROZEN, EndpointReason.ZONE_DELETING, message)
+    undelegated = find_undelegated(plan.zone, inputs)
+    is_live_in_parent = bool(plan.previous) and all(each.programmed for each in plan.previous)
+    if undelegated is None or is_live_in_parent:
+        return state
+    message = f"The zone {undelegated.spec.domain_name} is not delegated, so resolvers do not find the records."
+    return explain(HostnameState.WAITING, Reason.NOT_DELEGATED, message)
 
 
 def _record_set_state(desired: GeneratedRecordSet, own: Sequence[RecordSet], inputs: EndpointInputs) -> Publication:

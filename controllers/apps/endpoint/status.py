@@ -50,6 +50,7 @@ from controllers.apps.endpoint.plan import (
     plan_without_zone,
     report_unused_targets,
 )
+from controllers.apps.endpoint.reach import PUBLIC_PROVIDERS
 from controllers.apps.endpoint.selection import Verdict
 from controllers.apps.endpoint.state import (
     is_outside_zones,
@@ -64,8 +65,6 @@ from kube.text import format_list
 RECORDS_RETAINED_MESSAGE = "Previously published records are kept."
 MAX_STATUS_TARGETS: Final = 2000
 """Fragments repeat the targets for each hostname, so more than this could exceed the object size limit."""
-PUBLIC_PROVIDERS: Final = frozenset({"route53.dns.appthrust.io", "cloudflare.dns.appthrust.io"})
-"""The providers whose zones anyone can query."""
 PRIVATE_ADDRESS_EVENT: Final = "EndpointPrivateAddress"
 MAX_EXPLAINED_PLACEMENTS: Final = 1200
 """With more hostnames and Zones than this, the messages could exceed the object size limit."""

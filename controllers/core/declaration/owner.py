@@ -110,6 +110,8 @@ class OcclusionIndex:
     def _cuts_above(self, item: UnitRecordSet) -> Iterator[str]:
         """Yield a conflict for each delegation or child Zone of another namespace at or above the item's name."""
         for name in (item.name, *ancestors(item.name)):
+            if name in self._children and self._inputs.authority.is_returning(item):
+                continue  # The record must be here before the child goes.
             cut = self._cuts.get(name)
             if cut is not None and _replaces(item, cut):
                 cut = None

@@ -22,6 +22,7 @@ from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, items_of
 from controllers.core.declaration.owner import find_hidden
 from controllers.core.state.family import Child, Family, Lookups, Parent, read_family
 from controllers.core.state.name_servers import name_server_names
+from kube.objects import ObjectKey
 from kube.text import format_list
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn
@@ -143,6 +144,21 @@ class Handover:
         if self._would_lose_names(parent):
             return False
         return is_staged or self._find_missing(parent, self._live_items()) <= self._find_missing(parent)
+
+    def find_returning(self) -> dict[ObjectKey, Names]:
+        """Return the record sets with which each parent will answer once a terminating child is gone."""
+        staying = (each for each in self._parents if each.zone is not None and not each.zone.deleting)
+        return {each.key: covered for each in staying if (covered := self._find_covered(each))}
+
+    def must_leave_with_cut(self) -> bool:
+        """Return whether a terminating child has to go as soon as its delegation has.
+
+        Without the cut, its answers are bogus below a signed parent, which could answer instead. Resolvers that still have
+        the delegation reach that parent, because it has the same servers.
+        """
+        if not self._child.zone.deleting or not all(map(self._is_neighbor, self._parents)):
+            return False
+        return any(_is_signed(each.unit) for each in self._parents) and bool(self.find_returning())
 
     def _is_staged_beside(self, parent: Parent) -> bool:
         """Return whether the parent's name servers have the child's snapshot, and load it when they get the cut."""

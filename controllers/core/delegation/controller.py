@@ -34,6 +34,7 @@ from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.declaration.delegation_hold import Evidence, Hold, next_hold
+from controllers.core.declaration.takeover import Handover
 from controllers.core.delegation.plan import DelegationPlan, plan_delegations
 from controllers.core.state.family import Family, Lookups, current_data, read_family
 from controllers.core.state.inputs import (
@@ -308,7 +309,9 @@ def _is_replaced_in_place(zone: Zone, family: Family) -> bool:
     """Return whether cached delegations stay valid, because the same servers will serve another Zone's."""
     child = next((each for each in family.children if each.key == zone.key), None)
     holders = (each for each in family.children if DELEGATION_FINALIZER in each.zone.meta.finalizers)
-    return child is not None and any(each.waits_to_replace(child) for each in holders)
+    if child is None:
+        return False
+    return any(each.waits_to_replace(child) for each in holders) or Handover(family, child).must_leave_with_cut()
 
 
 def _describe_removal(hold: Hold) -> ConditionResult:

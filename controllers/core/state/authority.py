@@ -31,9 +31,9 @@ from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.state.grant import evaluate_grants, evaluate_zone_grant, is_granted_to_anyone
 from controllers.core.state.name_servers import name_server_names
+from controllers.core.state.relatives import Relatives, claimed_names
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import GROUP as HOSTED
-from zonemodel.hostname import hostnames_of
 from zonemodel.name import APEX, ancestors, is_at_or_below
 from zonemodel.records import RecordType
 
@@ -48,6 +48,7 @@ class AuthorityResult:
     `inherited_names` has the tenants of each name in a Zone that this one is about to replace.
     `children` maps the relative name of each direct child zone to its namespace. `earlier_children` are those of other
     namespaces that never accepted this Zone's namespace as their parent, because they existed first.
+    `relatives` is None if the Zone has neither a parent nor a child.
     """
 
     result: ConditionResult = ACCEPTED
@@ -57,6 +58,11 @@ class AuthorityResult:
     earlier_children: frozenset[str] = frozenset()
     replaces: tuple[FullRef, ...] = ()
     inherited_names: Mapping[str, set[str]] = field(default_factory=dict)
+    relatives: Relatives | None = field(default=None, compare=False)
+
+    def is_returning(self, item: UnitRecordSet) -> bool:
+        """Return whether a new item continues a name that its tenant holds in a terminating child."""
+        return self.relatives is not None and self.relatives.is_returning(item)
 
     def check_inherited(self, item: UnitRecordSet, zone: Zone) -> ConditionResult:
         """Keep a tenant from getting a name by being the first to ask the Zone that replaces another."""
@@ -65,16 +71,12 @@ class AuthorityResult:
         # Someone may hold a name beside another's hostname, such as its ACME challenge.
         if item.tenant in self.inherited_names.get(f"{item.name} {item.type}", ()):
             return ACCEPTED
-        for name in _claimed_names(item):
+        for name in claimed_names(item.name, item.type):
             tenants = self.inherited_names.get(name)
             if tenants and item.tenant not in tenants:
                 message = f"{name} belongs to namespace {min(tenants)} in the Zone that this one replaces."
                 return condition_false(Reason.RECORD_SET_CONFLICT, f"{message} Use another name, or ask its owner.")
         return ACCEPTED
-
-
-def _claimed_names(item: UnitRecordSet) -> tuple[str, ...]:
-    return f"{item.name} {item.type}", *hostnames_of(item.name, item.type)
 
 
 def domain_keys(domain: str) -> list[str]:
@@ -108,8 +110,18 @@ class ZoneDirectory:
         denials = self._missing_consent(zone, refs) if unit is not None else self._admission_errors(zone, refs)
         children, moved_from = self._children(domain), self._moved_from(zone)
         earlier = frozenset(name for name in children if not self._is_parent_of(zone, moved_from, f"{name}.{domain}"))
-        result = AuthorityResult(next(denials, ACCEPTED), refs, children, moved_from, earlier)
+        relatives = self._find_relatives(zone, refs, children)
+        result = AuthorityResult(next(denials, ACCEPTED), refs, children, moved_from, earlier, relatives=relatives)
         return self._with_predecessor(result, zone, unit)
+
+    def _find_relatives(self, zone: Zone, refs: Sequence[FullRef], children: Mapping[str, str]) -> Relatives | None:
+        # Another tenant can create an enclosing Zone later, and must get no say in this one.
+        trusted = {zone.meta.namespace, *(ref.namespace for ref in refs)}
+        above = (unit for domain in ancestors(zone.spec.domain_name) for unit in self.units_at(domain))
+        parents = [unit for unit in above if unit.meta.namespace in trusted]
+        if not parents and not children:
+            return None
+        return Relatives(zone, parents, children, self.units_at, self.zone, self.record_set)
 
     def _with_predecessor(self, result: AuthorityResult, zone: Zone, unit: ZoneUnit | None) -> AuthorityResult:
         """Add what a Zone inherits from the one that its name servers served when it was admitted."""
@@ -121,7 +133,7 @@ class ZoneDirectory:
         # A Zone that gets its old name back is the successor, although its name is listed.
         is_successor = predecessor and unit and predecessor.meta.creation_timestamp > unit.meta.creation_timestamp
         for item in self._items(predecessor) if predecessor is not None and not is_successor else ():
-            for name in _claimed_names(item):
+            for name in claimed_names(item.name, item.type):
                 names.setdefault(name, set()).add(item.tenant)
         return replace(result, replaces=replaces, inherited_names=names)
 

@@ -61,11 +61,13 @@ class ReplacementZone:
 
     `stored` has the types of its items by name, and `declared` those of its RecordSets, which may not be admitted
     yet. `declared` is None if the Zone cannot take over, for example because it does not exist.
+    `is_parent` means that it encloses the domain. The names are then still relative to the current Zone.
     """
 
     key: ObjectKey
     stored: Mapping[str, set[RecordType]]
     declared: Mapping[str, set[RecordType]] | None
+    is_parent: bool = False
 
 
 @dataclass(frozen=True, slots=True)

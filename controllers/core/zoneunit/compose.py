@@ -6,7 +6,9 @@ items are left unchanged.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+import functools
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from controllers.api.condition import (
@@ -18,7 +20,7 @@ from controllers.api.condition import (
     condition_unknown,
 )
 from controllers.api.delegation import DELEGATION_FINALIZER
-from controllers.api.derived import gives_way, is_generated
+from controllers.api.derived import derivation_of, gives_way, has_source_beside_it, is_generated
 from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, UNDELETE
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
@@ -46,6 +48,7 @@ from controllers.core.state.parts import (
     assign_parts,
     item_matches_claim,
 )
+from controllers.core.state.relatives import Holders, claimed_names
 from controllers.core.withdrawal.inventory import (
     EMPTY_INVENTORY,
     WithdrawalInventory,
@@ -63,7 +66,12 @@ from controllers.core.zoneunit.guard import (
     evaluate_changes,
     find_changes,
 )
-from controllers.core.zoneunit.rename import hold_for_replacement_zone, is_ready_to_switch
+from controllers.core.zoneunit.rename import (
+    hold_for_parent,
+    hold_for_replacement_zone,
+    is_ready_for_parent,
+    is_ready_to_switch,
+)
 from controllers.core.zoneunit.replacement import (
     AWAITING_DISPLACED,
     find_reserved,
@@ -89,7 +97,7 @@ class Composition:
         blocked: The RecordSets whose changes the guard blocks.
         stale_results: The RecordSets whose provider result cannot be trusted, for example because it belongs to a
             previous object with the same name.
-        held: The RecordSets whose deletion waits for a replacement, and must be checked again without an event.
+        held: The RecordSets that wait for a replacement or for another zone, and must be checked again without an event.
         write_error: The Zone's Programmed result if changes cannot be written, for example because the API server rejects them.
         postponed: The RecordSets whose changes exceed their namespace's share of this reconcile.
         awaits_delegation: Whether only a delegation to the zone keeps its ZoneUnits from being deleted.
@@ -346,6 +354,9 @@ def _compose_terminating(
     if can_undelete(inputs) and zone.meta.annotations.get(UNDELETE) == zone.meta.uid:
         return _compose_undeleted(draft)
     if zone.meta.annotations.get(KEEP_RECORDS) == zone.meta.uid:
+        if inputs.authority.parent_refs and any(_is_held_by_source(draft, key) for key in draft.owners):
+            # The items tell the parent who holds each name, so they stay until their sources have moved there.
+            return Composition(current, None, draft.results, zone_needs_finalizer=True, needs_finalizer=draft.owners)
         if _is_delegated(zone, inputs):
             return Composition(
                 current, None, {}, zone_needs_finalizer=True, needs_finalizer=draft.owners, awaits_delegation=True
@@ -358,16 +369,14 @@ def _compose_erased(zone: Zone, draft: Draft, cache: CompositionCache, zone_dele
     """Compose a Zone that goes with its records: after the change guard, its RecordSets and its delegation allow it."""
     inputs, current = draft.inputs, draft.stored
     owners = [claim for claim in inputs.record_sets if claim.key in current.items]
-    for claim in owners:
-        # Deletion increments the generation, so a terminating RecordSet never matches its item.
-        if claim.deleting or item_matches_claim(claim, current.items[claim.key]):
-            draft.results[claim.key] = ACCEPTED
+    _accept_remaining(draft, owners)
     held = frozenset(hold_for_replacement_zone(draft))
-    if not owners:
+    if not owners or is_ready_for_parent(draft):
         # The remaining items go with the ZoneUnits, so deletion protection must see them as deletions.
         for key in draft.items:
             draft.request_deletion(key)
     change_set, blocked = _apply_guard(draft, cache)
+    held |= hold_for_parent(draft)
     if blocked or (owners and not is_ready_to_switch(draft)):
         return replace(_finish_deletions(draft, None), change_set=change_set, blocked=blocked, held=held)
     if _is_delegated(zone, inputs):
@@ -375,6 +384,35 @@ def _compose_erased(zone: Zone, draft: Draft, cache: CompositionCache, zone_dele
             draft.items[key] = current.items[key]
         return replace(_finish_deletions(draft, None), held=held, awaits_delegation=True)
     return _compose_unit_deletion(zone, draft, zone_deleting)
+
+
+def _accept_remaining(draft: Draft, owners: Sequence[RecordSet]) -> None:
+    """Set the results of the RecordSets that have items in a terminating Zone.
+
+    A source gives up its RecordSet when that is no longer accepted. It goes last, so that it still has its name if the
+    deletion is cancelled.
+    """
+    is_kept_by_others = any(not claim.deleting and not _is_held_by_source(draft, claim.key) for claim in owners)
+    for claim in owners:
+        is_from_source = _is_held_by_source(draft, claim.key)
+        if is_from_source and not is_kept_by_others:
+            continue
+        # Deletion increments the generation, so a terminating RecordSet never matches its item.
+        if claim.deleting or item_matches_claim(claim, draft.stored.items[claim.key]):
+            draft.results[claim.key] = ACCEPTED
+        elif is_from_source:
+            message = f"Zone {draft.inputs.key} is being deleted, so its records are no longer updated."
+            draft.results[claim.key] = condition_unknown(Reason.RECONCILING, message)
+
+
+def _is_held_by_source(draft: Draft, key: ObjectKey) -> bool:
+    """Return whether the endpoint controller has yet to delete a RecordSet."""
+    claim = draft.claims[key]
+    if claim.deleting:
+        return False
+    if key.namespace in draft.inputs.endpoint_namespaces:
+        return is_generated(claim)
+    return has_source_beside_it(key.namespace, claim.meta.labels)
 
 
 def _is_delegated(zone: Zone, inputs: ZoneInputs) -> bool:
@@ -525,7 +563,7 @@ class _ZoneComposer:
     """The composer for an accepted Zone.
 
     The draft starts from `current` converted to the storage version. `updates` collects the new items of edited
-    RecordSets.
+    RecordSets, and `outsiders` the new ones whose name has its holder in a parent or child zone.
     """
 
     zone: Zone
@@ -534,6 +572,7 @@ class _ZoneComposer:
     draft: Draft
     cache: CompositionCache
     updates: dict[ObjectKey, UnitRecordSet] = field(default_factory=dict)
+    outsiders: set[ObjectKey] = field(default_factory=set)
 
     def run(self) -> Composition:
         """Apply deletions and updates, guard them, and then admit new RecordSets into the names that are free."""
@@ -556,6 +595,8 @@ class _ZoneComposer:
         zone_result = self._add_warnings(hostnames)
         self._evaluate_disabled()
         self._mark_stale_results()
+        # A generated RecordSet waits for its replacement without a time limit, so it needs no polling.
+        expiring = (key for key in held if not is_generated(self.draft.claims[key]))
         return Composition(
             self.current,
             zone_result,
@@ -565,8 +606,7 @@ class _ZoneComposer:
             needs_finalizer=self.draft.owners,
             change_set=change_set.without(held) if change_set is not None else None,
             blocked=blocked,
-            # A generated RecordSet waits without a time limit, so it needs no polling.
-            held=frozenset(moving).union(overrides, (key for key in held if not is_generated(self.draft.claims[key]))),
+            held=frozenset(moving).union(overrides, expiring, self.outsiders),
         )
 
     def merge(self) -> Composition:
@@ -669,16 +709,38 @@ class _ZoneComposer:
     ) -> list[tuple[RecordSet, UnitRecordSet]]:
         """Reject the invalid RecordSets, and return the others with their items in the order of their precedence."""
         valid = []
+        local_holders = functools.cache(self._index_holders)
         for claim in additions:
             evaluated = self.cache.evaluate(claim, self.zone, self.draft.inputs)
             if isinstance(evaluated, ConditionResult):
                 self.draft.results[claim.key] = evaluated
             elif not (taken := self.draft.inputs.authority.check_inherited(evaluated, self.zone)).accepted:
                 self.draft.results[claim.key] = taken
+            elif not (taken := self._check_relatives(claim, evaluated, local_holders)).accepted:
+                self.draft.results[claim.key] = taken
+                self.outsiders.add(claim.key)
             else:
                 valid.append((claim, evaluated))
         rank = self._refusals.rank
         return sorted(valid, key=lambda pair: (gives_way(pair[0]), hostnames.is_newcomer(pair[1]), rank(*pair)))
+
+    def _check_relatives(
+        self, claim: RecordSet, item: UnitRecordSet, local_holders: Callable[[], Holders]
+    ) -> ConditionResult:
+        relatives = self.draft.inputs.authority.relatives
+        if relatives is None or derivation_of(claim) is not None:
+            return ACCEPTED
+        # The owner writes a RecordSet for one Zone on purpose. Its sources follow their hostname like anyone's.
+        if item.tenant == self.zone.meta.namespace and not is_generated(claim):
+            return ACCEPTED
+        return relatives.check(item, local_holders)
+
+    def _index_holders(self) -> Holders:
+        holders = defaultdict(set)
+        for item in self.draft.items.values():
+            for name in () if item.deletion_requested else claimed_names(item.name, item.type):
+                holders[name].add(item.tenant)
+        return holders
 
     def _admit(
         self, additions: Sequence[RecordSet], hostnames: HostnameIndex, capacity: UnitCapacity

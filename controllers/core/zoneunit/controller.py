@@ -98,7 +98,7 @@ from kube.fairness import TimeSlice
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 from kube.timestamp import format_time, utc_now
-from zonemodel.name import is_at_or_below
+from zonemodel.name import ancestors, is_at_or_below
 
 
 class OverlapTracker:
@@ -150,6 +150,8 @@ class OverlapTracker:
             if change.old is None or change.new is None or change.old.spec != change.new.spec:
                 yield from (zone.key for zone in self.zones_at(f".{domain}"))
                 yield from (zone.key for zone in self.zones_at(domain) if zone.spec.include is not None)
+            if change.new is not None and change.new.deleting:  # Its tenants may now enter the parent.
+                yield from (zone.key for zone in self.zones_at(*ancestors(domain)))
 
     def keys_for_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
         """Yield the overlapping Zones to requeue after a ZoneUnit event. Ordinary record changes skip accepted Zones."""

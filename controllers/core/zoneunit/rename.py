@@ -3,6 +3,8 @@
 The replaced Zone keeps every record that its replacement also declares. When only such records are left and the Zone
 is terminating, its ZoneUnits are deleted with the records still in them, and the provider switches in one step.
 This applies only if the Provider sets `zoneUnit.zoneReplacement`.
+
+With any provider, a parent replaces its terminating child in the same way, for the names that it has too.
 """
 
 from __future__ import annotations
@@ -10,14 +12,17 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 
 from controllers.api.condition import ConditionType, Reason, condition_unknown, find_condition
+from controllers.api.delegation import DELEGATION_FINALIZER
 from controllers.api.group import MOVE_TO
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
 from controllers.api.replacement import can_replace
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
+from controllers.core.declaration.takeover import Handover
 from controllers.core.providercontract.contract import Contract
 from controllers.core.state.authority import is_moving_to
+from controllers.core.state.family import Lookups, read_family
 from controllers.core.state.inputs import (
     DOMAIN_INDEX,
     ZONE_INDEX,
@@ -34,7 +39,32 @@ from zonemodel.records import RecordType
 def find_replacement_zone(
     informers: CoreInformers, inputs: ZoneInputs, record_sets_of: Callable[[ObjectKey], Iterable[RecordSet]]
 ) -> ReplacementZone | None:
-    """Return the Zone that replaces this one: the one in its move-to annotation, or else the next in its namespace."""
+    """Return the Zone that replaces this one: one for the same domain, or else its parent."""
+    return _find_successor(informers, inputs, record_sets_of) or _find_parent(informers, inputs)
+
+
+def _find_parent(informers: CoreInformers, inputs: ZoneInputs) -> ReplacementZone | None:
+    """Return the parent that has names of a terminating Zone, while resolvers may still ask the Zone for them."""
+    zone = inputs.zone
+    if zone is None or not zone.deleting:
+        return None
+    if DELEGATION_FINALIZER not in zone.meta.finalizers and not _can_be_replaced(inputs):
+        return None  # The delegation has expired, and this provider needs the records to be deleted before the zone.
+    family = read_family(Lookups.from_informers(informers), zone.meta.namespace, zone.spec.domain_name)
+    child = next((each for each in family.children if each.key == zone.key), None)
+    returning = Handover(family, child).find_returning() if child is not None else {}
+    if not returning:
+        return None
+    types: dict[str, set[RecordType]] = {}
+    for name, kind in set().union(*returning.values()):
+        types.setdefault(name, set()).add(kind)
+    return ReplacementZone(min(returning), types, {}, is_parent=True)
+
+
+def _find_successor(
+    informers: CoreInformers, inputs: ZoneInputs, record_sets_of: Callable[[ObjectKey], Iterable[RecordSet]]
+) -> ReplacementZone | None:
+    """Return the Zone in the move-to annotation, or else the next one for the domain in the same namespace."""
     zone = inputs.zone
     if zone is None or not _can_be_replaced(inputs):
         return None
@@ -90,7 +120,7 @@ def _types_by_name(records: Iterable[UnitRecordSet | RecordSetSpec]) -> dict[str
 def hold_for_replacement_zone(draft: Draft) -> set[ObjectKey]:
     """Undo the deletions of the records that the replacement Zone will serve. Return their keys."""
     zone, replacement = draft.inputs.zone, draft.inputs.replacement_zone
-    if zone is None or replacement is None:
+    if zone is None or replacement is None or replacement.is_parent:
         return set()
     if replacement.declared is None:
         fix = f"Create that Zone for the same domain and provider, or remove the {MOVE_TO} annotation."
@@ -108,6 +138,28 @@ def hold_for_replacement_zone(draft: Draft) -> set[ObjectKey]:
             draft.keep_stored(item.key, result)
             held.add(item.key)
     return held
+
+
+def hold_for_parent(draft: Draft) -> set[ObjectKey]:
+    """Undo the deletions of the records that the parent will serve. Return their keys.
+
+    Call this after the guard. Unlike a rename, this ends the zone, so deletion protection must see the deletions.
+    """
+    parent = draft.inputs.replacement_zone
+    if parent is None or not parent.is_parent:
+        return set()
+    result = condition_unknown(Reason.RECONCILING, f"The records stay until Zone {parent.key} answers for them.")
+    deletions = (item for item in draft.new_deletions() if draft.claims[item.key].deleting)
+    held = {item.key for item in deletions if _is_covered(item, parent.stored)}
+    for key in held:
+        draft.keep_stored(key, result)
+    return held
+
+
+def is_ready_for_parent(draft: Draft) -> bool:
+    """Return whether only records that the parent will serve are left."""
+    parent = draft.inputs.replacement_zone
+    return parent is not None and parent.is_parent and is_ready_to_switch(draft)
 
 
 def is_ready_to_switch(draft: Draft) -> bool:

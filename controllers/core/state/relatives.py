@@ -1,0 +1,166 @@
+"""Who holds a name in the Zones above and below a Zone.
+
+While a name moves between a parent and a child, both have requests for it, and their ages say nothing about the holder.
+The zone that the name comes from keeps the holder's item until the other one has admitted its successor. The stored items
+thus decide, also after a restart.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Final
+
+from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false
+from controllers.api.derived import gives_way
+from controllers.api.record_set import RecordSet
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit
+from kube.objects import ObjectKey
+from zonemodel.hosted_zone import GROUP as HOSTED
+from zonemodel.hostname import hostnames_of
+from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn, relative_to
+from zonemodel.records import RecordType
+
+SOMEONE_ELSE: Final = ""
+"""The holder of a name for which the provider has refused an item, or may yet refuse it."""
+
+Holders = Mapping[str, set[str]]
+"""The tenants of each name that `claimed_names` returns."""
+
+
+def claimed_names(name: str, record_type: str) -> tuple[str, ...]:
+    """Return what a record set holds: first its own name and type, and then its hostnames."""
+    return f"{name} {record_type}", *hostnames_of(name, record_type)
+
+
+@dataclass(frozen=True)
+class Relatives:
+    """The parents and children of one Zone. Their items are read only when a new item needs a check.
+
+    Attributes:
+        parents: The ZoneUnits of the enclosing Zones that it trusts.
+        children: The relative names of its direct child zones.
+        units_at: Returns the ZoneUnits of a domain.
+    """
+
+    zone: Zone
+    parents: Sequence[ZoneUnit]
+    children: Collection[str]
+    units_at: Callable[[str], Sequence[ZoneUnit]]
+    zone_of: Callable[[ObjectKey], Zone | None]
+    claim_of: Callable[[ObjectKey], RecordSet | None]
+    _holders: dict[str, Holders] = field(default_factory=dict)
+
+    def check(self, item: UnitRecordSet, local_holders: Callable[[], Holders]) -> ConditionResult:
+        """Return RecordSetConflict if a new item is for a name whose holder has yet to arrive in this zone.
+
+        `local_holders` returns the holders in this zone, which takes a scan.
+        """
+        holders = self._find_holders(self._find_child(item.name) or APEX)
+        names = claimed_names(item.name, item.type)
+        # Someone may hold a name beside another's hostname, such as its ACME challenge.
+        if holders.get(names[0]) == {item.tenant}:
+            return ACCEPTED
+        may_adopt = item.may_adopt or item.tenant == self.zone.meta.namespace
+        for name in names:
+            tenants = holders.get(name, set())
+            obstacles = set() if item.tenant in tenants else tenants - {SOMEONE_ELSE}
+            if SOMEONE_ELSE in tenants and not may_adopt:
+                obstacles.add(SOMEONE_ELSE)
+            if not obstacles:
+                continue
+            # Once the holder is here, the rules within the zone decide.
+            local = local_holders().get(name, set())
+            if item.tenant not in local and (absent := obstacles - local):
+                return _conflict(name, max(absent))
+        return ACCEPTED
+
+    def is_returning(self, item: UnitRecordSet) -> bool:
+        """Return whether a new item continues a name that its tenant holds in a terminating child."""
+        cut = self._find_child(item.name)
+        if cut is None or item.type in (RecordType.NS, RecordType.DS, RecordType.DNAME):
+            return False
+        zones = (self.zone_of(unit.spec.zone.ref.key) for unit in self._units_of_child(cut))
+        if not any(zone is not None and zone.deleting for zone in zones):
+            return False
+        holders = self._find_holders(cut)
+        return any(item.tenant in holders.get(name, ()) for name in claimed_names(item.name, item.type))
+
+    def _find_child(self, name: str) -> str | None:
+        return next((each for each in (name, *ancestors(name)) if each in self.children), None)
+
+    def _units_of_child(self, cut: str) -> Sequence[ZoneUnit]:
+        return self.units_at(f"{cut}.{self.zone.spec.domain_name}")
+
+    def _find_holders(self, cut: str) -> Holders:
+        """Return the holders in the child at `cut`. For the apex, return those in the parents."""
+        if cut not in self._holders:
+            holders = defaultdict(set)
+            for unit in self.parents if cut == APEX else self._units_of_child(cut):
+                for name, tenant in self._read_claims(unit):
+                    holders[name].add(tenant)
+            self._holders[cut] = holders
+        return self._holders[cut]
+
+    def _read_claims(self, unit: ZoneUnit) -> Iterator[tuple[str, str]]:
+        """Yield the names that a ZoneUnit's items claim, relative to this zone, each with its holder."""
+        items = list(self._select_items(unit))
+        if not items:
+            return
+        results = {each.key: each for each in unit.status.record_sets}
+        origin, domain = Fqdn(unit.spec.zone.domain_name), Fqdn(self.zone.spec.domain_name)
+        for item in items:
+            if gives_way(self.claim_of(item.key)):
+                continue
+            name = relative_to(owner_fqdn(OwnerName(item.name), origin), domain)
+            assert name is not None, "only items inside this zone are selected"
+            for holder in self._holders_of(item, results.get(item.key), unit):
+                yield from ((each, holder) for each in claimed_names(name, item.type))
+
+    def _holders_of(self, item: UnitRecordSet, result: UnitRecordSetStatus | None, unit: ZoneUnit) -> Iterator[str]:
+        if result is None or not result.is_refusal:
+            yield item.tenant
+        # While the provider retries a refused item, its result shows no refusal. So only records are proof.
+        has_records = result is not None and result.has_records
+        is_parent = unit.spec.zone.domain_name in ancestors(self.zone.spec.domain_name)
+        if has_records or not is_parent or unit.spec.provider.name == HOSTED:
+            return
+        # Someone else's delegation explains a refusal, and hides whatever records the parent has.
+        if not self._has_foreign_delegation:
+            yield SOMEONE_ELSE
+
+    @cached_property
+    def _has_foreign_delegation(self) -> bool:
+        """Whether a parent's provider has refused the NS records for this zone, because it has someone else's."""
+        for unit in self.parents:
+            cut = self.zone.spec.domain_name.removesuffix(f".{unit.spec.zone.domain_name}")
+            cuts = {item.key for item in unit.spec.record_sets if (item.name, item.type) == (cut, RecordType.NS)}
+            if cuts and any(each.key in cuts and each.is_refusal for each in unit.status.record_sets):
+                return True
+        return False
+
+    def _select_items(self, unit: ZoneUnit) -> Iterable[UnitRecordSet]:
+        """Return the items of a relative whose names are inside this zone, and that count there."""
+        cut = relative_to(Fqdn(self.zone.spec.domain_name), Fqdn(unit.spec.zone.domain_name))
+        if cut is None:
+            return unit.spec.record_sets
+        covered = (item for item in unit.spec.record_sets if is_at_or_below(item.name, cut))
+        namespace = self.zone.meta.namespace
+        if unit.meta.namespace == namespace:
+            return covered
+        # The parent has given these names away, so what it has left there must not bind the child's owner.
+        return (item for item in covered if item.tenant == namespace)
+
+
+def _conflict(name: str, holder: str) -> ConditionResult:
+    if holder == SOMEONE_ELSE:
+        message = (
+            f"{name} is not published in the parent zone, where someone else may have records for it. "
+            "Use another name, or ask the Zone's owner for a grant that lists it."
+        )
+    else:
+        message = f"{name} belongs to namespace {holder} in a parent or child zone. Use another name, or ask its owner."
+    return condition_false(Reason.RECORD_SET_CONFLICT, message)

@@ -1,0 +1,287 @@
+"""A name keeps its holder, and keeps resolving, when a child zone is added or deleted."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import replace
+
+import pytest
+
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from tests.conformance.drivers import Route53Driver
+from tests.controllers.providers.route53 import harness as route53
+from tests.simulation import faults
+from tests.simulation.cluster import MANAGERS
+from tests.simulation.resolver import proves_zone_cut
+from tests.simulation.site import (
+    FOREIGN_ADDRESS,
+    HOSTED,
+    PLATFORM,
+    RIVAL,
+    SHOP,
+    TTL,
+    Answers,
+    Change,
+    Site,
+    View,
+    only,
+)
+from tests.simulation.test_delegation import LABEL, child_of, kill_at_every_write, wait_for_reason, wait_until_gone
+from tests.simulation.test_split import GRANTS, names_in, run_signed_parent
+from tests.simulation.test_zone_restore import INGRESS, SETTLE_S, ZONE, assert_holds, publish, run_shared_site
+
+WEB = f"web.{LABEL}"
+CHILD = f"{PLATFORM}/{LABEL}"
+pytestmark = pytest.mark.slow
+
+
+def run_tracked_site(provider: str) -> AbstractContextManager[Site]:
+    return run_shared_site(provider, tracking=provider != HOSTED)
+
+
+def add_child(site: Site, *, delegates: bool = True, **spec: object) -> View:
+    child = child_of(site, PLATFORM, site.public.provider)
+    if child.provider != HOSTED:
+        site.cluster.backends[child.provider].prepare_zone(child.domain)
+    spec = {"allowedRecordSets": GRANTS, **spec}
+    if delegates:
+        spec["delegation"] = {"ttl": TTL}
+    site.cluster.apply(child.zone_class(), child.zone(**spec))
+    return child
+
+
+def hold_against_rival(site: Site, rival: str = RIVAL) -> Change:
+    """Give WEB to the shop. The rival is refused, but its namespace sorts first among requests of the same second."""
+    web = publish(site, "ingress", site.change(SHOP, WEB))
+    INGRESS.publish(site, site.change(rival, WEB))
+    site.cluster.world.sleep(SETTLE_S)
+    return web
+
+
+@contextmanager
+def always_answering(site: Site, *changes: Change) -> Iterator[None]:
+    """Check after every write that the names resolve, also for a resolver that has cached the delegation."""
+    cluster, parent, child = site.cluster, site.public, child_of(site, PLATFORM, site.public.provider)
+    problems, cached_until = set(), 0.0
+
+    def resolve(label: str) -> Answers:
+        nonlocal cached_until
+        if parent.provider == HOSTED:
+            return parent.answers(label)
+        in_child = label.removesuffix(f".{LABEL}")
+        if parent.answers(LABEL, "NS") != only():
+            cached_until = cluster.world.now + TTL - 1
+            return child.answers(in_child)
+        return parent.answers(label) | (child.answers(in_child) if cluster.world.now < cached_until else set())
+
+    def check(*_: object) -> None:
+        for each in changes:
+            if not (answers := resolve(each.label)) <= only(each.value):
+                problems.add(f"{each.label} is {answers}")
+
+    cluster.listeners.append(check)
+    cluster.zone_listeners.append(check)
+    yield
+    cluster.world.sleep(SETTLE_S)
+    cluster.listeners.remove(check)
+    cluster.zone_listeners.remove(check)
+    assert problems == set()
+
+
+def state_of(site: Site, change: Change) -> tuple[str, str]:
+    for endpoint in site.cluster.list(ENDPOINT_RECORD_SETS):
+        for entry in endpoint["status"]["hostnames"]:
+            if (endpoint["metadata"]["namespace"], entry["hostname"]) == (
+                change.author,
+                f"{change.label}.{site.domain}",
+            ):
+                return entry["publication"]["state"], entry["publication"]["reason"]
+    raise AssertionError(f"{change} has no state")
+
+
+@pytest.mark.parametrize(
+    ("provider", "delegates", "rival", "options"),
+    [
+        (HOSTED, True, RIVAL, ()),
+        (HOSTED, False, PLATFORM, ()),
+        (HOSTED, False, RIVAL, None),
+        (HOSTED, False, RIVAL, ("--keep-records",)),
+        ("route53", True, RIVAL, ()),
+        ("route53", True, PLATFORM, None),
+        ("route53", True, RIVAL, ("--keep-records",)),
+        ("cloudflare", True, RIVAL, None),
+    ],
+)
+def test_holder_keeps_its_name_in_a_new_child_and_after_its_deletion(
+    provider: str, delegates: bool, rival: str, options: tuple[str, ...] | None
+) -> None:
+    with run_tracked_site(provider) as site:
+        cluster = site.cluster
+        web = hold_against_rival(site, rival)
+        with always_answering(site, web):
+            child = add_child(site, delegates=delegates)
+            child.wait_for("web", web.value)
+            cluster.world.sleep(SETTLE_S)
+            assert state_of(site, web) == ("Live", "Programmed")
+
+            if options is None:
+                cluster.delete(child.zone())
+            else:
+                cluster.cli.ok("zone", "delete", CHILD, "--yes", "--force", *options)
+            wait_until_gone(child)
+        assert names_in(child) == set()
+        assert_holds(site, "ingress", web)
+
+
+@pytest.mark.parametrize("provider", [HOSTED, "route53"])
+def test_holder_survives_a_restart_at_every_write(provider: str) -> None:
+    with run_tracked_site(provider) as site:
+        cluster = site.cluster
+        web = hold_against_rival(site)
+        with always_answering(site, web):
+            child = add_child(site)
+            with kill_at_every_write(cluster, MANAGERS[0]) as kills:
+                wait_for_reason(child, "Delegated")
+            cluster.world.sleep(3 * SETTLE_S)
+            cluster.delete(child.zone())
+            with kill_at_every_write(cluster, MANAGERS[0]) as later_kills:
+                wait_until_gone(child)
+        assert min(len(kills), len(later_kills)) > 5
+        assert_holds(site, "ingress", web)
+
+
+def test_rival_gets_the_name_in_the_child_once_the_parent_has_no_holder() -> None:
+    with run_shared_site() as site:
+        record_set = site.public.record_set(publish(site, "recordset", site.change(PLATFORM, WEB)))
+        INGRESS.publish(site, request := site.change(RIVAL, WEB))
+        child = add_child(site)
+        site.cluster.world.sleep(SETTLE_S)
+        assert site.public.answers(WEB) == only(*record_set["spec"]["a"]["addresses"])
+
+        site.cluster.delete(record_set)
+
+        child.wait_for("web", request.value)
+
+
+def test_request_that_lost_to_a_foreign_record_needs_a_listed_grant_in_the_child() -> None:
+    with run_tracked_site("route53") as site:
+        cluster = site.cluster
+        cluster.backends["route53"].set_addresses(site.domain, f"{WEB}.{site.domain}", FOREIGN_ADDRESS)
+        INGRESS.publish(site, request := site.change(RIVAL, WEB))
+        cluster.world.sleep(SETTLE_S)
+        child = add_child(site)
+        cluster.world.sleep(SETTLE_S)
+        cluster.cli.ok("zone", "confirm", CHILD, "--yes")
+        wait_for_reason(child, "Delegated")
+        faults.kill_everything(cluster)
+        cluster.world.sleep(2 * SETTLE_S)
+        assert child.answers("web") == only()
+        assert state_of(site, request) == ("Refused", "RecordSetConflict")
+
+        listed = {**GRANTS[0], "records": [{"name": {"pattern": "web"}, "types": ["A"]}]}
+        cluster.patch(child.zone(), {"spec": {"allowedRecordSets": [listed]}})
+
+        child.wait_for("web", request.value)
+
+
+def test_name_is_live_only_in_a_zone_that_resolvers_reach() -> None:
+    with run_tracked_site("route53") as site:
+        cluster = site.cluster
+        old = publish(site, "ingress", site.change(SHOP, WEB))
+        child = add_child(site, delegates=False)
+        wait_for_reason(child, "NotDelegated")
+        deep = replace(child, name="deep", domain=f"deep.{child.domain}")
+        cluster.apply(deep.zone_class(), deep.zone(allowedRecordSets=GRANTS, delegation={}))
+        wait_for_reason(deep, "Delegated")
+        new = [site.change(SHOP, f"new.{LABEL}"), site.change(SHOP, f"new.deep.{LABEL}")]
+        for each in new:
+            INGRESS.publish(site, each)
+        cluster.world.sleep(SETTLE_S)
+        assert state_of(site, old) == ("Live", "Programmed")
+        assert {state_of(site, each) for each in new} == {("Waiting", "NotDelegated")}
+
+        cluster.patch(child.zone(), {"spec": {"delegation": {}}})
+
+        wait_for_reason(child, "Delegated")
+        cluster.world.sleep(SETTLE_S)
+        assert {state_of(site, each) for each in (old, *new)} == {("Live", "Programmed")}
+
+
+def test_delegation_that_someone_else_maintains_is_taken_to_work() -> None:
+    with run_tracked_site("route53") as site:
+        cluster = site.cluster
+        backend = cluster.backends["route53"]
+        assert isinstance(backend, Route53Driver)
+        delegation = route53.api_record_set(f"{LABEL}.{site.domain}", "NS", "ns.example.net.", ttl=TTL)
+        backend._zone(site.domain).apply([("CREATE", delegation)])
+        INGRESS.publish(site, web := site.change(SHOP, WEB))
+        cluster.world.sleep(SETTLE_S)
+
+        child = add_child(site)
+        cluster.world.sleep(SETTLE_S)
+
+        wait_for_reason(child, "DelegationFailed")
+        child.wait_for("web", web.value)
+        cluster.world.sleep(SETTLE_S)
+        assert state_of(site, web) == ("Live", "Programmed")
+
+
+def test_signed_parent_takes_over_as_soon_as_the_cut_is_gone() -> None:
+    with run_signed_parent() as site:
+        cluster, child = site.cluster, child_of(site, PLATFORM)
+        db = Change(PLATFORM, f"db.{LABEL}", *next(iter(site.public.answers(f"db.{LABEL}"))))
+        add_child(site)
+        cluster.apply(child.record_set(replace(db, label="db")))
+        wait_for_reason(child, "Delegated")
+        web = publish(site, "ingress", site.change(SHOP, WEB))
+        bogus_at = []
+
+        def check(*_: object) -> None:
+            for server in cluster.ready_servers(child.group):
+                has_cut = proves_zone_cut(cluster.query(server, child.domain, "DS"))
+                if cluster.query(server, child.domain, "SOA").answer and not has_cut:
+                    bogus_at.append(cluster.world.now)
+
+        cluster.listeners.append(check)
+        with always_answering(site, db, web):
+            cluster.cli.ok("zone", "delete", CHILD, "--yes", "--force")
+
+        assert max(bogus_at, default=0.0) - min(bogus_at, default=0.0) < 3.0
+
+
+def test_deletion_protection_covers_names_that_the_parent_takes_over() -> None:
+    with run_tracked_site("route53") as site:
+        cluster = site.cluster
+        web = hold_against_rival(site)
+        child = add_child(site)
+        cluster.patch(child.zone_class(), {"spec": {"deletionProtection": True}})
+        wait_for_reason(child, "Delegated")
+        with always_answering(site, web):
+            cluster.delete(child.zone())
+            cluster.world.sleep(5 * TTL)
+            assert site.public.answers(LABEL, "NS") != only()
+            assert state_of(site, web) == ("Frozen", "ZoneDeleting")
+
+            cluster.cli.ok("zone", "confirm", CHILD, "--yes")
+            wait_until_gone(child)
+
+
+@pytest.mark.parametrize(("provider", "in_child"), [(HOSTED, False), (HOSTED, True), ("route53", False)])
+def test_source_keeps_its_name_when_a_deletion_is_cancelled(provider: str, in_child: bool) -> None:
+    with run_tracked_site(provider) as site:
+        cluster, zone = site.cluster, site.public
+        if in_child:
+            zone = add_child(site)
+            cluster.apply(zone.record_set(site.change(PLATFORM, "db")))
+            wait_for_reason(zone, "Delegated")
+        web = hold_against_rival(site)
+        gone = publish(site, "ingress", site.change(SHOP, f"gone.{LABEL}"))
+        with always_answering(site, web):
+            cluster.delete(zone.zone())
+            cluster.world.sleep(SETTLE_S)
+            INGRESS.remove(site, gone)
+            site.public.wait_for(gone.label)
+
+            cluster.cli.ok("zone", "undelete", CHILD if in_child else ZONE)
+        assert_holds(site, "ingress", web)
