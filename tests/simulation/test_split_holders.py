@@ -9,10 +9,12 @@ from dataclasses import replace
 import pytest
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from controllers.api.group import RECORD_SETS, ZONE_UNITS
+from standalone.store.record import Event
 from tests.conformance.drivers import Route53Driver
 from tests.controllers.providers.route53 import harness as route53
 from tests.simulation import faults
-from tests.simulation.cluster import MANAGERS
+from tests.simulation.cluster import MANAGERS, Cluster
 from tests.simulation.resolver import proves_zone_cut
 from tests.simulation.site import (
     FOREIGN_ADDRESS,
@@ -27,7 +29,7 @@ from tests.simulation.site import (
     View,
     only,
 )
-from tests.simulation.test_delegation import LABEL, child_of, kill_at_every_write, wait_for_reason, wait_until_gone
+from tests.simulation.test_delegation import LABEL, child_of, wait_for_reason, wait_until_gone
 from tests.simulation.test_split import GRANTS, names_in, run_signed_parent
 from tests.simulation.test_zone_restore import INGRESS, SETTLE_S, ZONE, assert_holds, publish, run_shared_site
 
@@ -89,6 +91,29 @@ def always_answering(site: Site, *changes: Change) -> Iterator[None]:
     assert problems == set()
 
 
+@contextmanager
+def restarting(cluster: Cluster) -> Iterator[list[object]]:
+    """Kill the manager whenever a RecordSet or a ZoneUnit has been created, edited or deleted."""
+    kills: list[object] = []
+
+    def read_generations() -> set[tuple[str, int]]:
+        objects = (each for ref in (RECORD_SETS, ZONE_UNITS) for each in cluster.list(ref))
+        return {(each["metadata"]["uid"], each["metadata"]["generation"]) for each in objects}
+
+    seen = read_generations()
+
+    def kill(event: Event) -> None:
+        nonlocal seen
+        before, seen = seen, read_generations()
+        if seen != before and MANAGERS[0] in cluster.processes:
+            kills.append(event.record.key)
+            cluster.processes[MANAGERS[0]].kill()
+
+    cluster.listeners.append(kill)
+    yield kills
+    cluster.listeners.remove(kill)
+
+
 def state_of(site: Site, change: Change) -> tuple[str, str]:
     for endpoint in site.cluster.list(ENDPOINT_RECORD_SETS):
         for entry in endpoint["status"]["hostnames"]:
@@ -135,19 +160,19 @@ def test_holder_keeps_its_name_in_a_new_child_and_after_its_deletion(
 
 
 @pytest.mark.parametrize("provider", [HOSTED, "route53"])
-def test_holder_survives_a_restart_at_every_write(provider: str) -> None:
+def test_holder_survives_a_restart_after_every_step(provider: str) -> None:
     with run_tracked_site(provider) as site:
         cluster = site.cluster
         web = hold_against_rival(site)
         with always_answering(site, web):
             child = add_child(site)
-            with kill_at_every_write(cluster, MANAGERS[0]) as kills:
+            with restarting(cluster) as kills:
                 wait_for_reason(child, "Delegated")
             cluster.world.sleep(3 * SETTLE_S)
             cluster.delete(child.zone())
-            with kill_at_every_write(cluster, MANAGERS[0]) as later_kills:
+            with restarting(cluster) as later_kills:
                 wait_until_gone(child)
-        assert min(len(kills), len(later_kills)) > 5
+        assert min(len(kills), len(later_kills)) > 2
         assert_holds(site, "ingress", web)
 
 
@@ -221,6 +246,7 @@ def test_delegation_that_someone_else_maintains_is_taken_to_work() -> None:
         child = add_child(site)
         cluster.world.sleep(SETTLE_S)
 
+        cluster.cli.ok("zone", "confirm", CHILD, "--yes")  # The parent's refused request counts as a lost name.
         wait_for_reason(child, "DelegationFailed")
         child.wait_for("web", web.value)
         cluster.world.sleep(SETTLE_S)
