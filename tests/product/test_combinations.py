@@ -410,15 +410,12 @@ def test_undeletion_with_a_source(site: Site, is_protected: bool) -> None:
         assert text in json.dumps(site.read("get", "zone", DOMAIN)["status"])
 
     site.ok("delete", f"zone/{DOMAIN}", "--no-wait")
+    eventually(lambda: assert_zone_reports("undelete"))
     if is_protected:
-        eventually(lambda: assert_zone_reports("undelete"))
         site.delete_record_set(HOME, "--no-wait")
         eventually(lambda: assert_zone_reports("deletion protection"))
-        site.assert_served(HOME, API_V4)
-    else:
-        eventually(lambda: site.assert_served(HOME))
+    site.assert_served(HOME, API_V4)
     site.ok("zone", "undelete", DOMAIN)
-    if is_protected:
-        site.assert_served(HOME, API_V4)
+    site.assert_served(HOME, API_V4)
     site.ok("wait", f"zone/{DOMAIN}")
     site.check_everything(HOME, API_V4)
