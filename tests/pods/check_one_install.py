@@ -234,7 +234,7 @@ def test_gitops_example_works_as_rendered_manifests(cluster: Cluster, route53: R
 
         # kubectl prunes without regard to the annotations.
         kubectl.ok("delete", "route53identities,zoneclasses,zones", "--all", "--wait=false")
-        eventually(cluster, lambda: "confirm" in programmed(cluster)["message"], "deletion protection")
+        eventually(cluster, lambda: "undelete" in programmed(cluster)["message"], "the deletion to wait")
     finally:
         anywhere.run("delete", "--ignore-not-found", "--wait=false", "-f", "-", stdin=rendered)
     cluster.cli.ok("uninstall")

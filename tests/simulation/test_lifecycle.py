@@ -141,6 +141,9 @@ def test_generated_records_are_protected_with_their_zone(deleted: str) -> None:
     with run_site() as site:
         changes = [publish(site, SHOP, "app"), publish(site, PLATFORM, "portal")]
         if deleted == "Zone":
+            # The records of sources go last, so the hand-written one must not keep the Zone.
+            site.cluster.delete(site.public.record_set(Change(PLATFORM, ANCHOR, ANCHOR_ADDRESS)))
+            site.public.wait_for(ANCHOR)
             site.cluster.delete(site.public.zone())
         else:
             delete_namespace(site.cluster, PLATFORM)
