@@ -72,7 +72,7 @@ async def owns_www(env: Harness) -> bool:
     return (WWW, MemberType.A) in view.published
 
 
-def user_records(env: Harness) -> list[object]:
+def user_records(env: Harness) -> list[tuple[str, str, str]]:
     return sorted(each for each in env.contents() if not each[0].startswith("_d"))
 
 
