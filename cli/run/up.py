@@ -87,7 +87,7 @@ def _section_of(option: str) -> str:
         return _SERVER_SECTIONS["logging"]
     if option.startswith(("health_check_", *(f"{each.name}_" for each in REGISTRATIONS))):
         return _PROVIDERS
-    if option.startswith(("endpoint_", "ingress_", "ignore_ingress_")) or option.endswith(
+    if option.startswith(("endpoint_", "ingress_", "ignore_ingress_", "istio_")) or option.endswith(
         ("_source_enabled", "_filter")
     ):
         return _SOURCES
