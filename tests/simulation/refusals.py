@@ -123,10 +123,10 @@ def _cloudflare(patch: pytest.MonkeyPatch, backend: Any, refuses: Refuses, error
 def _rfc2136(patch: pytest.MonkeyPatch, backend: Any, refuses: Refuses, error: Any) -> None:
     respond = backend.backend.respond
 
-    def guarded(wire: bytes) -> object:
+    def guarded(wire: bytes, **transport: bool) -> object:
         request = dns.message.from_wire(wire, keyring=KEY)
         if not refuses("change" if request.authority else "read", request):
-            return respond(wire)
+            return respond(wire, **transport)
         reply = dns.message.make_response(request)
         reply.set_rcode(error)
         return [reply.to_wire()]

@@ -60,7 +60,9 @@ def without(obj: Object, section: str) -> Object:
 
 
 def _metadata(namespace: str, name: str, set_identifier: str = "") -> Object:
-    weighted = {f"{_PREFIX}set-identifier": set_identifier, f"{_PREFIX}aws-weight": "50"}
+    # With the team's own weight and target, the other namespace would make an equal request, which changes nothing.
+    weight = "255" if namespace == OTHER else "50"
+    weighted = {f"{_PREFIX}set-identifier": set_identifier, f"{_PREFIX}aws-weight": weight}
     return {"namespace": namespace, "name": name, "annotations": weighted if set_identifier else {}}
 
 
@@ -115,7 +117,7 @@ class GatewayMove:
         for answers in self.history[start:]:
             assert all(answers.get(each) for each in names), answers
             assert answers[weighted] <= old_member | new_member
-        assert self._reasons(OTHER) == refused
+        assert self._reasons(OTHER) == refused, self._reasons(OTHER)
 
         # Attaching to the Gateway does not earn a name even when it is free.
         self.delete(apex_route)
