@@ -181,6 +181,13 @@ spec:
                           items:
                             type: string
                             description: The kinds of objects that request hostnames.
+                        parentKinds:
+                          type: array
+                          description: Matches the routes that are attached directly to a Gateway, or through a ListenerSet.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: The kinds of objects that a route can be attached to.
                         ingressClasses:
                           type: array
                           description: Matches the Ingresses of these classes.
@@ -246,6 +253,13 @@ spec:
                           items:
                             type: string
                             description: The kinds of objects that request hostnames.
+                        parentKinds:
+                          type: array
+                          description: Matches the routes that are attached directly to a Gateway, or through a ListenerSet.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: The kinds of objects that a route can be attached to.
                         ingressClasses:
                           type: array
                           description: Matches the Ingresses of these classes.

@@ -220,6 +220,15 @@ endpoint:
   tlsRouteSource:
     # Publish TLSRoute hostnames. Requires the Gateway API CRDs.
     enabled: false
+  tcpRouteSource:
+    # Publish the annotated hostnames of TCPRoutes. Requires the Gateway API CRDs.
+    enabled: false
+  udpRouteSource:
+    # Publish the annotated hostnames of UDPRoutes. Requires the Gateway API CRDs.
+    enabled: false
+  listenerSetSource:
+    # Also publish the routes that are attached to ListenerSets. Requires a source for their kind.
+    enabled: false
   traefikSource:
     # Publish the hostnames of IngressRoutes. Requires Traefik's CRDs.
     enabled: false

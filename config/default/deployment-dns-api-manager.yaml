@@ -94,10 +94,13 @@ spec:
         - --ingress-source-enabled=false
         - --istiogateway-source-enabled=false
         - --istiovirtualservice-source-enabled=false
+        - --listenerset-source-enabled=false
         - --nodeport-source-enabled=false
         - --service-source-enabled=true
+        - --tcproute-source-enabled=false
         - --tlsroute-source-enabled=false
         - --traefik-source-enabled=false
+        - --udproute-source-enabled=false
         env:
         - name: POD_NAME
           valueFrom:

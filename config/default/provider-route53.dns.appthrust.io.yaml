@@ -33,6 +33,14 @@ spec:
             type: object
             description: Settings of a Route 53 ZoneClass.
             properties:
+              zoneType:
+                type: string
+                description: 'Public (the default) or Private. Private hosted zones are only adopted: dns-api neither creates
+                  nor deletes them, and does not change their VPCs.'
+                enum:
+                - Public
+                - Private
+                default: Public
               zoneCreationPolicy:
                 type: string
                 description: Create (the default) creates a public hosted zone unless the Zone adopts one. Deny requires adoption.
@@ -97,7 +105,7 @@ spec:
             properties:
               hostedZoneId:
                 type: string
-                description: ID of the public hosted zone to adopt, such as Z10219583PPQMV0U1KGN2, without a path or ARN prefix.
+                description: ID of the hosted zone to adopt, such as Z10219583PPQMV0U1KGN2, without a path or ARN prefix.
                 pattern: ^Z[A-Z0-9]{1,31}$
         statusProviderData:
           openAPIV3Schema:

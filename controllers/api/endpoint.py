@@ -338,6 +338,10 @@ class Origin(Model):
     gateway: Annotated[
         str | None, Field(max_length=317, description="Namespace and name of the route's Gateway, such as edge/public.")
     ] = None
+    listener_set: Annotated[
+        str | None,
+        Field(max_length=317, description="Namespace and name of the ListenerSet between the route and its Gateway."),
+    ] = None
     targets: Annotated[
         tuple[Annotated[str, Field(max_length=253)], ...] | None,
         Field(

@@ -22,6 +22,9 @@ _CHART_SOURCE_NAMES: Final = {
     "dnsendpoint": "dnsEndpoint",
     "grpcroute": "grpcRoute",
     "tlsroute": "tlsRoute",
+    "tcproute": "tcpRoute",
+    "udproute": "udpRoute",
+    "listenerset": "listenerSet",
     "istiogateway": "istioGateway",
     "istiovirtualservice": "istioVirtualService",
 }

@@ -38,6 +38,8 @@ class SourceKind(StrEnum):
     HTTP_ROUTE = "HTTPRoute"
     GRPC_ROUTE = "GRPCRoute"
     TLS_ROUTE = "TLSRoute"
+    TCP_ROUTE = "TCPRoute"
+    UDP_ROUTE = "UDPRoute"
     DNS_ENDPOINT = "DNSEndpoint"
     INGRESS_ROUTE = "IngressRoute"
     INGRESS_ROUTE_TCP = "IngressRouteTCP"
@@ -47,7 +49,20 @@ class SourceKind(StrEnum):
     ENDPOINT_RECORD_SET = "EndpointRecordSet"
 
 
-ROUTE_KINDS: Final = (SourceKind.HTTP_ROUTE, SourceKind.GRPC_ROUTE, SourceKind.TLS_ROUTE)
+ROUTE_KINDS: Final = (
+    SourceKind.HTTP_ROUTE,
+    SourceKind.GRPC_ROUTE,
+    SourceKind.TLS_ROUTE,
+    SourceKind.TCP_ROUTE,
+    SourceKind.UDP_ROUTE,
+)
+
+
+class ParentKind(StrEnum):
+    """The kinds of objects that a route can be attached to."""
+
+    GATEWAY = "Gateway"
+    LISTENER_SET = "ListenerSet"
 
 
 class SourceSelector(Model):
@@ -55,6 +70,13 @@ class SourceSelector(Model):
 
     kinds: Annotated[
         tuple[SourceKind, ...] | None, Field(description="Kinds of objects to match.", json_schema_extra=_ATOMIC)
+    ] = None
+    parent_kinds: Annotated[
+        tuple[ParentKind, ...] | None,
+        Field(
+            description="Matches the routes that are attached directly to a Gateway, or through a ListenerSet.",
+            json_schema_extra=_ATOMIC,
+        ),
     ] = None
     ingress_classes: Annotated[
         tuple[str, ...] | None, Field(description="Matches the Ingresses of these classes.", json_schema_extra=_ATOMIC)

@@ -15,7 +15,7 @@ from controllers.apps.shared.context import AppContext, AttachedApp, SourceConte
 from controllers.apps.shared.deletion_delay import DELETION_DELAY_S, DeletionDelay
 from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINT_SOURCE
-from controllers.apps.source.gateway import ROUTE_REGISTRATIONS
+from controllers.apps.source.gateway import LISTENER_SET_SOURCE, ROUTE_REGISTRATIONS
 from controllers.apps.source.gateway_plan import ACCEPTANCE_GRACE_S
 from controllers.apps.source.ingress import INGRESS_SOURCE
 from controllers.apps.source.istio import ISTIO_GATEWAY_SOURCE, VIRTUAL_SERVICE_SOURCE
@@ -33,7 +33,10 @@ _SOURCES_BY_KIND: Final = {
     "IstioGateway": (ISTIO_GATEWAY_SOURCE,),
     "VirtualService": (VIRTUAL_SERVICE_SOURCE,),
 }
-SOURCES: Final = tuple(dict.fromkeys(source for sources in _SOURCES_BY_KIND.values() for source in sources))
+SOURCES: Final = (
+    *dict.fromkeys(source for sources in _SOURCES_BY_KIND.values() for source in sources),
+    LISTENER_SET_SOURCE,  # It has no EndpointRecordSets of its own.
+)
 DEFAULT_SOURCES: Final = frozenset(source.name for source in SOURCES if source.enabled)
 
 

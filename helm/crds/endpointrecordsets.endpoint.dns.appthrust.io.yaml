@@ -272,6 +272,9 @@ spec:
                           gateway:
                             type: string
                             description: Namespace and name of the route's Gateway, such as edge/public.
+                          listenerSet:
+                            type: string
+                            description: Namespace and name of the ListenerSet between the route and its Gateway.
                           targets:
                             type: array
                             description: Values of the hostname's targets that belong to this Gateway. Defaults to all of
@@ -307,6 +310,9 @@ spec:
                     gateway:
                       type: string
                       description: Namespace and name of the route's Gateway, such as edge/public.
+                    listenerSet:
+                      type: string
+                      description: Namespace and name of the ListenerSet between the route and its Gateway.
                     targets:
                       type: array
                       description: Values of the hostname's targets that belong to this Gateway. Defaults to all of them.

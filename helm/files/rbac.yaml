@@ -601,6 +601,72 @@ sources:
       - list
       - watch
     namespaced: []
+  tcproute:
+    cluster:
+    - apiGroups:
+      - apiextensions.k8s.io
+      resources:
+      - customresourcedefinitions
+      resourceNames:
+      - tcproutes.gateway.networking.k8s.io
+      verbs:
+      - get
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    - apiGroups:
+      - gateway.networking.k8s.io
+      resources:
+      - gateways
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - gateway.networking.k8s.io
+      resources:
+      - tcproutes
+      verbs:
+      - list
+      - watch
+    namespaced: []
+  udproute:
+    cluster:
+    - apiGroups:
+      - apiextensions.k8s.io
+      resources:
+      - customresourcedefinitions
+      resourceNames:
+      - udproutes.gateway.networking.k8s.io
+      verbs:
+      - get
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    - apiGroups:
+      - gateway.networking.k8s.io
+      resources:
+      - gateways
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - gateway.networking.k8s.io
+      resources:
+      - udproutes
+      verbs:
+      - list
+      - watch
+    namespaced: []
   dnsendpoint:
     cluster:
     - apiGroups:
@@ -766,6 +832,24 @@ sources:
       - networking.k8s.io
       resources:
       - ingresses
+      verbs:
+      - list
+      - watch
+    namespaced: []
+  listenerset:
+    cluster:
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    - apiGroups:
+      - gateway.networking.k8s.io
+      resources:
+      - listenersets
       verbs:
       - list
       - watch

@@ -51,9 +51,12 @@ IDENTITIES: Final = tuple(IDENTITY_SECRET_REFS)
 SOURCES: Final = (
     SERVICES,
     GATEWAYS,
+    ResourceRef(GATEWAYS.group, "v1", "listenersets", "ListenerSet"),
     HTTP_ROUTES,
     ResourceRef(GATEWAYS.group, "v1", "grpcroutes", "GRPCRoute"),
     ResourceRef(GATEWAYS.group, "v1", "tlsroutes", "TLSRoute"),
+    ResourceRef(GATEWAYS.group, "v1", "tcproutes", "TCPRoute"),
+    ResourceRef(GATEWAYS.group, "v1", "udproutes", "UDPRoute"),
     ResourceRef("networking.k8s.io", "v1", "ingresses", "Ingress"),
     ResourceRef("externaldns.k8s.io", "v1alpha1", "dnsendpoints", "DNSEndpoint"),
     ResourceRef("traefik.io", "v1alpha1", "ingressroutes", "IngressRoute"),

@@ -12,6 +12,7 @@ from controllers.apps.source.controller import MapFunc, Source, attach_sources, 
 from controllers.apps.source.gateway_plan import (
     GATEWAYS,
     HTTP_ROUTES,
+    LISTENER_SETS,
     ROUTE_SOURCES,
     Gateway,
     Route,
@@ -98,3 +99,9 @@ ROUTE_REGISTRATIONS: Final = {
     )
     for ref, name in ROUTE_SOURCES.items()
 }
+LISTENER_SET_SOURCE: Final = SourceRegistration(
+    "listenerset",
+    "Also publish the routes that are attached to ListenerSets. Requires a source for their kind.",
+    (LISTENER_SETS,),
+    _attach,
+)

@@ -38,9 +38,24 @@ GATEWAYS: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "gateways", "Gateway")
 HTTP_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "httproutes", "HTTPRoute")
 GRPC_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "grpcroutes", "GRPCRoute")
 TLS_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "tlsroutes", "TLSRoute")
-ROUTE_SOURCES: Final = {HTTP_ROUTES: "gateway", GRPC_ROUTES: "grpcroute", TLS_ROUTES: "tlsroute"}
+TCP_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "tcproutes", "TCPRoute")
+UDP_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "udproutes", "UDPRoute")
+LISTENER_SETS: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "listenersets", "ListenerSet")
+ROUTE_SOURCES: Final = {
+    HTTP_ROUTES: "gateway",
+    GRPC_ROUTES: "grpcroute",
+    TLS_ROUTES: "tlsroute",
+    TCP_ROUTES: "tcproute",
+    UDP_ROUTES: "udproute",
+}
 """The name of the source that reads each kind of route."""
-PROTOCOLS: Final = {HTTP_ROUTES: ("HTTP", "HTTPS"), GRPC_ROUTES: ("HTTP", "HTTPS"), TLS_ROUTES: ("TLS",)}
+PROTOCOLS: Final = {
+    HTTP_ROUTES: ("HTTP", "HTTPS"),
+    GRPC_ROUTES: ("HTTP", "HTTPS"),
+    TLS_ROUTES: ("TLS",),
+    TCP_ROUTES: ("TCP", "TLS"),  # A listener that terminates TLS forwards a TCP stream.
+    UDP_ROUTES: ("UDP",),
+}
 MAX_HOSTNAME_CHARS: Final = 253
 MAX_LISTED_GATEWAYS: Final = 3
 MAX_ORIGINS_CHARS: Final = 1_000_000

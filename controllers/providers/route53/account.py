@@ -20,10 +20,6 @@ from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 from kube.timestamp import utc_now
 from zonemodel.name import Fqdn
 
-PRIVATE_ZONE: Final = (
-    "the Route 53 provider does not support private hosted zones; keep external-dns for them with "
-    "--aws-zone-type=private, or use it as a webhook of dns-api by adding --webhook-server to that"
-)
 _PREPARATION: Final = "give the manager's ServiceAccount an IAM role with the policy of the Route 53 guide"
 
 
@@ -41,8 +37,8 @@ async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator
         for zone in await client.list_zones():
             has_type = zone_type in ("", "private" if zone.private else "public")
             if has_type and await _has_tags(client, zone, tags):
-                unsupported = PRIVATE_ZONE if zone.private else ""
-                zones.append(AccountZone(Fqdn(zone.name), zone.id, partial(_read, client, zone), unsupported))
+                read = partial(_read, client, zone)
+                zones.append(AccountZone(Fqdn(zone.name), zone.id, read, is_private=zone.private))
         provider = describe_provider(lambda _: None, sessions, limiters, executor, Intervals())
         yield Account(provider, zones, _PREPARATION, identity)
 

@@ -14,6 +14,7 @@ from controllers.providers.route53.codec import MAX_BATCH, ChangeAction, Route53
 from controllers.providers.route53.contract import (
     Parameters,
     SameNamePolicy,
+    ZoneType,
     desired_tags,
     evaluate_parameters,
     owner_tags,
@@ -205,8 +206,11 @@ class HostedZoneBackend(Backend):
 
     def _to_remote(self, zone: HostedZone) -> RemoteZone:
         mismatch = None
-        if zone.private:
-            mismatch = f"Hosted zone {zone.id} is private. Only public hosted zones are supported."
+        zone_type = ZoneType.PRIVATE if zone.private else ZoneType.PUBLIC
+        if zone_type is not self.parameters.zone_type:
+            mismatch = (
+                f"Hosted zone {zone.id} is {zone_type.lower()}. To adopt it, use a ZoneClass with zoneType {zone_type}."
+            )
         elif zone.name != self.spec.domain_name:
             mismatch = f"The name of hosted zone {zone.id} does not match spec.domainName."
         return to_remote(zone, mismatch)

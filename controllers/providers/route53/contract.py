@@ -93,9 +93,23 @@ class SameNamePolicy(StrEnum):
     DENY = "Deny"
 
 
+class ZoneType(StrEnum):
+    """Whether a hosted zone answers on the internet, or only in its VPCs."""
+
+    PUBLIC = "Public"
+    PRIVATE = "Private"
+
+
 class Parameters(Payload):
     """Parameters of a Route 53 ZoneClass."""
 
+    zone_type: Annotated[
+        ZoneType,
+        Field(
+            description="Public (the default) or Private. Private hosted zones are only adopted: dns-api neither "
+            "creates nor deletes them, and does not change their VPCs.",
+        ),
+    ] = ZoneType.PUBLIC
     zone_creation_policy: Annotated[
         CreationPolicy,
         Field(
@@ -177,6 +191,7 @@ def owner_tags(zone: UnitZone) -> dict[str, str]:
 
 def _schema_error(field: str, found: object) -> FieldError:
     allowed = {
+        "zoneType": "Public or Private",
         "zoneCreationPolicy": "Create or Deny",
         "zoneDeletionPolicy": "Delete or Retain",
         "recordDeletionPolicy": "Delete or Retain",
@@ -213,7 +228,7 @@ class ZoneAdoption(Payload):
         str,
         Field(
             pattern=HOSTED_ZONE_ID_PATTERN,
-            description="ID of the public hosted zone to adopt, such as Z10219583PPQMV0U1KGN2, without a path or ARN prefix.",
+            description="ID of the hosted zone to adopt, such as Z10219583PPQMV0U1KGN2, without a path or ARN prefix.",
         ),
     ]
 

@@ -74,12 +74,14 @@ class AccountZone:
         id: Empty if the provider finds zones by their domain.
         read: Lists the records. Raises ProviderError or BackendError.
         unsupported: Why dns-api cannot manage the zone, and the alternative.
+        is_private: Whether its ZoneClass needs the parameter `zoneType: Private`.
     """
 
     domain: Fqdn
     id: str
     read: Callable[[], Awaitable[ListedZone]]
     unsupported: str = ""
+    is_private: bool = False
 
 
 @dataclass(frozen=True, slots=True)
