@@ -11,9 +11,12 @@ from pydantic import Field
 
 from controllers.api.meta import LabelSelector, NamespacedRef
 from zonemodel.model import Model
+from zonemodel.records import MAX_TTL_S
 
-MAX_SELECTORS: Final = 8
+MAX_SELECTORS: Final = 16
 MAX_LIST_ITEMS: Final = 64
+ANY: Final = "*"
+"""Matches every namespace or name of a Gateway."""
 PRIVATE: Final = "private"
 """The entry of `excludeNetworks` that stands for PRIVATE_NETWORKS."""
 PRIVATE_NETWORKS: Final = tuple(
@@ -65,6 +68,23 @@ class ParentKind(StrEnum):
     LISTENER_SET = "ListenerSet"
 
 
+class ServiceType(StrEnum):
+    """The type of a Service. A headless Service does not count as ClusterIP."""
+
+    LOAD_BALANCER = "LoadBalancer"
+    NODE_PORT = "NodePort"
+    CLUSTER_IP = "ClusterIP"
+    HEADLESS = "Headless"
+    EXTERNAL_NAME = "ExternalName"
+
+
+class AddressFamily(StrEnum):
+    """An IP version."""
+
+    IPV4 = "IPv4"
+    IPV6 = "IPv6"
+
+
 class SourceSelector(Model):
     """A selector for sources. A source must match every field that is set, so an empty selector matches all."""
 
@@ -83,15 +103,81 @@ class SourceSelector(Model):
     ] = None
     gateways: Annotated[
         tuple[NamespacedRef, ...] | None,
-        Field(description="Matches the routes that are attached to these Gateways.", json_schema_extra=_ATOMIC),
+        Field(
+            description="Matches the routes that are attached to these Gateways. A namespace or name can be *.",
+            json_schema_extra=_ATOMIC,
+        ),
     ] = None
     labels: Annotated[
         LabelSelector | None, Field(description="Matches the labels of the Service, Ingress, route or other object.")
     ] = None
+    annotations: Annotated[
+        LabelSelector | None,
+        Field(description="Matches the annotations of that object. Never matches an EndpointRecordSet that you wrote."),
+    ] = None
+    namespaces: Annotated[
+        tuple[str, ...] | None, Field(description="Matches the objects in these namespaces.", json_schema_extra=_ATOMIC)
+    ] = None
+    gateway_labels: Annotated[
+        LabelSelector | None, Field(description="Matches the routes that are attached to Gateways with these labels.")
+    ] = None
+    service_types: Annotated[
+        tuple[ServiceType, ...] | None,
+        Field(description="Matches the Services of these types.", json_schema_extra=_ATOMIC),
+    ] = None
+
+
+class HostnameFilter(Model):
+    """RE2 patterns, each of which must match a whole hostname without its trailing dot."""
+
+    include: Annotated[
+        tuple[str, ...] | None,
+        Field(description="Patterns of the hostnames to publish. Defaults to all.", json_schema_extra=_ATOMIC),
+    ] = None
+    exclude: Annotated[
+        tuple[str, ...] | None,
+        Field(description="Patterns of the hostnames to leave out, even if included.", json_schema_extra=_ATOMIC),
+    ] = None
+
+
+class SourceDefaults(Model):
+    """Settings for the sources that have no annotation for them."""
+
+    proxied: Annotated[
+        bool | None,
+        Field(description="Whether Cloudflare proxies hostnames, except those with private addresses or underscores."),
+    ] = None
+    targets: Annotated[
+        tuple[str, ...] | None,
+        Field(description="IP addresses, or one hostname, for sources without an address.", json_schema_extra=_ATOMIC),
+    ] = None
+    override_addresses: Annotated[
+        bool | None, Field(description="Whether targets also replaces discovered addresses, such as a load balancer's.")
+    ] = None
+    ttl: Annotated[
+        int | None, Field(ge=1, le=MAX_TTL_S, description="Time to live in seconds. At Cloudflare, 1 means automatic.")
+    ] = None
+    address_families: Annotated[
+        tuple[AddressFamily, ...] | None,
+        Field(
+            description="Families of the addresses and aliases to publish. Defaults to both.", json_schema_extra=_ATOMIC
+        ),
+    ] = None
+    alias: Annotated[
+        bool | None,
+        Field(description="Whether to prefer an alias to a CNAME below the apex, on Route 53 and in hosted zones."),
+    ] = None
+
+    def allows_family_of(self, address: str) -> bool:
+        family = AddressFamily.IPV6 if ":" in address else AddressFamily.IPV4
+        return not self.address_families or family in self.address_families
+
+
+NO_DEFAULTS: Final = SourceDefaults()
 
 
 class ZoneSources(Model):
-    """The sources that a Zone publishes, and the addresses that it leaves out."""
+    """The sources that a Zone publishes, what it leaves out of them, and their default settings."""
 
     select: Annotated[
         tuple[SourceSelector, ...] | None,
@@ -116,6 +202,19 @@ class ZoneSources(Model):
             json_schema_extra=_ATOMIC,
         ),
     ] = None
+    hostnames: Annotated[HostnameFilter | None, Field(description="The hostnames that sources can publish.")] = None
+    ignore_ingress_tls: Annotated[
+        bool | None,
+        Field(alias="ignoreIngressTLS", description="Whether to leave out hosts that an Ingress has only in spec.tls."),
+    ] = None
+    cover_child_zones: Annotated[
+        bool | None,
+        Field(
+            description="Whether to also publish hostnames that belong to a child Zone of another ZoneClass. "
+            "Set this in a view that lacks the child zones of another view."
+        ),
+    ] = None
+    defaults: Annotated[SourceDefaults | None, Field(description="Settings that annotations override.")] = None
 
     @property
     def has_selectors(self) -> bool:

@@ -199,7 +199,8 @@ spec:
                             type: string
                         gateways:
                           type: array
-                          description: Matches the routes that are attached to these Gateways.
+                          description: Matches the routes that are attached to these Gateways. A namespace or name can be
+                            *.
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
@@ -240,6 +241,78 @@ spec:
                                     x-kubernetes-list-type: atomic
                                     items:
                                       type: string
+                        annotations:
+                          type: object
+                          description: Matches the annotations of that object. Never matches an EndpointRecordSet that you
+                            wrote.
+                          properties:
+                            matchLabels:
+                              type: object
+                              description: Labels that must be present with these values.
+                              additionalProperties:
+                                type: string
+                            matchExpressions:
+                              type: array
+                              description: Requirements that must all match.
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                properties:
+                                  key:
+                                    type: string
+                                    description: Label key that the requirement applies to.
+                                  operator:
+                                    type: string
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                  values:
+                                    type: array
+                                    description: Label values for In and NotIn.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                        namespaces:
+                          type: array
+                          description: Matches the objects in these namespaces.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                        gatewayLabels:
+                          type: object
+                          description: Matches the routes that are attached to Gateways with these labels.
+                          properties:
+                            matchLabels:
+                              type: object
+                              description: Labels that must be present with these values.
+                              additionalProperties:
+                                type: string
+                            matchExpressions:
+                              type: array
+                              description: Requirements that must all match.
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                properties:
+                                  key:
+                                    type: string
+                                    description: Label key that the requirement applies to.
+                                  operator:
+                                    type: string
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                  values:
+                                    type: array
+                                    description: Label values for In and NotIn.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                        serviceTypes:
+                          type: array
+                          description: Matches the Services of these types.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: The type of a Service. A headless Service does not count as ClusterIP.
                   fallback:
                     type: array
                     description: Further sources, which are published only for hostnames that no selected source has.
@@ -271,7 +344,8 @@ spec:
                             type: string
                         gateways:
                           type: array
-                          description: Matches the routes that are attached to these Gateways.
+                          description: Matches the routes that are attached to these Gateways. A namespace or name can be
+                            *.
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
@@ -312,6 +386,78 @@ spec:
                                     x-kubernetes-list-type: atomic
                                     items:
                                       type: string
+                        annotations:
+                          type: object
+                          description: Matches the annotations of that object. Never matches an EndpointRecordSet that you
+                            wrote.
+                          properties:
+                            matchLabels:
+                              type: object
+                              description: Labels that must be present with these values.
+                              additionalProperties:
+                                type: string
+                            matchExpressions:
+                              type: array
+                              description: Requirements that must all match.
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                properties:
+                                  key:
+                                    type: string
+                                    description: Label key that the requirement applies to.
+                                  operator:
+                                    type: string
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                  values:
+                                    type: array
+                                    description: Label values for In and NotIn.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                        namespaces:
+                          type: array
+                          description: Matches the objects in these namespaces.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                        gatewayLabels:
+                          type: object
+                          description: Matches the routes that are attached to Gateways with these labels.
+                          properties:
+                            matchLabels:
+                              type: object
+                              description: Labels that must be present with these values.
+                              additionalProperties:
+                                type: string
+                            matchExpressions:
+                              type: array
+                              description: Requirements that must all match.
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                properties:
+                                  key:
+                                    type: string
+                                    description: Label key that the requirement applies to.
+                                  operator:
+                                    type: string
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                  values:
+                                    type: array
+                                    description: Label values for In and NotIn.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                        serviceTypes:
+                          type: array
+                          description: Matches the Services of these types.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: The type of a Service. A headless Service does not count as ClusterIP.
                   excludeNetworks:
                     type: array
                     description: Networks such as 10.0.0.0/8 whose addresses sources cannot publish. The entry `private` stands
@@ -319,6 +465,58 @@ spec:
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
+                  hostnames:
+                    type: object
+                    description: The hostnames that sources can publish.
+                    properties:
+                      include:
+                        type: array
+                        description: Patterns of the hostnames to publish. Defaults to all.
+                        x-kubernetes-list-type: atomic
+                        items:
+                          type: string
+                      exclude:
+                        type: array
+                        description: Patterns of the hostnames to leave out, even if included.
+                        x-kubernetes-list-type: atomic
+                        items:
+                          type: string
+                  ignoreIngressTLS:
+                    type: boolean
+                    description: Whether to leave out hosts that an Ingress has only in spec.tls.
+                  coverChildZones:
+                    type: boolean
+                    description: Whether to also publish hostnames that belong to a child Zone of another ZoneClass. Set this
+                      in a view that lacks the child zones of another view.
+                  defaults:
+                    type: object
+                    description: Settings that annotations override.
+                    properties:
+                      proxied:
+                        type: boolean
+                        description: Whether Cloudflare proxies hostnames, except those with private addresses or underscores.
+                      targets:
+                        type: array
+                        description: IP addresses, or one hostname, for sources without an address.
+                        x-kubernetes-list-type: atomic
+                        items:
+                          type: string
+                      overrideAddresses:
+                        type: boolean
+                        description: Whether targets also replaces discovered addresses, such as a load balancer's.
+                      ttl:
+                        type: integer
+                        description: Time to live in seconds. At Cloudflare, 1 means automatic.
+                      addressFamilies:
+                        type: array
+                        description: Families of the addresses and aliases to publish. Defaults to both.
+                        x-kubernetes-list-type: atomic
+                        items:
+                          type: string
+                          description: An IP version.
+                      alias:
+                        type: boolean
+                        description: Whether to prefer an alias to a CNAME below the apex, on Route 53 and in hosted zones.
               include:
                 type: object
                 description: Zone whose records this zone also publishes, unless its own RecordSets override them.
