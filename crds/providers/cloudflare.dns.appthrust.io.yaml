@@ -66,6 +66,56 @@ spec:
                     description: Owner name, unique among the zone's writers. Required when mode is Snapshot.
                     maxLength: 63
                     pattern: ^[ -+\--<>-~]+$
+              importRegistries:
+                type: array
+                description: external-dns instances whose records a Zone takes over when it first connects.
+                maxItems: 16
+                x-kubernetes-list-type: atomic
+                items:
+                  type: object
+                  description: The TXT registry of one external-dns instance.
+                  required:
+                  - ownerID
+                  properties:
+                    ownerID:
+                      type: string
+                      description: The instance's --txt-owner-id.
+                      minLength: 1
+                      maxLength: 255
+                    txtPrefix:
+                      type: string
+                      description: The instance's --txt-prefix.
+                      maxLength: 253
+                    txtSuffix:
+                      type: string
+                      description: The instance's --txt-suffix.
+                      maxLength: 253
+                    txtWildcardReplacement:
+                      type: string
+                      description: The instance's --txt-wildcard-replacement.
+                      maxLength: 63
+                    unregistered:
+                      type: array
+                      description: Hostnames whose addresses, aliases or CNAME have no entry, or one of this owner without
+                        the right namespace.
+                      maxItems: 10000
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: A hostname whose namespace the registry does not tell.
+                        required:
+                        - hostname
+                        - namespace
+                        properties:
+                          hostname:
+                            type: string
+                            description: Absolute name, in lowercase and without a trailing dot.
+                            maxLength: 253
+                            pattern: ^(\*\.)?([a-z0-9_-]+\.)*[a-z0-9_-]+$
+                          namespace:
+                            type: string
+                            description: Namespace that gets the records.
+                            pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
     zone:
       schemas:
         adoption:

@@ -13,8 +13,8 @@ import yaml
 from controllers.providers.route53.codec import Route53Record, parse_record
 from controllers.providers.route53.records import Route53Records
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, SettingError
+from controllers.providers.shared.lifecycle.registry import Affix, Registry, parse_txt_name, parse_txt_value
 from kube.errors import Forbidden, ResourceNotServed
-from operations.imports.external_dns.registry import Affix, Registry, parse_txt_name, parse_txt_value
 from operations.imports.external_dns.settings import (
     Settings,
     container_flags,

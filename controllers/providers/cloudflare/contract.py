@@ -52,7 +52,7 @@ from controllers.providers.shared.api import (
 )
 from controllers.providers.shared.api import RecordAdoption as AdoptionByName
 from controllers.providers.shared.health.contract import with_routing
-from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
+from controllers.providers.shared.ownership import OWNERSHIP_RULE, ImportRegistries, OwnershipParameter
 from controllers.providers.shared.record_style import (
     AliasRequest,
     RecordStyle,
@@ -92,6 +92,7 @@ class Parameters(Payload):
         OwnershipParameter,
         Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
     ] = OwnershipParameter()
+    import_registries: ImportRegistries = ()
 
 
 class ZoneAdoption(Payload):

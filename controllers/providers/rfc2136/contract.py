@@ -34,7 +34,7 @@ from controllers.providers.rfc2136.config import BINDING, GROUP
 from controllers.providers.rfc2136.identity.resource import RFC2136_IDENTITIES
 from controllers.providers.shared.api import ExistingZoneParameters, RecordAdoption, parse_payload
 from controllers.providers.shared.health.contract import with_routing
-from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
+from controllers.providers.shared.ownership import OWNERSHIP_RULE, ImportRegistries, OwnershipParameter
 from zonemodel.records import ALL_TYPES, CORE_TYPES
 
 MAX_NAME_SERVERS: Final = 32
@@ -60,6 +60,7 @@ class Parameters(ExistingZoneParameters):
         OwnershipParameter,
         Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
     ] = OwnershipParameter()
+    import_registries: ImportRegistries = ()
 
 
 def evaluate_parameters(payload: Mapping[str, Any] | None) -> Parameters | ConditionResult:

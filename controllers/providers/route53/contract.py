@@ -58,7 +58,7 @@ from controllers.providers.shared.api import (
     RecordDeletionPolicy,
 )
 from controllers.providers.shared.health.contract import NO_ROUTING, with_routing
-from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
+from controllers.providers.shared.ownership import OWNERSHIP_RULE, ImportRegistries, OwnershipParameter
 from controllers.providers.shared.record_style import (
     AliasRequest,
     RecordStyle,
@@ -151,6 +151,7 @@ class Parameters(Payload):
         OwnershipParameter,
         Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
     ] = OwnershipParameter()
+    import_registries: ImportRegistries = ()
 
 
 def evaluate_parameters(payload: Mapping[str, Any] | None) -> Parameters | ConditionResult:
@@ -197,6 +198,7 @@ def _schema_error(field: str, found: object) -> FieldError:
         "recordDeletionPolicy": "Delete or Retain",
         "sameNameZonePolicy": "Allow or Deny",
         "tags": f"a map of at most {MAX_TAGS} tags with string values",
+        "importRegistries": "a list of registries, each with an ownerID, whose unregistered names have a hostname and a namespace",
         "ownership": "mode Disabled, or mode Snapshot with an ownerID of up to 63 printable characters other than ',' and '='",
     }
     name = field.partition(".")[0]

@@ -31,6 +31,9 @@ from ownership.naming import MAX_OWNER_OCTETS, OwnerID, parse_writer_id
 
 OWNER_PATTERN: Final = "^[ -+\\--<>-~]+$"
 """Printable ASCII except the comma and the equals sign, which are separators in ownership markers."""
+NAMESPACE_PATTERN: Final = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"
+MAX_REGISTRIES: Final = 16
+MAX_UNREGISTERED_NAMES: Final = 10_000
 
 
 _HAS_OWNERSHIP: Final = "has(self.spec.parameters) && has(self.spec.parameters.ownership)"
@@ -93,6 +96,53 @@ class OwnershipParameter(Payload):
         except FormatError as error:
             return f"ownerID: {error}"
         return ""
+
+
+class UnregisteredName(Payload):
+    """A hostname whose namespace the registry does not tell."""
+
+    hostname: Annotated[
+        str,
+        Field(
+            max_length=253,
+            pattern=r"^(\*\.)?([a-z0-9_-]+\.)*[a-z0-9_-]+$",
+            description="Absolute name, in lowercase and without a trailing dot.",
+        ),
+    ]
+    namespace: Annotated[str, Field(pattern=NAMESPACE_PATTERN, description="Namespace that gets the records.")]
+
+
+class ImportRegistry(Payload):
+    """The TXT registry of one external-dns instance."""
+
+    owner_id: Annotated[
+        str, Field(alias="ownerID", min_length=1, max_length=255, description="The instance's --txt-owner-id.")
+    ]
+    txt_prefix: Annotated[str, Field(max_length=253, description="The instance's --txt-prefix.")] = ""
+    txt_suffix: Annotated[str, Field(max_length=253, description="The instance's --txt-suffix.")] = ""
+    txt_wildcard_replacement: Annotated[
+        str, Field(max_length=63, description="The instance's --txt-wildcard-replacement.")
+    ] = ""
+    unregistered: Annotated[
+        tuple[UnregisteredName, ...],
+        Field(
+            max_length=MAX_UNREGISTERED_NAMES,
+            description=(
+                "Hostnames whose addresses, aliases or CNAME have no entry, or one of this owner without the right namespace."
+            ),
+            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+        ),
+    ] = ()
+
+
+ImportRegistries = Annotated[
+    tuple[ImportRegistry, ...],
+    Field(
+        max_length=MAX_REGISTRIES,
+        description="external-dns instances whose records a Zone takes over when it first connects.",
+        json_schema_extra={"x-kubernetes-list-type": "atomic"},
+    ),
+]
 
 
 def ownership_error_condition(error: OwnershipError) -> ConditionResult:

@@ -36,7 +36,7 @@ from controllers.api.provider import (
 from controllers.api.ttl import TtlData
 from controllers.providers.shared.api import ExistingZoneParameters, Payload, RecordAdoption, parse_payload
 from controllers.providers.shared.health.contract import with_routing
-from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
+from controllers.providers.shared.ownership import OWNERSHIP_RULE, ImportRegistries, OwnershipParameter
 from controllers.providers.webhook.config import BINDING, NAME_PATTERN, WebhookEndpoint
 from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
 
@@ -53,6 +53,7 @@ class Parameters(ExistingZoneParameters):
         OwnershipParameter,
         Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
     ] = OwnershipParameter()
+    import_registries: ImportRegistries = ()
 
 
 class Options(Payload):

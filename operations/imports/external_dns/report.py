@@ -10,8 +10,8 @@ from typing import Final
 
 from controllers.providers.shared.lifecycle.model import RemoteRecord
 from controllers.providers.shared.lifecycle.plan import Plan
+from controllers.providers.shared.lifecycle.registry import HOST_TYPES, Registry
 from kube.text import format_list
-from operations.imports.external_dns.registry import HOST_TYPES, Registry
 from operations.read.manifests import Manifest
 from operations.read.store import Record
 from ownership.naming import is_ownership_name

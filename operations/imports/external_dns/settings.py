@@ -12,11 +12,11 @@ from controllers.api.pattern import Pattern, PatternError
 from controllers.apps.registry import AppsConfig
 from controllers.apps.shared.filters import SourceFilter, parse_selector
 from controllers.providers.shared.account import AccountZone, ExternalDnsFlags, SettingError
+from controllers.providers.shared.lifecycle.registry import HOST_TYPES, Affix
 from controllers.providers.webhook.codec import DomainFilter
 from kube.client import Client
 from kube.errors import ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
-from operations.imports.external_dns.registry import HOST_TYPES, Affix
 from operations.read.manifests import Manifest
 from zonemodel.name import is_at_or_below
 

@@ -27,6 +27,7 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMe
 from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTracker, Tracking
 from controllers.providers.shared.lifecycle.plan import Plan, Planner
 from controllers.providers.shared.lifecycle.record_set import plan_and_review
+from controllers.providers.shared.lifecycle.registry import HOST_TYPES, Registry
 from controllers.providers.shared.lifecycle.state import RecordSetState
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
@@ -36,7 +37,6 @@ from kube.text import format_list
 from kube.timestamp import format_now
 from operations.change.predict.dry_run import parse_state
 from operations.change.predict.sources import SourcePrediction, predict_endpoints, predict_record_sets
-from operations.imports.external_dns.registry import HOST_TYPES, Registry
 from operations.imports.external_dns.report import MAX_LISTED_HOSTNAMES, Result, TrialReport, ZoneResults
 from operations.imports.external_dns.settings import Settings, describe_unread, parse_settings
 from operations.imports.external_dns.values import (

@@ -27,7 +27,7 @@ from controllers.providers.shared.lifecycle.model import (
     ZoneSearch,
 )
 from controllers.providers.shared.lifecycle.state import DefaultFormat, StateFormat, ZoneChange
-from controllers.providers.shared.ownership import OwnershipParameter
+from controllers.providers.shared.ownership import ImportRegistry, OwnershipParameter
 from kube.objects import ObjectKey
 from ownership.backends.protocol import Backend as OwnershipBackend
 from ownership.member import Member, members_of
@@ -216,6 +216,9 @@ class Parameters(Protocol):
 
     @property
     def ownership(self) -> OwnershipParameter: ...
+
+    @property
+    def import_registries(self) -> Sequence[ImportRegistry]: ...
 
 
 Identity = ApiObject[Any, Any]

@@ -22,7 +22,7 @@ from controllers.providers.shared.health.tracker import ProviderHealth
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Identities, Identity
 from controllers.providers.shared.lifecycle.reconciler import Lifecycle
-from controllers.providers.shared.ownership import OwnershipParameter
+from controllers.providers.shared.ownership import ImportRegistries, OwnershipParameter
 from controllers.runtime.writes import send_patches
 from kube.objects import ObjectKey, ObjectReference
 from standalone.patch.json_patch import json_patch
@@ -47,6 +47,7 @@ class Parameters(Payload):
     zone_deletion_policy: DeletionPolicy = DeletionPolicy.RETAIN
     record_deletion_policy: DeletionPolicy = DeletionPolicy.DELETE
     ownership: OwnershipParameter = OwnershipParameter()
+    import_registries: ImportRegistries = ()
 
 
 def metadata(name: str, **more: Any) -> dict[str, Any]:
