@@ -42,7 +42,10 @@ def requests() -> list[AuditRequest]:
 
 @pytest.fixture(scope="module")
 def granted() -> dict[str, frozenset[Permission]]:
-    sources = (f"endpoint.{name}Source.enabled=true" for name in ("ingress", "grpcRoute", "tlsRoute", "dnsEndpoint"))
+    sources = (
+        f"endpoint.{name}Source.enabled=true"
+        for name in ("ingress", "grpcRoute", "tlsRoute", "tcpRoute", "udpRoute", "listenerSet", "dnsEndpoint")
+    )
     manifests = render(*WITH_UPDATE_GATEWAY, DNSSEC, *sources)
     granted = {account: granted_permissions(manifests, account) for account in ACCOUNTS}
     # Tests opt in namespaces with random names.

@@ -27,7 +27,7 @@ from cli.run import update_gateway
 from controllers.api.group import CRDS, DNSSEC_NAMESPACE, ENDPOINT_SLICES
 from controllers.apps.registry import AppsConfig
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS
-from controllers.apps.source.gateway_plan import GATEWAYS, ROUTE_SOURCES
+from controllers.apps.source.gateway_plan import GATEWAYS, LISTENER_SETS, ROUTE_SOURCES
 from controllers.apps.source.istio import ISTIO_GATEWAYS, VIRTUAL_SERVICES
 from controllers.apps.source.traefik import INGRESS_ROUTES
 from controllers.apps.update.dyndns_server import DyndnsConfig
@@ -490,7 +490,15 @@ def _installed_data() -> Path:
 
     async def write() -> None:
         async with ApiServer(folder / API, ADDRESSES[API]) as api, Client(api.in_process()) as client:
-            for ref in (GATEWAYS, *ROUTE_SOURCES, DNS_ENDPOINTS, *INGRESS_ROUTES, ISTIO_GATEWAYS, VIRTUAL_SERVICES):
+            for ref in (
+                GATEWAYS,
+                LISTENER_SETS,
+                *ROUTE_SOURCES,
+                DNS_ENDPOINTS,
+                *INGRESS_ROUTES,
+                ISTIO_GATEWAYS,
+                VIRTUAL_SERVICES,
+            ):
                 await client.create(CRDS, _schemaless_crd(ref))
             await install(client)
 

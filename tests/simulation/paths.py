@@ -20,7 +20,7 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS
 from controllers.api.update_key import DYNDNS_PATH
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS
-from controllers.apps.source.gateway_plan import GATEWAYS, ROUTE_SOURCES
+from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES, PROTOCOLS, ROUTE_SOURCES, TCP_ROUTES, UDP_ROUTES
 from controllers.apps.source.ingress import INGRESSES
 from controllers.apps.source.istio import ISTIO_GATEWAYS, VIRTUAL_SERVICES
 from controllers.apps.source.traefik import INGRESS_ROUTES
@@ -49,6 +49,7 @@ from tests.simulation.site import (
     manifest,
     wait_until_programmed,
 )
+from tests.support.gateway_move import with_listener_set
 
 Attempt = Callable[[], bool]
 """Makes a change, and returns whether it was acknowledged."""
@@ -210,10 +211,10 @@ class ReversePath(RecordSetPath):
 class SourcePath(ManifestPath):
     """A source of endpoints. `build` gets the metadata, the hostname and the address."""
 
-    def __init__(self, name: str, build: Callable[[Object, str, Change], Iterator[Object]]) -> None:
+    def __init__(self, name: str, build: Callable[[Object, str, Change], Iterator[Object]], *also_enabled: str) -> None:
         super().__init__(name)
         self._build = build
-        self.features = Features(sources=frozenset({"service", name}) - {"endpointrecordset"})
+        self.features = Features(sources=frozenset({"service", name, *also_enabled}) - {"endpointrecordset"})
 
     def objects(self, site: Site, change: Change) -> list[Object]:
         metadata = {"namespace": change.author, "name": f"{site.public.name}-{change.object_name}"}
@@ -273,13 +274,20 @@ def _internal_ingress(metadata: Object, hostname: str, change: Change) -> Iterat
 
 
 def _route(ref: ResourceRef, metadata: Object, hostname: str, change: Change) -> Iterator[Object]:
-    listener = {"name": "any", "port": 443, "protocol": "TLS" if ref.kind == "TLSRoute" else "HTTPS"}
+    listener = {"name": "any", "port": 443, "protocol": PROTOCOLS[ref][0]}
     addresses = {"addresses": [{"type": "IPAddress", "value": change.value}]}
     yield _object(GATEWAYS, metadata, {"gatewayClassName": "any", "listeners": [listener]}, status=addresses)
     parent = {"name": metadata["name"]}
     accepted = {"type": "Accepted", "status": "True", "observedGeneration": 1, "lastTransitionTime": format_now()}
     status = {"parents": [{"parentRef": parent, "controllerName": "test/test", "conditions": [accepted]}]}
-    yield _object(ref, metadata, {"hostnames": [hostname], "parentRefs": [parent]}, status=status)
+    if ref in (TCP_ROUTES, UDP_ROUTES):
+        yield _object(ref, {**metadata, "annotations": {HOSTNAMES: hostname}}, {"parentRefs": [parent]}, status=status)
+    else:
+        yield _object(ref, metadata, {"hostnames": [hostname], "parentRefs": [parent]}, status=status)
+
+
+def _listener_set_route(metadata: Object, hostname: str, change: Change) -> Iterator[Object]:
+    yield from with_listener_set(*_route(HTTP_ROUTES, metadata, hostname, change))
 
 
 def _dns_endpoint(metadata: Object, hostname: str, change: Change) -> Iterator[Object]:
@@ -560,6 +568,7 @@ SOURCES: Final = (
     SourcePath("headless", _headless_service),
     SourcePath("ingress", _ingress),
     *(SourcePath(name, partial(_route, ref)) for ref, name in ROUTE_SOURCES.items()),
+    SourcePath("listenerset", _listener_set_route, "gateway"),
     SourcePath("dnsendpoint", _dns_endpoint),
     SourcePath("traefik", _ingress_route),
     SourcePath("istiogateway", _istio_gateway),

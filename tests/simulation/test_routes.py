@@ -12,13 +12,24 @@ import pytest
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import CRDS
-from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES
+from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES, LISTENER_SETS
 from controllers.apps.source.writer import NO_TARGETS_GRACE_S
 from kube.objects import ResourceRef
+from kube.timestamp import format_now
 from tests.simulation.cluster import Features, Object, run_cluster
 from tests.simulation.site import OUTSIDER, PLATFORM, SHOP, Site, create_namespaces, only
 from tests.simulation.test_hostname_states import SETTLE_S, events, findings, gauge, states
-from tests.support.gateway_move import EDGE, NEW_ADDRESS, OLD_ADDRESS, GatewayMove, gateway, ingress, route, without
+from tests.support.gateway_move import (
+    EDGE,
+    NEW_ADDRESS,
+    OLD_ADDRESS,
+    GatewayMove,
+    gateway,
+    ingress,
+    route,
+    with_listener_set,
+    without,
+)
 from tests.support.objects import new_namespace
 
 pytestmark = pytest.mark.slow
@@ -37,7 +48,9 @@ def grant(namespace: str, pattern: str) -> Object:
 @contextmanager
 def run_site(*, internal: bool = False) -> Iterator[Site]:
     """Start a zone at Route 53 with the chart's settings."""
-    with run_cluster(Features(providers=("route53",), sources=frozenset({"ingress", "gateway"}))) as cluster:
+    with run_cluster(
+        Features(providers=("route53",), sources=frozenset({"ingress", "gateway", "listenerset"}))
+    ) as cluster:
         create_namespaces(cluster)
         cluster.apply(new_namespace(EDGE))
         site = Site(cluster, "example", "route53", internal=internal)
@@ -219,3 +232,41 @@ def test_deleting_a_namespace_deletes_its_frozen_names(site: Site) -> None:
     site.cluster.world.poll_until(lambda: states(site) == UNREADABLE, "the name to be frozen")
     assert_deletion_works(site, new_namespace(SHOP))
     assert site.cluster.get(new_namespace(SHOP)) is None
+
+
+def test_route_follows_its_listener_set_and_the_gateway_behind_it(site: Site) -> None:
+    edge, listener_set, web = with_listener_set(gateway(OLD_ADDRESS), route(WEB, WWW))
+    create(site, edge, without(listener_set, "status"), web)
+    assert_after_expiry(site, "Waiting/RouteNotAccepted")
+    publish(site, listener_set)
+
+    edge["spec"]["allowedListeners"]["namespaces"] = {"from": "Selector", "selector": {"matchLabels": {"edge": "yes"}}}
+    create(site, edge | {"status": gateway(NEW_ADDRESS)["status"]})
+    assert_after_expiry(site, "Refused/NoMatchingListener")
+    site.cluster.patch(new_namespace(SHOP), {"metadata": {"labels": {"edge": "yes"}}})
+    site.public.wait_for("www", NEW_ADDRESS)
+
+    rejected = {"type": "Accepted", "status": "False", "lastTransitionTime": format_now()}
+    listener_set["status"]["conditions"] = [rejected]
+    create(site, listener_set)
+    site.cluster.world.sleep(NO_TARGETS_GRACE_S / 2)
+    assert site.public.answers("www") == only(NEW_ADDRESS)
+    assert_after_expiry(site, "Refused/RouteNotAccepted")
+
+
+def test_missing_listener_set_crd_freezes_only_the_routes_that_use_one(site: Site) -> None:
+    publish(site, *with_listener_set(gateway(OLD_ADDRESS), route(WEB, WWW)))
+    site.cluster.delete(crd_of(site, LISTENER_SETS))
+    assert_after_expiry(site, UNREADABLE[WWW], OLD_ADDRESS)
+    create(site, route({"namespace": SHOP, "name": "api"}, "api.example.test"))
+    site.public.wait_for("api", OLD_ADDRESS)
+
+
+def test_zone_can_leave_out_the_routes_of_listener_sets(site: Site) -> None:
+    selector: Object = {"gateways": [{"namespace": EDGE, "name": "public"}]}
+    site.cluster.patch(site.public.zone(), {"spec": {"sources": {"select": [selector]}}})
+    publish(site, *with_listener_set(gateway(OLD_ADDRESS), route(WEB, WWW)))
+    site.cluster.patch(site.public.zone(), {"spec": {"sources": {"select": [{"parentKinds": ["Gateway"]}]}}})
+    create(site, route({"namespace": SHOP, "name": "api"}, "api.example.test"))
+    site.cluster.world.sleep(EXPIRY_S)
+    assert (site.public.answers("www"), site.public.answers("api")) == (only(), only(OLD_ADDRESS))

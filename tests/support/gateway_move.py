@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -53,6 +54,24 @@ def ingress(metadata: Object, *hostnames: str, address: str = OLD_ADDRESS) -> Ob
         "spec": {"defaultBackend": backend, "rules": [{"host": each} for each in hostnames]},
         "status": {"loadBalancer": {"ingress": [{"ip": address}] if address else []}},
     }
+
+
+def with_listener_set(edge: Object, attached: Object) -> tuple[Object, Object, Object]:
+    """Put an accepted ListenerSet with a Gateway's listeners between it and a route, and return all three."""
+    edge, attached = deepcopy(edge), deepcopy(attached)
+    edge["spec"]["allowedListeners"] = {"namespaces": {"from": "All"}}
+    listeners = deepcopy(edge["spec"]["listeners"])
+    accepted = {"conditions": [{"type": "Accepted", "status": "True"}]}
+    listener_set: Object = {
+        "apiVersion": "gateway.networking.k8s.io/v1",
+        "kind": "ListenerSet",
+        "metadata": {key: attached["metadata"][key] for key in ("namespace", "name")},
+        "spec": {"parentRef": attached["spec"]["parentRefs"][0], "listeners": listeners},
+        "status": {**accepted, "listeners": [{"name": each["name"], **accepted} for each in listeners]},
+    }
+    parent = {"kind": "ListenerSet", **listener_set["metadata"]}
+    attached["spec"]["parentRefs"][0] = attached["status"]["parents"][0]["parentRef"] = parent
+    return edge, listener_set, attached
 
 
 def without(obj: Object, section: str) -> Object:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
 from controllers.apps.source.controller import MapFunc, Source, attach_sources, keep_while_unknown
@@ -15,72 +15,141 @@ from controllers.apps.source.gateway_plan import (
     LISTENER_SETS,
     ROUTE_SOURCES,
     Gateway,
+    ListenerSet,
+    ParentRef,
     Route,
+    RouteEvaluation,
     evaluate_route,
     parse_gateway,
+    parse_listener_set,
     parse_route,
     plan_route,
+    report_disabled_listener_sets,
+    through_listener_set,
 )
 from controllers.apps.source.plan import DesiredEndpoint, Published
-from controllers.runtime.controller import old_and_new
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
 _GATEWAY_INDEX: Final = "gateway"
+_LISTENER_SET_INDEX: Final = "listenerset"
 _NAMESPACE_INDEX: Final = "namespace"
+
+P = TypeVar("P", Gateway, ListenerSet)
+
+
+class _MalformedError(Exception):
+    """An object on the way from a route to its addresses exists, but cannot be read."""
 
 
 class RoutePlanner:
-    """The mapping from routes to endpoints, and the informer of Gateways that all kinds of routes share."""
+    """The mapping from routes to endpoints, and the informers of the parents that all kinds of routes share."""
 
     def __init__(self, context: SourceContext) -> None:
         self._context = context
         self._gateways = Informer(context.app.client, GATEWAYS, parse_gateway)
+        self._reads_listener_sets = LISTENER_SET_SOURCE.name in context.enabled
+        self._listener_sets = Informer(context.app.client, LISTENER_SETS, parse_listener_set)
+        self._listener_sets.add_index(_GATEWAY_INDEX, lambda each: [each.gateway])
+        self._listener_sets.add_index(_NAMESPACE_INDEX, lambda each: [each.meta.namespace])
 
     def create_source(self, ref: ResourceRef) -> Source[Route]:
         """Create the source for one kind of route."""
         app = self._context.app
         parse = partial(parse_route, ref=ref, source_filter=self._context.filter)
         routes = Informer(app.client, ref, parse, other_versions=["v1alpha2"] if ref != HTTP_ROUTES else [])
-        routes.add_index(_GATEWAY_INDEX, lambda each: each.gateways)
+        routes.add_index(_GATEWAY_INDEX, lambda each: each.parent_keys(GATEWAYS))
+        routes.add_index(_LISTENER_SET_INDEX, lambda each: each.parent_keys(LISTENER_SETS))
         routes.add_index(_NAMESPACE_INDEX, lambda each: [each.meta.namespace])
         related: dict[Informer[Any], MapFunc] = {
-            self._gateways: partial(_map_gateway, routes),
-            app.namespaces: partial(_map_namespace, routes),
+            self._gateways: partial(self._map_gateway, routes),
+            app.namespaces: partial(self._map_namespace, routes),
         }
+        if self._reads_listener_sets:
+            related[self._listener_sets] = partial(_map_listener_set, routes)
         return Source(ref, routes, self.plan, related)
 
     def plan(self, route: Route, published: Published) -> DesiredEndpoint:
-        """Compute a route's endpoint from the cached Gateways."""
-        if route.gateways and (kept := keep_while_unknown([self._gateways], published)):
+        """Compute a route's endpoint from the cached Gateways and ListenerSets."""
+        evaluation = evaluate_route(route, self._context.app.wall_clock(), self._context.acceptance_grace_s)
+        if self._reads_listener_sets or not route.parent_keys(LISTENER_SETS):
+            return self._plan(route, published, evaluation)
+        others = tuple(each for each in route.parents if each.kind != LISTENER_SETS.kind)
+        desired = self._plan(replace(route, parents=others), published, evaluation)
+        return report_disabled_listener_sets(route, desired, published)
+
+    def _plan(self, route: Route, published: Published, evaluation: RouteEvaluation) -> DesiredEndpoint:
+        # A route waits only for the kinds that it uses, because many clusters have no ListenerSet CRD.
+        needed: list[Informer[Any]] = [self._gateways] if route.supported_parents else []
+        if route.parent_keys(LISTENER_SETS):
+            needed.append(self._listener_sets)
+        if kept := keep_while_unknown(needed, published):
             return route.annotations.apply(kept, published)
         gateways = []
-        for key in route.gateways:
-            gateway = self._gateways.get(key)
-            if gateway is None and key in self._gateways.undecodable:
-                route = replace(route, annotations=route.annotations.blocked_by(f"Gateway {key} is malformed"))
-            if gateway is not None and not gateway.meta.deleting:
+        for parent in route.supported_parents:
+            try:
+                gateway = self._find_gateway(parent)
+            except _MalformedError:
+                route = replace(route, annotations=route.annotations.blocked_by(f"{parent} cannot be read"))
+                continue
+            if gateway is not None:
                 gateways.append(gateway)
-        app = self._context.app
-        namespace = app.namespaces.get(ObjectKey("", route.meta.namespace))
-        labels = namespace.labels if namespace is not None else None
-        evaluation = evaluate_route(route, app.wall_clock(), self._context.acceptance_grace_s)
-        return plan_route(route, gateways, labels, published, evaluation)
+        return plan_route(route, gateways, self._labels_of(route.meta.namespace), published, evaluation)
+
+    def _find_gateway(self, parent: ParentRef) -> Gateway | None:
+        """Return the Gateway that a reference leads to, if any. Raises _MalformedError."""
+        if parent.kind == GATEWAYS.kind:
+            return _get_live(self._gateways, parent.key)
+        listener_set = _get_live(self._listener_sets, parent.key)
+        if listener_set is None:
+            return None
+        gateway = _get_live(self._gateways, listener_set.gateway)
+        if gateway is None:
+            return None
+        labels, now = self._labels_of(parent.key.namespace), self._context.app.wall_clock()
+        return through_listener_set(gateway, listener_set, labels, now, self._context.acceptance_grace_s)
+
+    def _labels_of(self, name: str) -> Mapping[str, str] | None:
+        namespace = self._context.app.namespaces.get(ObjectKey("", name))
+        return namespace.labels if namespace is not None else None
+
+    def _map_gateway(self, routes: Informer[Route], change: Change[Gateway]) -> Iterable[ObjectKey]:
+        return self._find_routes(routes, _GATEWAY_INDEX, change.key) if _affects_routes(change) else ()
+
+    def _map_namespace(self, routes: Informer[Route], change: Change[ObjectMeta]) -> Iterable[ObjectKey]:
+        """Return the routes of a relabelled namespace, since parents can select namespaces by label."""
+        old, new = change.old, change.new
+        if old is not None and new is not None and old.labels == new.labels:
+            return ()
+        return self._find_routes(routes, _NAMESPACE_INDEX, change.key.name)
+
+    def _find_routes(self, routes: Informer[Route], index: str, value: ObjectKey | str) -> Iterator[ObjectKey]:
+        """Yield the routes with a value in an index, and the routes of the ListenerSets that have it."""
+        yield from routes.keys_by_index(index, value)
+        for key in self._listener_sets.keys_by_index(index, value):
+            yield from routes.keys_by_index(_LISTENER_SET_INDEX, key)
 
 
-def _map_gateway(routes: Informer[Route], change: Change[Gateway]) -> Iterable[ObjectKey]:
-    """Return a Gateway's routes if it has changed for them. Its status also changes whenever a route is attached."""
-    states = [(each.meta.deleting, each.annotations, each.listeners, each.addresses) for each in old_and_new(change)]
-    is_unchanged = len(states) == 2 and states[0] == states[1]
-    return () if is_unchanged else routes.keys_by_index(_GATEWAY_INDEX, change.key)
+def _get_live(informer: Informer[P], key: ObjectKey) -> P | None:
+    """Return a parent unless it is missing or terminating. Raises _MalformedError."""
+    found = informer.get(key)
+    if found is None and key in informer.undecodable:
+        raise _MalformedError
+    return None if found is None or found.meta.deleting else found
 
 
-def _map_namespace(routes: Informer[Route], change: Change[ObjectMeta]) -> Iterable[ObjectKey]:
-    """Return the routes of a relabelled namespace, since listeners can select namespaces by label."""
+def _map_listener_set(routes: Informer[Route], change: Change[ListenerSet]) -> Iterable[ObjectKey]:
+    return routes.keys_by_index(_LISTENER_SET_INDEX, change.key) if _affects_routes(change) else ()
+
+
+def _affects_routes(change: Change[P]) -> bool:
+    """Return whether a parent has changed for its routes. Its status also changes whenever a route is attached."""
     old, new = change.old, change.new
-    if old is not None and new is not None and old.labels == new.labels:
-        return ()
-    return routes.keys_by_index(_NAMESPACE_INDEX, change.key.name)
+    if old is None or new is None:
+        return True
+    if old.meta.deleting != new.meta.deleting or old.meta.labels != new.meta.labels:
+        return True
+    return replace(old, meta=new.meta) != new
 
 
 def _attach(context: SourceContext) -> AttachedApp:

@@ -1,5 +1,5 @@
 """Pure computation of the hostnames and targets that a route publishes. Its Gateways supply acceptance, listeners
-and targets.
+and targets. A ListenerSet stands for its Gateway, with other listeners.
 
 Gateway controllers restart and status lags behind spec, so a route's hostnames are withdrawn only after its
 current generation has been Accepted=False for a grace period.
@@ -20,6 +20,7 @@ from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.source.annotations import COMMON_NAMES, MAX_LIST_ITEMS, Annotations, parse_annotations
 from controllers.apps.source.plan import (
+    KEEP,
     DesiredEndpoint,
     DesiredHostname,
     Published,
@@ -61,31 +62,112 @@ MAX_LISTED_GATEWAYS: Final = 3
 MAX_ORIGINS_CHARS: Final = 1_000_000
 """With several Gateways, each hostname can need its own copy of the route's labels and of the Gateways' targets."""
 _ORIGIN_OVERHEAD_CHARS: Final = 100
+MAX_LISTENERS: Final = 64
+_PARENT_UNSUPPORTED: Final = "EndpointParentUnsupported"
+_PARENT_ANNOTATIONS: Final = frozenset({"target", "controller"})
+ACCEPTANCE_GRACE_S: Final = 300.0
+
+
+class RouteAcceptance(Enum):
+    """A route's acceptance state, which determines what happens to its hostnames."""
+
+    ACCEPTED = "publish"
+    UNKNOWN = "keep what is published"
+    REJECTED = "withdraw"
+
+
+@dataclass(frozen=True, slots=True)
+class RouteEvaluation:
+    """A route's acceptance. `requeue_after_s` is the remaining grace period, if one is running."""
+
+    acceptance: RouteAcceptance
+    message: str = ""
+    requeue_after_s: float | None = None
+
+
+ACCEPTED: Final = RouteEvaluation(RouteAcceptance.ACCEPTED)
+
+
+@dataclass(frozen=True, slots=True)
+class AcceptedCondition:
+    """An Accepted condition that a Gateway controller has written."""
+
+    status: str
+    reason: str
+    observed_generation: int | None
+    last_transition_time: str
+
+
+@dataclass(frozen=True, slots=True)
+class AllowedNamespaces:
+    """The `namespaces` of allowedRoutes or allowedListeners. `own` is the namespace of the object that has them."""
+
+    own: str
+    mode: str
+    selector: LabelSelector | None
+
+    def allows(self, namespace: str, labels: Mapping[str, str] | None) -> bool:
+        """Return whether objects in a namespace may attach. `labels` is None if the namespace is unknown."""
+        match self.mode:
+            case "All":
+                return True
+            case "Selector":
+                return labels is not None and self.selector is not None and selector_matches(self.selector, labels)
+            case "Same":
+                return namespace == self.own
+            case _:
+                return False
 
 
 @dataclass(frozen=True, slots=True)
 class Listener:
-    """A Gateway listener. `namespaces`, `selector` and `kinds` come from allowedRoutes; empty `kinds` means the
-    default.
+    """A listener. `namespaces` and `kinds` come from allowedRoutes; empty `kinds` means the default.
+
+    `evaluation` is whether the Gateway has accepted the listener of a ListenerSet.
     """
 
     name: str
     hostname: str
     port: int
     protocol: str
-    namespaces: str
-    selector: LabelSelector | None
+    namespaces: AllowedNamespaces
     kinds: tuple[str, ...]
+    evaluation: RouteEvaluation = ACCEPTED
+
+
+@dataclass(frozen=True, slots=True)
+class ListenerSet:
+    """The ListenerSet fields that affect DNS. `targets` are those of its annotation."""
+
+    meta: ObjectMeta
+    annotations: Annotations
+    gateway: ObjectKey
+    listeners: tuple[Listener, ...]
+    targets: Targets
+    conditions: tuple[AcceptedCondition, ...]
+    listener_conditions: Mapping[str, tuple[AcceptedCondition, ...]]
 
 
 @dataclass(frozen=True, slots=True)
 class Gateway:
-    """The Gateway fields that affect DNS."""
+    """The Gateway fields that affect DNS. With `listener_set`, the listeners and addresses are those of that set."""
 
     meta: ObjectMeta
     annotations: Annotations
     listeners: tuple[Listener, ...]
     addresses: Targets
+    allowed_listeners: AllowedNamespaces
+    listener_set: ListenerSet | None = None
+
+    @property
+    def parent(self) -> str:
+        """The object that the route references, such as `Gateway edge/public`."""
+        return f"ListenerSet {self.listener_set.meta.key}" if self.listener_set else f"Gateway {self.meta.key}"
+
+    def annotated_objects(self) -> Iterator[tuple[ObjectReference, Annotations]]:
+        yield ObjectReference.from_meta(GATEWAYS, self.meta), self.annotations
+        if self.listener_set is not None:
+            yield ObjectReference.from_meta(LISTENER_SETS, self.listener_set.meta), self.listener_set.annotations
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,8 +181,11 @@ class ParentRef:
     port: int | None
 
     @property
-    def is_gateway(self) -> bool:
-        return self.group == GATEWAY_API_GROUP and self.kind == "Gateway"
+    def is_supported(self) -> bool:
+        return self.group == GATEWAY_API_GROUP and self.kind in (GATEWAYS.kind, LISTENER_SETS.kind)
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.key}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,10 +193,7 @@ class RouteParentStatus:
     """A route's Accepted condition for one parent."""
 
     ref: ParentRef
-    status: str
-    reason: str
-    observed_generation: int | None
-    last_transition_time: str
+    condition: AcceptedCondition
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,19 +209,45 @@ class Route:
     ignored: bool = False
 
     @property
-    def gateways(self) -> tuple[ObjectKey, ...]:
-        """The parents that are Gateways, in the order of `spec.parentRefs`."""
-        return tuple(dict.fromkeys(parent.key for parent in self.parents if parent.is_gateway))
+    def supported_parents(self) -> tuple[ParentRef, ...]:
+        """One reference to each Gateway and ListenerSet, in the order of `spec.parentRefs`."""
+        return tuple({str(each): each for each in self.parents if each.is_supported}.values())
+
+    def parent_keys(self, ref: ResourceRef) -> list[ObjectKey]:
+        return [each.key for each in self.supported_parents if each.kind == ref.kind]
 
 
 def parse_gateway(obj: Mapping[str, Any]) -> Gateway:
     """Parse a Gateway. Raises ValueError or KeyError if it is malformed."""
-    listeners = (obj.get("spec") or {}).get("listeners") or ()
+    spec = obj.get("spec") or {}
     addresses = (obj.get("status") or {}).get("addresses") or ()
     meta = ObjectMeta.parse(obj)
-    annotations = parse_annotations(meta.annotations, {"target"})
+    annotations = parse_annotations(meta.annotations, _PARENT_ANNOTATIONS)
     targets = classify_targets(annotations.targets) if annotations.targets else _parse_addresses(addresses)
-    return Gateway(meta, annotations, tuple(map(_parse_listener, listeners)), targets)
+    listeners = tuple(_parse_listener(each, meta.namespace) for each in spec.get("listeners") or ())
+    allowed = _parse_allowed(spec.get("allowedListeners") or {}, meta.namespace, default="None")
+    return Gateway(meta, annotations, listeners, targets, allowed)
+
+
+def parse_listener_set(obj: Mapping[str, Any]) -> ListenerSet:
+    """Parse a ListenerSet. Raises ValueError or KeyError if it is malformed."""
+    meta, spec, status = ObjectMeta.parse(obj), obj["spec"], obj.get("status") or {}
+    parent = _parse_parent_ref(spec["parentRef"], meta.namespace)
+    if (parent.group, parent.kind) != (GATEWAYS.group, GATEWAYS.kind):
+        raise ValueError("spec.parentRef: must be a Gateway")
+    listeners = spec.get("listeners") or ()
+    if len(listeners) > MAX_LISTENERS:
+        raise ValueError(f"spec.listeners: must have at most {MAX_LISTENERS} items")
+    annotations = parse_annotations(meta.annotations, _PARENT_ANNOTATIONS)
+    return ListenerSet(
+        meta,
+        annotations,
+        parent.key,
+        tuple(_parse_listener(each, meta.namespace) for each in listeners),
+        classify_targets(annotations.targets),
+        _parse_accepted(status),
+        {each["name"]: _parse_accepted(each) for each in status.get("listeners") or ()},
+    )
 
 
 def parse_route(
@@ -166,17 +274,21 @@ def parse_route(
     )
 
 
-def _parse_listener(listener: Mapping[str, Any]) -> Listener:
-    allowed = listener.get("allowedRoutes") or {}
+def _parse_allowed(allowed: Mapping[str, Any], own: str, *, default: str) -> AllowedNamespaces:
     namespaces = allowed.get("namespaces") or {}
     selector = namespaces.get("selector")
+    parsed = LabelSelector.model_validate(selector) if selector is not None else None
+    return AllowedNamespaces(own, namespaces.get("from") or default, parsed)
+
+
+def _parse_listener(listener: Mapping[str, Any], namespace: str) -> Listener:
+    allowed = listener.get("allowedRoutes") or {}
     return Listener(
         name=listener["name"],
         hostname=listener.get("hostname") or "",
         port=int(listener["port"]),
         protocol=listener.get("protocol") or "",
-        namespaces=namespaces.get("from") or "Same",
-        selector=LabelSelector.model_validate(selector) if selector is not None else None,
+        namespaces=_parse_allowed(allowed, namespace, default="Same"),
         kinds=tuple(each["kind"] for each in allowed.get("kinds") or ()),
     )
 
@@ -194,15 +306,20 @@ def _parse_parent_ref(ref: Mapping[str, Any], namespace: str) -> ParentRef:
 
 def _parse_parent_statuses(parent: Mapping[str, Any], namespace: str) -> Iterator[RouteParentStatus]:
     ref = _parse_parent_ref(parent["parentRef"], namespace)
-    for each in parent.get("conditions") or ():
-        if each.get("type") == "Accepted":
-            yield RouteParentStatus(
-                ref,
-                str(each.get("status", "")),
-                str(each.get("reason", "")),
-                each.get("observedGeneration"),
-                str(each.get("lastTransitionTime", "")),
-            )
+    return (RouteParentStatus(ref, each) for each in _parse_accepted(parent))
+
+
+def _parse_accepted(status: Mapping[str, Any]) -> tuple[AcceptedCondition, ...]:
+    return tuple(
+        AcceptedCondition(
+            str(each.get("status", "")),
+            str(each.get("reason", "")),
+            each.get("observedGeneration"),
+            str(each.get("lastTransitionTime", "")),
+        )
+        for each in status.get("conditions") or ()
+        if each.get("type") == "Accepted"
+    )
 
 
 def _parse_addresses(addresses: Iterable[Mapping[str, Any]]) -> Targets:
@@ -225,48 +342,53 @@ def _patterns(hostname: str) -> list[str]:
     return ["", hostname, *wildcards]
 
 
-ACCEPTANCE_GRACE_S: Final = 300.0
-
-
-class RouteAcceptance(Enum):
-    """A route's acceptance state, which determines what happens to its hostnames."""
-
-    ACCEPTED = "publish"
-    UNKNOWN = "keep what is published"
-    REJECTED = "withdraw"
-
-
-@dataclass(frozen=True, slots=True)
-class RouteEvaluation:
-    """A route's acceptance. `requeue_after_s` is the remaining grace period, if one is running."""
-
-    acceptance: RouteAcceptance
-    message: str = ""
-    requeue_after_s: float | None = None
-
-
-ACCEPTED: Final = RouteEvaluation(RouteAcceptance.ACCEPTED)
-
-
 def evaluate_route(route: Route, now: datetime, grace_s: float = ACCEPTANCE_GRACE_S) -> RouteEvaluation:
     """Evaluate a route, which is accepted only if all its parents accept it."""
-    evaluations = [_evaluate_parent(route, parent, now, grace_s) for parent in route.parents]
+    evaluations = []
+    for parent in route.parents:
+        conditions = [each.condition for each in route.parent_statuses if each.ref == parent]
+        label = f"{route.ref.kind} {route.meta.key} on {parent}"
+        evaluations.append(_evaluate(label, conditions, route.meta.generation, now, grace_s))
+    return _require_all(evaluations)
+
+
+def through_listener_set(
+    gateway: Gateway, listener_set: ListenerSet, labels: Mapping[str, str] | None, now: datetime, grace_s: float
+) -> Gateway:
+    """Return a Gateway as the routes of a ListenerSet see it. `labels` are those of the set's namespace, if known."""
+    meta = listener_set.meta
+    # The status alone is not enough: where tenants can write it, they could attach to any Gateway.
+    if not gateway.allowed_listeners.allows(meta.namespace, labels):
+        return replace(gateway, listeners=(), listener_set=listener_set)
+    label = f"ListenerSet {meta.key}"
+    of_set = _evaluate(label, listener_set.conditions, meta.generation, now, grace_s)
+    listeners = []
+    for each in listener_set.listeners:
+        conditions = listener_set.listener_conditions.get(each.name, ())
+        of_listener = _evaluate(f"Listener {each.name} of {label}", conditions, meta.generation, now, grace_s)
+        listeners.append(replace(each, evaluation=_require_all([of_set, of_listener])))
+    addresses = listener_set.targets if listener_set.annotations.targets else gateway.addresses
+    return replace(gateway, listeners=tuple(listeners), addresses=addresses, listener_set=listener_set)
+
+
+def _require_all(evaluations: Sequence[RouteEvaluation]) -> RouteEvaluation:
     rejected = [each for each in evaluations if each.acceptance is RouteAcceptance.REJECTED]
     unknown = [each for each in evaluations if each.acceptance is RouteAcceptance.UNKNOWN]
     if rejected:
         return rejected[0]
     if unknown:
-        delays_s = [each.requeue_after_s for each in unknown if each.requeue_after_s is not None]
-        return RouteEvaluation(RouteAcceptance.UNKNOWN, unknown[0].message, min(delays_s) if delays_s else None)
+        return RouteEvaluation(RouteAcceptance.UNKNOWN, unknown[0].message, _next_expiry_s(unknown))
     return ACCEPTED
 
 
-def _evaluate_parent(route: Route, parent: ParentRef, now: datetime, grace_s: float) -> RouteEvaluation:
-    statuses = [each for each in route.parent_statuses if each.ref == parent]
-    current = [
-        each for each in statuses if (each.observed_generation or route.meta.generation) >= route.meta.generation
-    ]
-    label = f"{route.ref.kind} {route.meta.key} on {parent.kind} {parent.key}"
+def _next_expiry_s(evaluations: Iterable[RouteEvaluation]) -> float | None:
+    return min((each.requeue_after_s for each in evaluations if each.requeue_after_s is not None), default=None)
+
+
+def _evaluate(
+    label: str, conditions: Iterable[AcceptedCondition], generation: int, now: datetime, grace_s: float
+) -> RouteEvaluation:
+    current = [each for each in conditions if (each.observed_generation or generation) >= generation]
     if any(each.status == "True" for each in current):
         return ACCEPTED
     rejections = [each for each in current if each.status == "False"]
@@ -279,7 +401,7 @@ def _evaluate_parent(route: Route, parent: ParentRef, now: datetime, grace_s: fl
     return RouteEvaluation(RouteAcceptance.REJECTED, message)
 
 
-def _remaining_grace_s(rejection: RouteParentStatus, now: datetime, grace_s: float) -> float:
+def _remaining_grace_s(rejection: AcceptedCondition, now: datetime, grace_s: float) -> float:
     """Return the remaining grace period. It never expires if lastTransitionTime is invalid."""
     try:
         since = datetime.fromisoformat(rejection.last_transition_time)
@@ -288,6 +410,14 @@ def _remaining_grace_s(rejection: RouteParentStatus, now: datetime, grace_s: flo
     if since.tzinfo is None:
         since = since.replace(tzinfo=UTC)
     return grace_s - (now - since).total_seconds()
+
+
+@dataclass(frozen=True, slots=True)
+class _Attachment:
+    """A parent whose listeners match a hostname, with the evaluation of the best of them."""
+
+    gateway: Gateway
+    evaluation: RouteEvaluation
 
 
 def plan_route(
@@ -302,17 +432,23 @@ def plan_route(
     `gateways` are those of its parents that exist, in order. `labels` are those of the route's namespace, if known.
     """
     annotations = route.annotations
-    by_hostname: dict[str, list[Gateway]] = {}
+    by_hostname: dict[str, list[_Attachment]] = {}
     warnings = list(_find_unsupported_parents(route))
     for gateway in gateways:
         listeners = attached_listeners(gateway, route, labels)
         if not listeners:
             continue  # Anyone can point a route at a Gateway, which must not reveal its settings.
-        for name in intersect_hostnames(set(route.hostnames), {each.hostname for each in listeners}):
-            by_hostname.setdefault(name, []).append(gateway)
-        warnings += gateway.annotations.warnings(ObjectReference.from_meta(GATEWAYS, gateway.meta))
-        if gateway.annotations.blockers:
-            annotations = annotations.blocked_by(f"Gateway {gateway.meta.key} has an annotation that cannot be used")
+        if any(each.excluded for _, each in gateway.annotated_objects()):
+            message = f"A controller annotation excludes {gateway.parent}, so no records point to it."
+            warnings.append(SourceWarning(_PARENT_UNSUPPORTED, message))
+            continue
+        for name, best in _match_hostnames(route, listeners).items():
+            by_hostname.setdefault(name, []).append(_Attachment(gateway, best))
+        for regarding, settings in gateway.annotated_objects():
+            warnings += settings.warnings(regarding)
+            if settings.blockers:
+                label = f"{regarding.kind} {regarding.namespace}/{regarding.name}"
+                annotations = annotations.blocked_by(f"{label} has an annotation that cannot be used")
 
     if _is_too_large(route, by_hostname):
         annotations = annotations.blocked_by("The route has too many hostnames and labels for its number of Gateways")
@@ -324,11 +460,21 @@ def plan_route(
     return desired if annotations.excluded else replace(desired, warnings=[*desired.warnings, *warnings])
 
 
-def _is_too_large(route: Route, by_hostname: Mapping[str, Sequence[Gateway]]) -> bool:
+def _match_hostnames(route: Route, listeners: Sequence[Listener]) -> dict[str, RouteEvaluation]:
+    """Return the hostnames that a route has on some listeners, each with the evaluation of its best listener."""
+    found: dict[str, RouteEvaluation] = {}
+    for acceptance in (RouteAcceptance.REJECTED, RouteAcceptance.UNKNOWN, RouteAcceptance.ACCEPTED):
+        if group := [each for each in listeners if each.evaluation.acceptance is acceptance]:
+            names = intersect_hostnames(set(route.hostnames), {each.hostname for each in group})
+            found |= dict.fromkeys(names, _require_all([each.evaluation for each in group]))
+    return found
+
+
+def _is_too_large(route: Route, by_hostname: Mapping[str, Sequence[_Attachment]]) -> bool:
     """Return whether planning the route would take too long. This runs before any grant is checked."""
-    if len(route.gateways) == 1:
+    if len(route.supported_parents) == 1:
         return False
-    origins = [gateway for gateways in by_hostname.values() for gateway in gateways]
+    origins = [each.gateway for attachments in by_hostname.values() for each in attachments]
     if sum(len(each.addresses.valid) + len(each.addresses.errors) for each in origins) > MAX_LIST_ITEMS:
         return True
     label_chars = sum(len(key) + len(value) for key, value in route.meta.labels.items())
@@ -344,12 +490,12 @@ class _RoutePlan:
         self._route = route
         self._published = published
         self._evaluation = evaluation
-        existing = {each.meta.key for each in gateways}
-        self._missing = [str(key) for key in route.gateways if key not in existing]
-        self._origins = {each.meta.key: _build_route_origin(route, each) for each in gateways}
+        existing = {each.parent for each in gateways}
+        self._missing = [each for each in route.supported_parents if str(each) not in existing]
+        self._origins = {each.parent: _build_route_origin(route, each) for each in gateways}
         self._skipped: list[SkippedHostname] = []
 
-    def build(self, by_hostname: Mapping[str, Sequence[Gateway]]) -> DesiredEndpoint:
+    def build(self, by_hostname: Mapping[str, Sequence[_Attachment]]) -> DesiredEndpoint:
         """Plan the hostnames that listeners match, which `by_hostname` maps to their Gateways."""
         route = self._route
         names = set(by_hostname)
@@ -357,32 +503,43 @@ class _RoutePlan:
             # Without its listeners, a Gateway might match any name of the route.
             names |= set(route.hostnames) - {""}
             names |= intersect_hostnames(set(route.hostnames), self._published.keys()) & self._published.keys()
-        elif route.gateways:
+        elif route.supported_parents:
             self._skipped += _skip_unmatched(route, names)
         if self._evaluation.acceptance is RouteAcceptance.REJECTED:
-            return DesiredEndpoint({}, [*self._skipped, *map(self._skip_unaccepted, sorted(names))])
-        hostnames = {name: self._plan_hostname(name, by_hostname.get(name, ())) for name in sorted(names)}
-        return DesiredEndpoint(hostnames, self._skipped, requeue_after_s=self._evaluation.requeue_after_s)
+            rejected = [_skip_unaccepted(name, self._evaluation) for name in sorted(names)]
+            return DesiredEndpoint({}, [*self._skipped, *rejected])
 
-    def _plan_hostname(self, name: str, gateways: Sequence[Gateway]) -> DesiredHostname:
-        before = _published_gateways(self._published.get(name))
-        if not gateways:
-            self._skipped.append(skip_without_targets(name, f"Gateway {self._missing[0]} does not exist."))
+        hostnames = {}
+        evaluations = [self._evaluation]
+        for name in sorted(names):
+            attachments = by_hostname.get(name, ())
+            remaining = [each for each in attachments if each.evaluation.acceptance is not RouteAcceptance.REJECTED]
+            evaluations += (each.evaluation for each in remaining)
+            if remaining or self._missing:
+                hostnames[name] = self._plan_hostname(name, remaining)
+            else:
+                self._skipped.append(_skip_unaccepted(name, attachments[0].evaluation))
+        return DesiredEndpoint(hostnames, self._skipped, requeue_after_s=_next_expiry_s(evaluations))
+
+    def _plan_hostname(self, name: str, attachments: Sequence[_Attachment]) -> DesiredHostname:
+        if not attachments:
+            missing = self._missing[0]
+            subject = f"{missing} or its Gateway" if missing.kind == LISTENER_SETS.kind else missing
+            self._skipped.append(skip_without_targets(name, f"{subject} does not exist."))
             return DesiredHostname()
-        if self._evaluation.acceptance is RouteAcceptance.UNKNOWN:
-            # The hostname follows the Gateways that it has, and gets no new one.
-            gateways = [each for each in gateways if str(each.meta.key) in before]
-            if not gateways:
-                self._skipped.append(self._skip_unaccepted(name))
-                return DesiredHostname(standby=True)
+        before = _published_parents(self._published.get(name))
+        gateways = [each.gateway for each in attachments if self._can_use(each, before)]
+        if not gateways:
+            self._skipped.append(_skip_unaccepted(name, _require_all([self._evaluation, attachments[0].evaluation])))
+            return DesiredHostname(standby=True)
 
         serving = [each for each in gateways if each.addresses.valid]
-        unaddressed = [str(each.meta.key) for each in gateways if not each.addresses.valid]
+        unaddressed = [each.parent for each in gateways if not each.addresses.valid]
         # The others may belong in another Zone, so they cannot stand in for a Gateway that has lost its address.
-        lost = [each for each in (*self._missing, *unaddressed) if each in before]
+        lost = [each for each in (*map(str, self._missing), *unaddressed) if each in before]
         is_incomplete = bool(serving and lost)
         if is_incomplete:
-            self._skipped.append(skip_without_targets(name, f"Gateway {lost[0]} has no address."))
+            self._skipped.append(skip_without_targets(name, f"{lost[0]} has no address."))
         return DesiredHostname(
             _combine_targets(gateways),
             self._route.annotations.options,
@@ -392,30 +549,67 @@ class _RoutePlan:
 
     def _select_origins(self, gateways: Sequence[Gateway]) -> tuple[Origin, ...]:
         if len(gateways) == 1:
-            return (self._origins[gateways[0].meta.key],)
+            return (self._origins[gateways[0].parent],)
         origins = []
         for gateway in gateways:
             values = tuple(each.value for each in gateway.addresses.valid)
-            origins.append(self._origins[gateway.meta.key].model_copy(update={"targets": values}))
+            origins.append(self._origins[gateway.parent].model_copy(update={"targets": values}))
         return tuple(origins)
 
-    def _skip_unaccepted(self, hostname: str) -> SkippedHostname:
-        return SkippedHostname(
-            hostname=hostname[:MAX_HOSTNAME_CHARS],
-            reason=EndpointReason.ROUTE_NOT_ACCEPTED,
-            message=self._evaluation.message,
-            waiting=self._evaluation.acceptance is RouteAcceptance.UNKNOWN or None,
-        )
+    def _can_use(self, attachment: _Attachment, before: Mapping[str, str | None]) -> bool:
+        if self._evaluation == ACCEPTED and attachment.evaluation == ACCEPTED:
+            return True
+        # Until then, the hostname follows the Gateways that it has, and gets no new one.
+        return before.get(attachment.gateway.parent) == str(attachment.gateway.meta.key)
+
+
+def _skip_unaccepted(hostname: str, evaluation: RouteEvaluation) -> SkippedHostname:
+    return SkippedHostname(
+        hostname=hostname[:MAX_HOSTNAME_CHARS],
+        reason=EndpointReason.ROUTE_NOT_ACCEPTED,
+        message=evaluation.message,
+        waiting=evaluation.acceptance is RouteAcceptance.UNKNOWN or None,
+    )
 
 
 def _build_route_origin(route: Route, gateway: Gateway) -> Origin:
-    inferred = not gateway.annotations.targets
-    return build_origin(SourceKind(route.ref.kind), route.meta, inferred=inferred, gateway=str(gateway.meta.key))
+    return build_origin(
+        SourceKind(route.ref.kind),
+        route.meta,
+        inferred=not any(each.targets for _, each in gateway.annotated_objects()),
+        gateway=str(gateway.meta.key),
+        listenerSet=str(gateway.listener_set.meta.key) if gateway.listener_set else None,
+    )
 
 
-def _published_gateways(published: HostnameSpec | None) -> set[str | None]:
+def _published_parents(published: HostnameSpec | None) -> dict[str, str | None]:
+    """Return the parents through which a hostname is published, each with the key of its Gateway."""
     origins = published.origins if published is not None else None
-    return {each.gateway for each in origins or ()}
+    parents = {}
+    for each in origins or ():
+        parent = f"ListenerSet {each.listener_set}" if each.listener_set else f"Gateway {each.gateway}"
+        parents[parent] = each.gateway
+    return parents
+
+
+def report_disabled_listener_sets(route: Route, desired: DesiredEndpoint, published: Published) -> DesiredEndpoint:
+    """Complete an endpoint that was planned without the route's ListenerSets. Disabling a source deletes nothing."""
+    if route.annotations.excluded:
+        return desired
+    requested = intersect_hostnames(set(route.hostnames), published.keys()) & published.keys()
+    kept = {name for name in requested if any(each.listener_set for each in published[name].origins or ())}
+    unpublished = set(route.hostnames) - {""} - desired.hostnames.keys()
+    message = "A route that is attached to a ListenerSet requires --listenerset-source-enabled."
+    skipped = [
+        SkippedHostname(hostname=name[:MAX_HOSTNAME_CHARS], reason=EndpointReason.SOURCE_DISABLED, message=message)
+        for name in sorted(kept | unpublished)
+    ]
+    return replace(
+        desired,
+        hostnames={**desired.hostnames, **dict.fromkeys(kept, KEEP)},
+        skipped=[*skipped, *desired.skipped],
+        warnings=[*desired.warnings, SourceWarning(_PARENT_UNSUPPORTED, message)],
+    )
 
 
 def _combine_targets(gateways: Sequence[Gateway]) -> Targets:
@@ -433,19 +627,19 @@ def _find_unsupported_parents(route: Route) -> Iterator[SourceWarning]:
     """Yield a warning for each parent whose addresses the route's hostnames cannot get."""
     for parent in route.parents:
         is_mesh_route = parent.kind == "Service" and not any(route.hostnames)  # It does not ask for a DNS name.
-        if not parent.is_gateway and not is_mesh_route:
+        if not parent.is_supported and not is_mesh_route:
             message = (
-                f"The parent {parent.kind} {parent.key} is not supported, so no records point to it. "
+                f"The parent {parent} is not supported, so no records point to it. "
                 "Attach the route to a Gateway, or declare its hostnames in an EndpointRecordSet."
             )
-            yield SourceWarning("EndpointParentUnsupported", message)
+            yield SourceWarning(_PARENT_UNSUPPORTED, message)
 
 
 def attached_listeners(gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> list[Listener]:
     """Return the listeners that the route references and that allow it, regardless of hostnames."""
-    parents = [each for each in route.parents if each.is_gateway and each.key == gateway.meta.key]
+    parents = [each for each in route.parents if each.is_supported and str(each) == gateway.parent]
     referenced = [each for each in gateway.listeners if any(_matches_listener(parent, each) for parent in parents)]
-    return [each for each in referenced if _allows_route(each, gateway, route, labels)]
+    return [each for each in referenced if _allows_route(each, route, labels)]
 
 
 def _matches_listener(parent: ParentRef, listener: Listener) -> bool:
@@ -454,31 +648,18 @@ def _matches_listener(parent: ParentRef, listener: Listener) -> bool:
     return parent.port is None or parent.port == listener.port
 
 
-def _allows_route(listener: Listener, gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> bool:
+def _allows_route(listener: Listener, route: Route, labels: Mapping[str, str] | None) -> bool:
     if listener.protocol not in PROTOCOLS[route.ref] or (listener.kinds and route.ref.kind not in listener.kinds):
         return False
-    return _allows_namespace(listener, gateway, route.meta.namespace, labels)
-
-
-def _allows_namespace(listener: Listener, gateway: Gateway, namespace: str, labels: Mapping[str, str] | None) -> bool:
-    """Return whether a listener accepts routes from a namespace. `labels` is None if the namespace is unknown."""
-    match listener.namespaces:
-        case "All":
-            return True
-        case "Selector":
-            return labels is not None and listener.selector is not None and selector_matches(listener.selector, labels)
-        case "Same":
-            return namespace == gateway.meta.namespace
-        case _:
-            return False
+    return listener.namespaces.allows(route.meta.namespace, labels)
 
 
 def _skip_unmatched(route: Route, matched: Iterable[str]) -> list[SkippedHostname]:
     """Return an entry for each route hostname that matches no attached listener."""
-    gateways = format_list(route.gateways, MAX_LISTED_GATEWAYS)
-    message = (
-        f"No listener of Gateway {gateways} both allows {route.ref.kind} {route.meta.key} and matches the hostname."
-    )
+    parents = format_list(list(map(str, route.supported_parents)), MAX_LISTED_GATEWAYS)
+    message = f"No listener of {parents} both allows {route.ref.kind} {route.meta.key} and matches the hostname."
+    if route.parent_keys(LISTENER_SETS):
+        message += " A ListenerSet counts only if spec.allowedListeners of its Gateway allows it."
     reason: Final = EndpointReason.NO_MATCHING_LISTENER
     used = {pattern for each in matched for pattern in _patterns(each)}
     unmatched = sorted(set(route.hostnames) - used - {""})

@@ -10,7 +10,15 @@ import pytest
 from controllers.api.endpoint import EndpointOptions, EndpointReason, HostnameSpec, Origin
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.source.gateway import RoutePlanner
-from controllers.apps.source.gateway_plan import HTTP_ROUTES, attached_listeners, parse_gateway, parse_route
+from controllers.apps.source.gateway_plan import (
+    HTTP_ROUTES,
+    TCP_ROUTES,
+    UDP_ROUTES,
+    attached_listeners,
+    parse_gateway,
+    parse_listener_set,
+    parse_route,
+)
 from controllers.apps.source.plan import KEEP, DesiredEndpoint, Published
 from kube.errors import Forbidden
 from kube.informer import Change
@@ -18,6 +26,7 @@ from kube.objects import ObjectKey, ObjectMeta
 from tests.controllers.apps.caches import NAMESPACE, Caches, store
 from tests.controllers.apps.test_source_rules import source_context
 from tests.controllers.apps.test_sources import manifest, targets
+from tests.support.gateway_move import with_listener_set
 
 LISTENER = {"name": "http", "port": 80, "protocol": "HTTP"}
 WWW = "www.dev.test"
@@ -96,7 +105,7 @@ def test_targets_come_from_the_gateway_and_options_from_the_route() -> None:
 
 @pytest.mark.parametrize(("protocol", "expected"), [("HTTP", {WWW: KEEP}), ("TCP", {})])
 def test_invalid_annotation_of_a_gateway_freezes_only_the_routes_that_it_allows(protocol: str, expected: Any) -> None:
-    edge = gateway("edge", "192.0.2.1", listener={"protocol": protocol}, access="private")
+    edge = gateway("edge", "192.0.2.1", listener={"protocol": protocol}, target="," * 5000)
     assert plan(route("edge"), edge, published=published_on("edge")).hostnames == expected
 
 
@@ -167,3 +176,83 @@ def test_route_is_requeued_only_for_changes_that_can_affect_it() -> None:
     old, key = ObjectMeta(NAMESPACE), ObjectKey("", NAMESPACE)
     relabelled = replace(old, labels={"a": "b"})
     assert [len(list(map_namespace(Change(key, old, new)))) for new in (old, relabelled)] == [0, 1]
+
+
+@pytest.mark.parametrize(("ref", "protocols"), [(TCP_ROUTES, ["TLS", "TCP"]), (UDP_ROUTES, ["UDP"])])
+def test_transport_route_needs_a_listener_of_its_protocol(ref: Any, protocols: list[str]) -> None:
+    parsed = parse_route(route("edge", hostnames=(), hostname=WWW), ref)
+    for protocol in ("HTTP", "TLS", "TCP", "UDP"):
+        desired = new_planner(gateway("edge", "192.0.2.1", listener={"protocol": protocol})).plan(parsed, {})
+        assert targets(desired) == ({WWW: "192.0.2.1"} if protocol in protocols else {})
+
+
+def test_route_gets_no_address_from_a_gateway_of_another_controller() -> None:
+    desired = plan(route("a", "b"), gateway("a", "192.0.2.1"), gateway("b", "10.0.0.7", controller="none"))
+    assert (targets(desired), len(desired.warnings)) == ({WWW: "192.0.2.1"}, 1)
+
+
+def published_through_set(gateway_name: str = "edge") -> Published:
+    origin = Origin(kind=SourceKind.HTTP_ROUTE, gateway=f"{NAMESPACE}/{gateway_name}", listener_set=f"{NAMESPACE}/x")
+    return {WWW: HostnameSpec(hostname=WWW, origins=(origin,))}
+
+
+class Attached:
+    """A Gateway, an accepted ListenerSet and its route, which a test edits."""
+
+    def __init__(self) -> None:
+        self.edge, self.set, self.route = with_listener_set(gateway("edge", "192.0.2.1"), route("edge"))
+
+    def target(self, published: Published | None = None) -> str | None:
+        """Return the hostname's target, an empty string if it waits for one, or None if it is withdrawn."""
+        planner = RoutePlanner(source_context(Caches(), "gateway", "listenerset"))
+        planner._gateways.assume({ObjectKey.parse(self.edge): parse_gateway(self.edge)})
+        planner._listener_sets.assume({ObjectKey.parse(self.set): parse_listener_set(self.set)})
+        planner._gateways.synced.set()
+        planner._listener_sets.synced.set()
+        return targets(planner.plan(parse_route(self.route), published or {})).get(WWW)
+
+
+@pytest.mark.parametrize(("mode", "expected"), [(None, None), ("None", None), ("Same", None), ("All", "192.0.2.1")])
+def test_accepted_status_does_not_attach_a_listener_set_that_its_gateway_forbids(mode: Any, expected: Any) -> None:
+    attached = Attached()
+    attached.edge["metadata"]["namespace"] = attached.set["spec"]["parentRef"]["namespace"] = "edge"
+    attached.edge["spec"]["allowedListeners"] = {"namespaces": {"from": mode}}
+    assert attached.target() == expected
+
+
+def test_gateway_allows_no_listener_set_by_default() -> None:
+    attached = Attached()
+    del attached.edge["spec"]["allowedListeners"]
+    assert attached.target(published_through_set()) is None
+
+
+@pytest.mark.parametrize("of_listener", [False, True])
+@pytest.mark.parametrize(
+    ("condition", "new", "published"),
+    [
+        ({"status": "Unknown"}, "", "192.0.2.1"),
+        ({"status": "True", "observedGeneration": 1}, "", "192.0.2.1"),
+        ({"status": "False", "lastTransitionTime": "2000-01-01T00:00:00Z"}, None, None),
+    ],
+)
+def test_unaccepted_listener_gets_nothing_new(of_listener: bool, condition: Any, new: Any, published: Any) -> None:
+    attached = Attached()
+    attached.set["metadata"]["generation"] = 2
+    status = attached.set["status"]["listeners"][0] if of_listener else attached.set["status"]
+    status["conditions"] = [{"type": "Accepted", **condition}]
+    assert attached.target(published_through_set()) == published
+    assert {attached.target(each) for each in ({}, published_on("edge"), published_through_set("other"))} == {new}
+
+
+@pytest.mark.parametrize(("name", "expected"), [("target", "other.example"), ("controller", None)])
+def test_annotation_of_a_listener_set_applies_to_its_routes(name: str, expected: str | None) -> None:
+    attached = Attached()
+    attached.set["metadata"]["annotations"] = {f"external-dns.kubernetes.io/{name}": "other.example"}
+    assert attached.target() == expected
+
+
+def test_disabling_listener_sets_freezes_their_hostnames() -> None:
+    attached = Attached()
+    desired = plan(attached.route, attached.edge, published=published_through_set())
+    assert (desired.hostnames, desired.skipped[0].reason) == ({WWW: KEEP}, EndpointReason.SOURCE_DISABLED)
+    assert not plan(attached.route, attached.edge).hostnames
