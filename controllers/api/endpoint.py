@@ -23,7 +23,7 @@ from controllers.api.endpoint_group import (
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBERS, MAX_WEIGHT
 from controllers.api.ttl import DEFAULT_TTL_S
-from controllers.api.zone_sources import SourceKind
+from controllers.api.zone_sources import ParentKind, SourceKind
 from kube.objects import ResourceRef
 from zonemodel.model import Model
 from zonemodel.records import MAX_TTL_S, RecordType, decode_rrset
@@ -355,6 +355,13 @@ class Origin(Model):
         bool | None,
         Field(description="Whether the targets were discovered, so that they give way to declared ones."),
     ] = None
+
+    @property
+    def parent_kind(self) -> ParentKind | None:
+        """The kind of a route's parent, or None for any other source."""
+        if self.listener_set:
+            return ParentKind.LISTENER_SET
+        return ParentKind.GATEWAY if self.gateway else None
 
 
 Origins = Annotated[

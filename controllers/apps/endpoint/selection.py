@@ -253,6 +253,8 @@ def _match(selectors: Sequence[SourceSelector], zone: Zone, claim: Claim) -> _Ma
 def _matches_origin(selector: SourceSelector, zone: Zone, origin: Origin) -> bool:
     if selector.kinds and origin.kind not in selector.kinds:
         return False
+    if selector.parent_kinds and origin.parent_kind not in selector.parent_kinds:
+        return False
     if selector.ingress_classes and origin.ingress_class not in selector.ingress_classes:
         return False
     gateways = [str(each.resolve_key(zone.meta.namespace)) for each in selector.gateways or ()]

@@ -20,7 +20,7 @@ from tests.simulation.cluster import (
 )
 from tests.simulation.generated.dice import Dice
 from tests.simulation.generated.model import Model, Place, Record, Switch, Zone
-from tests.simulation.paths import SOURCES
+from tests.simulation.paths import PATHS, SOURCES
 from tests.simulation.site import (
     ANCHOR,
     FOREIGN,
@@ -90,7 +90,7 @@ class _Drawing:
             self._add_secondary()
         if dice.chance("reverse", 0.6):
             self._add_reverse()
-        sources = frozenset({"service", "ingress", *self._sources}) - {"endpointrecordset"}
+        sources = frozenset({"service", "ingress"}).union(*(PATHS[each].features.sources for each in self._sources))
         # A gateway on standby polls its Lease often, and only the records of keys can show that it takes over.
         has_keys = any("keys" in each.features for each in self._model.zones)
         destination = dice.pick("destination of moves", sorted(BACKENDS.keys() - {"external"}))
