@@ -175,6 +175,11 @@ class ZoneState:
         """The valid snapshots, and what is known of the damaged ones."""
         return {**self.snapshots, **self.damaged}
 
+    def has_manifest(self, owner: OwnerID) -> bool:
+        """Return whether the owner has written a snapshot, even if it can no longer be read."""
+        is_unreadable = any(each.owner == owner or each.name_hash == owner_hash(owner) for each in self.ambiguities)
+        return is_unreadable or owner in self.owners
+
     def for_repair(self, owner: OwnerID) -> ZoneState:
         """Return the state from which the owner's next revision replaces its damaged ones, once the debris is deleted."""
         repairable = [each for each in self.ambiguities if each.is_repairable_by(owner)]

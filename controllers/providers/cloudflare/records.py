@@ -166,6 +166,8 @@ class CloudflareRecords(Codec):
     def members(self, record: CloudflareRecord, candidates: Iterable[Member]) -> Members:
         """Match the record instead of converting it, because TXT content has several readings."""
         known = set(candidates)
+        if not known and record.values:
+            return {value_to_member(record.type, record.values[0])}
         by_value = {member_to_value(member): member for member in known if not member.substitute}
         for value in record.values:
             if value in by_value:

@@ -14,6 +14,7 @@ One reconcile runs through these modules:
 | `access` | Resolve the ZoneClass and identity. |
 | `steps` | Choose between syncing, only deleting and waiting. |
 | `zone` | Create, adopt or delete the zone. |
+| `registry_import` | At the first connection, read external-dns's `registry`. `inheritance` says who gets its records. |
 | `selection` | Choose the names to read. |
 | `record_set` | List the records, then use the next five modules. |
 | `plan` | Compute each RecordSet's change. |

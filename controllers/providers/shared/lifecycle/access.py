@@ -175,9 +175,10 @@ def _parse_class(provider: ApiProvider, zone_class: ZoneClass) -> ClassSettings 
     if retains_records and parameters.zone_deletion_policy is DeletionPolicy.DELETE:
         return condition_false(Reason.INVALID_PARAMETERS, f"{RECORD_DELETION_ERROR}.")
     fields = zone_class.spec.parameters or {}
+    unsaved = provider.unsaved_parameters | {"importRegistries"}
     saved = SavedClass(
         identity=ref.name if ref is not None else None,
-        parameters={name: value for name, value in fields.items() if name not in provider.unsaved_parameters},
+        parameters={name: value for name, value in fields.items() if name not in unsaved},
     )
     return _build_settings(parameters, zone_class.meta.namespace, saved)
 

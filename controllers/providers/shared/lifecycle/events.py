@@ -12,6 +12,8 @@ from kube.objects import ObjectKey, ObjectReference
 ADOPTED: Final = "ExternalResourceAdopted"
 DELETED: Final = "ExternalResourceDeleted"
 RETAINED: Final = "ExternalResourceRetained"
+IMPORTED: Final = "RegistryImported"
+NOT_IMPORTED: Final = "RegistryNotImported"
 ORPHAN_NOT_DELETED: Final = "OrphanNotDeleted"
 ORPHAN_NAMESPACE: Final = ""
 """The namespace in the key of an item that stands in for orphaned records, which have no RecordSet."""

@@ -8,14 +8,18 @@ So a new item of a namespace that may not adopt is refused wherever someone else
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from typing import Final
 
 from controllers.api.condition import Reason, condition_false
+from controllers.providers.shared.lifecycle.inheritance import Inheritance
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
 from controllers.providers.shared.lifecycle.plan import Plan, States
+from controllers.providers.shared.lifecycle.registry import HERITAGE
 from controllers.providers.shared.lifecycle.state import RecordSetState
 from zonemodel.name import APEX, Fqdn, ancestors
-from zonemodel.records import RecordType
+from zonemodel.records import RecordType, encode_bodies
+from zonemodel.records.txt import join_strings
 
 _HOST_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.HTTPS, RecordType.SVCB})
 """An alias is listed with the type that it answers with."""
@@ -63,6 +67,35 @@ def block_intruders(
         return plan
 
     return list(map(check, plans))
+
+
+def block_reserved(plan: Plan, inheritance: Inheritance) -> Plan:
+    """Block a new item at a name that was imported for another namespace, even if a grant lists the name."""
+    is_request = plan.change is not None or bool(plan.foreign)
+    if not is_request or plan.item.deleting or plan.owned or plan.state.may_own_records:
+        return plan
+    record = inheritance.find_reservation(plan.item)
+    if record is None:
+        return plan
+    message = (
+        f"external-dns published {record.type} {record.name} for another namespace, or for none. "
+        "Use another name, or ask the Zone's owner to adopt or remove those records."
+    )
+    return replace(plan.block(condition_false(Reason.PROVIDER_CONFLICT, message)), foreign=())
+
+
+def block_registry_entry(plan: Plan) -> Plan:
+    """Stop a RecordSet from forging an entry, which external-dns would believe after a rollback.
+
+    So would a rebuilt cluster that does not track ownership, because it cannot tell that the import has been done.
+    """
+    source = plan.item.source
+    if plan.change is None or plan.item.deleting or source.type is not RecordType.TXT:
+        return plan
+    if not any(HERITAGE.encode() in join_strings(rdata) for rdata in encode_bodies(source, source.type)):
+        return plan
+    message = f"TXT values with {HERITAGE} are reserved for the registry of external-dns. Remove that value."
+    return plan.block(condition_false(Reason.PROVIDER_INVALID_REQUEST, message))
 
 
 def _find_deciding(item: Item, listing: Listing) -> list[RemoteRecord]:

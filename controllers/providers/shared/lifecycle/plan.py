@@ -15,6 +15,7 @@ from typing import Final
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.replacement import Replacement, find_replacements, replacement_blocked
 from controllers.providers.shared.dangling import DANGLING, PublishedRecord, find_dangling
+from controllers.providers.shared.lifecycle.inheritance import Inheritance
 from controllers.providers.shared.lifecycle.model import (
     Adoption,
     BatchSize,
@@ -25,6 +26,7 @@ from controllers.providers.shared.lifecycle.model import (
     RemoteZone,
 )
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
+from controllers.providers.shared.lifecycle.registry import read_entries
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.status import invalid_item_result
 from kube.objects import ObjectKey
@@ -124,6 +126,7 @@ class Planner:
     domain: Fqdn
     listing: Listing
     kept_ids: frozenset[str] = frozenset()
+    inheritance: Inheritance | None = None
 
     def plan(self, items: Sequence[Item], states: States) -> list[Plan]:
         """Return a plan for each item, in order."""
@@ -281,28 +284,18 @@ class Planner:
         for record in foreign:
             if (reason := self.provider.codec.unmanageable(record)) is not None:
                 return plan.block(condition_false(Reason.PROVIDER_CONFLICT, reason))
+        if self.inheritance is not None and self.inheritance.may_take(item, foreign):
+            owned = [*plan.owned, *foreign]
+            return replace(plan, owned=owned, change=self.provider.codec.diff(item, owned), adopts=True)
         if item.adoption is not None and not plan.owned:
             adopting = self._plan_adoption(plan, item.adoption, listing)
             # Ownership entries can still show that the records are ours, as in a cluster that was rebuilt from Git.
             return adopting if adopting.adopts else replace(adopting, foreign=foreign)
-        if self._adopts_further_members(item, foreign):
-            owned = [*plan.owned, *foreign]
-            return replace(plan, owned=owned, change=self.provider.codec.diff(item, owned), adopts=True)
         message = (
             f"{self.provider.title} already has an unmanaged record set for {item.source.type} {item.name}. "
             f"Adopt it with {self.provider.record_adoption_field}, or remove it."
         )
         return replace(plan.block(condition_false(Reason.PROVIDER_CONFLICT, message)), foreign=foreign)
-
-    def _adopts_further_members(self, item: Item, foreign: Sequence[RemoteRecord]) -> bool:
-        """Return whether a RecordSet that has records also takes over these members of its routing policy.
-
-        Each member can come from another source, so a generated RecordSet may be written before it has all of them.
-        """
-        codec = self.provider.codec
-        if item.adoption is None or not item.adoption.may_update:
-            return False
-        return all(map(codec.set_identifier, foreign)) and codec.keeps_targets(item, foreign)
 
     def _plan_adoption(self, plan: Plan, adoption: Adoption, listing: Listing) -> Plan:
         """Adopt existing records if they are the complete record set and match the item."""
@@ -376,7 +369,11 @@ class Planner:
         if item.deleting:
             return None
         own_type = item.source.type
-        other_types = {record.type for record in remaining.at_name(item.name)} - {own_type}
+        records = remaining.at_name(item.name)
+        if self.listing.matching(item):
+            # The service has evidently allowed a legacy entry of external-dns beside this type.
+            records = [record for record in records if not read_entries(self.provider.codec, record)]
+        other_types = {record.type for record in records} - {own_type}
         conflicting = [each for each in sorted(other_types) if self._types_conflict(own_type, each)]
         if not conflicting:
             return None

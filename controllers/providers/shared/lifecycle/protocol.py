@@ -66,7 +66,7 @@ class Codec(Protocol):
         """Return the values of a TXT record, each with its character-strings joined."""
 
     def members(self, record: Any, candidates: Iterable[Member]) -> Members:
-        """Return the ownership members of a record. A codec whose records are ambiguous picks from `candidates`."""
+        """Return the ownership members of a record. A codec whose records are ambiguous picks from any `candidates`."""
 
     def desired_members(self, item: Item) -> Iterable[Member]:
         """Return the ownership members of a valid item. Raises FormatError."""

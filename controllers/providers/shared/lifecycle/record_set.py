@@ -24,12 +24,15 @@ from controllers.providers.shared.lifecycle.batch import Submission, plans_of, s
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
 from controllers.providers.shared.lifecycle.events import ADOPTED, ORPHAN_NOT_DELETED, RETAINED, ZoneEvents
 from controllers.providers.shared.lifecycle.events import DELETED as DELETED_EVENT
-from controllers.providers.shared.lifecycle.gate import block_intruders
-from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone
-from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan
+from controllers.providers.shared.lifecycle.gate import block_intruders, block_registry_entry, block_reserved
+from controllers.providers.shared.lifecycle.inheritance import Inheritance
+from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteRecord, RemoteZone
+from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan, plan_obstructing_imports
 from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTracker, Tracking
 from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend
+from controllers.providers.shared.lifecycle.registry import Heir
+from controllers.providers.shared.lifecycle.registry_import import RegistryImporter
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
 from controllers.runtime.metrics import DRIFT_REPAIRS
@@ -72,26 +75,39 @@ async def plan_and_review(
     zone_namespace: str,
     tracker: OwnershipTracker | None,
     paused: ConditionResult | None = None,
+    heirs: Mapping[str, Heir] | None = None,
 ) -> list[Plan]:
     """Plan all items, and block what is unsafe or another owner's. This only reads, so a preview can use it too.
 
     The result can have further plans, which delete orphans. For `paused`, see `RecordSetSyncer.sync`.
+    `heirs` has the imported records that no item has yet, by ID. It is None unless the zone replaces external-dns.
     """
     items = planner.provider.codec.resolve_targets(items, planner.zone.id, planner.listing)
+    items_by_key = {item.key: item for item in items}
+    inheritance = Inheritance(planner.provider.codec, planner.listing, zone_namespace, heirs or {})
 
     def plan_with(recovered: Mapping[ObjectKey, tuple[str, ...]], kept_ids: frozenset[str]) -> list[Plan]:
         states = dict(saved)
         for key, ids in recovered.items():
+            # The right to adopt recovers any entry, but does not take an imported record from its heir.
+            if any(inheritance.is_for_another(items_by_key[key], each) for each in planner.listing.with_ids(ids)):
+                continue
             states[key] = replace(add_ids(states[key], ids), zone_id=planner.zone.id)
-        plans = replace(planner, kept_ids=kept_ids).plan(items, states)
+        plans = replace(planner, kept_ids=kept_ids, inheritance=inheritance).plan(items, states)
+        if heirs is not None:
+            plans = [block_registry_entry(block_reserved(plan, inheritance)) for plan in plans]
         if paused is None:
             return plans
         return [plan if plan.item.deleting else replace(plan.block(paused), foreign=()) for plan in plans]
 
+    def is_tenants(item: Item, record: RemoteRecord) -> bool:
+        return inheritance.is_tenants(item, record) or (tracker is not None and tracker.is_tenants(item, record))
+
     plans = plan_with({}, frozenset())
     if tracker is not None:
-        plans = await tracker.review(plans, plan_with, saved)
-    is_tenants = tracker.is_tenants if tracker is not None else lambda item, record: False
+        plans = await tracker.review(plans, plan_with, saved, inheritance.heirs)
+    elif heirs:
+        plans += plan_obstructing_imports(inheritance, plans, planner.domain)
     return planner.block_unsafe(block_intruders(plans, saved, planner.listing, zone_namespace, is_tenants))
 
 
@@ -102,6 +118,7 @@ class RecordSetSyncer:
     Attributes:
         tracking: None if ownership tracking is disabled.
         save_results: Writes results to the status before a request is sent.
+        importer: Needed if the store has imported records.
     """
 
     provider: ApiProvider
@@ -114,6 +131,7 @@ class RecordSetSyncer:
     backoff: ChangeBackoff
     events: ZoneEvents
     save_results: Callable[[Results], Awaitable[None]]
+    importer: RegistryImporter | None = None
 
     async def sync(
         self, items: Sequence[Item], names: Collection[str] | None, paused: ConditionResult | None = None
@@ -131,7 +149,7 @@ class RecordSetSyncer:
         if names is not None:
             selected = [item for item in items if item.name in names]
             listing = await self._list_names(selected, names)
-            if not any(self._may_have_moved(item, listing) for item in selected):
+            if not self._needs_complete_listing(selected, listing):
                 return await self._sync_listed(selected, listing, paused, is_complete=False)
         listing = await self.backend.list_records(self.zone, self._expected_ids(items))
         result = await self._sync_listed(items, listing, paused, is_complete=True)
@@ -144,7 +162,8 @@ class RecordSetSyncer:
         tracker = self._create_tracker(planner, is_complete=is_complete)
         adjusted = [self._accept_listed_ttl(item, listing) for item in await self.backend.adjust(items)]
         self.store.observe_ttls(adjusted)
-        plans = await self._plan(adjusted, planner, tracker, paused)
+        heirs = self._find_heirs(listing, is_complete=is_complete)
+        plans = await self._plan(adjusted, planner, tracker, paused, heirs)
         self._emit_plan_events(plans)
         self._observe_tracking(tracker)
 
@@ -152,7 +171,7 @@ class RecordSetSyncer:
         results |= await self._check_served(plans, results)
         batches = select_batches(plans, self.zone.limits, self.backoff.history_of)
         selected = plans_of(batches)
-        await self._save_intents(selected, results, listing)
+        await self._save_intents(selected, results, listing, heirs or ())
         submission = await submit(self.backend, self.zone, batches)
         results |= self._record_submission(selected, submission, listing)
         if tracker is not None:
@@ -163,6 +182,26 @@ class RecordSetSyncer:
         if failure is None and tracker is not None and tracker.transient_error is not None:
             failure = ProviderError(str(tracker.transient_error))
         return SyncResult(results, self._waits_s(plans, submission, tracker), failure)
+
+    def _find_heirs(self, listing: Listing, *, is_complete: bool) -> Mapping[str, Heir] | None:
+        """Return the `heirs` for `plan_and_review`, and forget the imported records that no longer wait."""
+        state = self.store.registry_import
+        if state is None or self.importer is None:
+            return None
+        if not state.waiting:
+            return {}
+        owned_ids = {record_id for each in self.store.record_sets.values() for record_id in each.ids}
+        heirs, self.store.registry_import = self.importer.find_waiting(
+            state, listing, owned_ids, is_complete=is_complete
+        )
+        return heirs
+
+    def _needs_complete_listing(self, items: Sequence[Item], listing: Listing) -> bool:
+        if any(self._may_have_moved(item, listing) for item in items):
+            return True
+        # Whether a CNAME that replaces imported addresses resolves depends on other names.
+        heirs = self._find_heirs(listing, is_complete=False) or {}
+        return bool(Inheritance(self.provider.codec, listing, self.zone_namespace, heirs).find_obstructing(items))
 
     def _accept_listed_ttl(self, item: Item, listing: Listing) -> Item:
         """Accept the TTL that the service made of ours, because another write would only be changed again.
@@ -227,10 +266,17 @@ class RecordSetSyncer:
         self.store.owner_ids = tracker.owner_ids
 
     async def _plan(
-        self, items: Sequence[Item], planner: Planner, tracker: OwnershipTracker | None, paused: ConditionResult | None
+        self,
+        items: Sequence[Item],
+        planner: Planner,
+        tracker: OwnershipTracker | None,
+        paused: ConditionResult | None,
+        heirs: Mapping[str, Heir] | None,
     ) -> list[Plan]:
         """Plan all items, block what must not be sent, and publish the ownership entries that must come first."""
-        plans = await plan_and_review(planner, items, self.store.record_sets, self.zone_namespace, tracker, paused)
+        plans = await plan_and_review(
+            planner, items, self.store.record_sets, self.zone_namespace, tracker, paused, heirs
+        )
         plans = self.backoff.hold_back(plans, planner.listing)
         plans = planner.couple_replacements(plans)
         if tracker is None:
@@ -267,9 +313,14 @@ class RecordSetSyncer:
             for key, message in unserved.items()
         }
 
-    async def _save_intents(self, plans: Sequence[Plan], results: Results, listing: Listing) -> None:
+    async def _save_intents(
+        self, plans: Sequence[Plan], results: Results, listing: Listing, imported_ids: Collection[str]
+    ) -> None:
         """Save what is about to be created. If the response is lost, nothing else shows who owns those records."""
-        if not any(plan.change.created for plan in plans if plan.change is not None):
+        creates = any(plan.change.created for plan in plans if plan.change is not None)
+        # An imported record is known by its values, so the status must list it before they change.
+        changes_import = any(record.id in imported_ids for plan in plans for record in plan.owned)
+        if not creates and not changes_import:
             return
         sending = {plan.key: Result(self._sending_condition(plan.item), _sent_state(plan, listing)) for plan in plans}
         await self.save_results(results | sending)

@@ -21,6 +21,7 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMe
 from controllers.providers.shared.lifecycle.ownership.tracker import Tracking
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.record_set import DEFERRED, RecordSetSyncer, SyncResult
+from controllers.providers.shared.lifecycle.registry_import import DUE, IMPORTING, ImportMemory, RegistryImporter
 from controllers.providers.shared.lifecycle.selection import Baseline, NameSelector
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
 from controllers.providers.shared.lifecycle.zone import DELETING, PAUSED, ZoneManager, ZoneOutcome
@@ -61,6 +62,7 @@ class ZoneMemory:
     cached_zone: CachedZone | None = None
     baseline: Baseline | None = None
     snapshot: SnapshotMemory | None = None
+    imports: ImportMemory = field(default_factory=ImportMemory)
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,8 +120,7 @@ class Steps:
             return self._report_paused()
         try:
             if self.access.accepted.accepted:
-                await self.store.add_finalizers()
-                return await self._sync_records(manager, await self._ensure_zone(manager), self._open_items())
+                return await self._sync_accepted(manager)
             zone_id = self.store.zone.zone_id
             if zone_id is None or not self._pending_deletions():
                 return self._report_paused()
@@ -127,6 +128,30 @@ class Steps:
             return await self._sync_records(manager, await manager.observe(zone_id), self._open_items(), PAUSED)
         except ProviderError as error:
             return self._report_failure(manager, error)
+
+    async def _sync_accepted(self, manager: ZoneManager) -> Report:
+        store = self.store
+        await store.add_finalizers()
+        is_new = store.zone.zone_id is None and store.registry_import is None
+        if is_new and manager.parameters.import_registries:
+            store.registry_import = DUE  # It is saved together with the zone's ID, so no crash can skip the import.
+        outcome = await self._ensure_zone(manager)
+        if outcome.usable_zone is None:
+            return self._report_without_zone(outcome)
+
+        state = await self._create_importer(manager, outcome.usable_zone).advance(store.registry_import)
+        if state == DUE:
+            report = self._report_unobserved(IMPORTING, DEFERRED)
+            return replace(report, waits_s=[self.provider.intervals.change_poll_s], is_partial=True)
+        if state != store.registry_import:
+            store.registry_import = state
+            await store.save_zone(store.zone)
+        return await self._sync_records(manager, outcome, self._open_items())
+
+    def _create_importer(self, manager: ZoneManager, zone: RemoteZone) -> RegistryImporter:
+        return RegistryImporter(
+            self.provider.codec, manager.backend, zone, manager.parameters, self.memory.imports, self.events
+        )
 
     async def finalize(self) -> Report | None:
         """Delete the records of terminating RecordSets, then apply the zone's deletion policy. None means done."""
@@ -229,6 +254,7 @@ class Steps:
             backoff=self.memory.backoff,
             events=self.events,
             save_results=save_results,
+            importer=self._create_importer(manager, zone),
         )
         names = self._select_names(syncer, items) if paused is None else None
         self._forget_observations(items, names)

@@ -23,6 +23,7 @@ from controllers.api.ttl import TTL_ADJUSTMENT, TtlAdjustment, read_ttl_adjustme
 from controllers.api.zone_unit import PrivateProviderData, ZoneUnitStatus, is_pruned
 from controllers.providers.shared.lifecycle.access import ZONE_PROPAGATED_REASONS, SavedClass
 from controllers.providers.shared.lifecycle.model import Item, RemoteZone
+from controllers.providers.shared.lifecycle.registry_import import DUE, ImportState
 from controllers.providers.shared.lifecycle.state import RecordSetState, StateFormat, Stored, StoredZone, ZoneState
 from controllers.providers.shared.reporter import StatusReporter
 from controllers.providers.shared.status import ItemHealth, ItemResult, ProviderFields, ZoneResult, invalid_item_result
@@ -49,6 +50,7 @@ UNFINISHED_REASONS: Final = frozenset(
 SAVED_CLASS_KEY: Final = "zoneClass"
 """The key of the `SavedClass` in `status.zone.provider.state`."""
 OWNER_IDS_KEY: Final = "ownerIDs"
+IMPORT_KEY: Final = "registryImport"
 ITEM_PROPAGATED_REASONS: Final = ZONE_PROPAGATED_REASONS | {Reason.ZONE_CLASS_NOT_RESOLVED}
 """Zone condition reasons that are copied to its RecordSets."""
 
@@ -96,6 +98,7 @@ class StatusStore:
         saved_class: The ZoneClass settings to save with the zone's state.
         ownership: The state of ownership tracking, to write with the next `report`.
         owner_ids: The owner IDs that may have entries for the records. They are kept while tracking is off.
+        registry_import: The state of the import from external-dns, to save with the zone's state.
     """
 
     def __init__(
@@ -124,6 +127,7 @@ class StatusStore:
         self.saved_class: SavedClass | None = None
         self.ownership: OwnershipStatus | None = statuses[0].zone.ownership if statuses[0].zone is not None else None
         self.owner_ids = _read_owner_ids(stored_zone)
+        self.registry_import = ImportState.parse(stored_zone.state.get(IMPORT_KEY))
         self.record_sets = {item.key: state_format.load_record_set(item, self._stored(item)) for item in self.items}
         self.ttl_adjustments = {
             item.key: adjustment
@@ -156,6 +160,8 @@ class StatusStore:
         if read_saved_class(self._statuses[0]) != self.saved_class:
             return False
         if self.zone.zone_id is None or self.zone.zone_change is not None or self.zone.record_changes:
+            return False
+        if self.registry_import == DUE:
             return False
         return all(map(self._is_item_settled, self.items))
 
@@ -228,6 +234,8 @@ class StatusStore:
             state[SAVED_CLASS_KEY] = self.saved_class.dump()
         if self.owner_ids:
             state[OWNER_IDS_KEY] = list(self.owner_ids)
+        if self.registry_import is not None:
+            state[IMPORT_KEY] = self.registry_import.dump()
         return replace(stored, state=state)
 
     def _item_result(self, item: Item, result: Result, accepted: ConditionResult) -> ItemResult:

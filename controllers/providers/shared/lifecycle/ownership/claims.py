@@ -108,6 +108,13 @@ class Claims:
             units[record.id] = {proxied_member(key[1])} if is_hidden and not members <= listed else members
         return units
 
+    def present_members(self, key: RecordKey, record: RemoteRecord) -> frozenset[Member]:
+        """Return the members for the first entries of a record that no item describes."""
+        if self.codec.is_proxied(record) or self._is_beside_proxied(key):
+            return frozenset({proxied_member(key[1])})
+        set_identifier = self.codec.set_identifier(record)
+        return frozenset(each.in_set(set_identifier) for each in self.codec.members(record, ()) if each is not None)
+
     def _is_beside_proxied(self, key: RecordKey) -> bool:
         """Cloudflare proxies all addresses of a name if it proxies one, so the other family is an origin too."""
         name, record_type = key

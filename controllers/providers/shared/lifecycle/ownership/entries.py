@@ -5,15 +5,21 @@ An entry never lists a value that someone else has put in our record, so that a 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 
 from controllers.providers.shared.lifecycle.ownership.claims import Claims, key_of, merge
 from controllers.providers.shared.lifecycle.ownership.review import Review
 from controllers.providers.shared.lifecycle.plan import Plan
+from controllers.providers.shared.lifecycle.registry import Heir
 from ownership.entry import Entry
+from ownership.errors import FormatError
 from ownership.member import Member, proxied_member
-from ownership.policy import ANY_TENANT, mark_withdrawn
+from ownership.naming import tenant_tag
+from ownership.policy import ANY_TENANT, Claimant, mark_retained, mark_withdrawn
 from ownership.view import RecordKey
+from zonemodel.name import Fqdn
+from zonemodel.records import RecordType
 
 
 def compute_entries(review: Review, key: RecordKey, plans: Sequence[Plan]) -> frozenset[Entry]:
@@ -30,6 +36,22 @@ def compute_entries(review: Review, key: RecordKey, plans: Sequence[Plan]) -> fr
     if any(plan.key in review.opposed for plan in plans):
         return frozenset(map(mark_withdrawn, entries.values()))
     return frozenset(entries.values())
+
+
+def build_imported_entries(claims: Claims, heirs: Mapping[str, Heir]) -> dict[RecordKey, frozenset[Entry]]:
+    """Return the entries of the imported records that are certainly ours. They are retained until an item has them."""
+    found: dict[RecordKey, frozenset[Entry]] = {}
+    for record in claims.listing.with_ids(heirs):
+        heir, key = heirs[record.id], (Fqdn(record.name), RecordType(record.type))
+        if not heir.is_proven:
+            continue
+        claimant = Claimant(tenant_tag(claims.view.state.zone, heir.namespace) if heir.namespace else "")
+        with suppress(FormatError):  # A request for the record reports the error.
+            policy, members = claims.policy(key), claims.present_members(key, record)
+            if not policy.owners_of(members):
+                entries = policy.build_entries(members, claimant).values()
+                found[key] = found.get(key, frozenset()).union(map(mark_retained, entries))
+    return found
 
 
 def _keep_unowned(claims: Claims, key: RecordKey, plans: Sequence[Plan]) -> dict[Member, Entry]:

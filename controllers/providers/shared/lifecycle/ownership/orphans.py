@@ -14,6 +14,7 @@ from typing import Final
 from controllers.api.ownership import MAX_LISTED_ORPHANS, MAX_ORPHAN_VALUE_CHARS, MAX_ORPHAN_VALUES, OrphanedRecords
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.lifecycle.events import ORPHAN_NAMESPACE
+from controllers.providers.shared.lifecycle.inheritance import Inheritance
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
 from controllers.providers.shared.lifecycle.ownership.claims import Claims, key_of, merge
 from controllers.providers.shared.lifecycle.plan import Plan
@@ -23,6 +24,7 @@ from ownership.entry import RETAINED_KEY, TENANT_KEY, Entry
 from ownership.policy import ANY_TENANT
 from ownership.view import RecordKey
 from zonemodel.name import Fqdn, relative_to
+from zonemodel.records import RecordType
 
 _TOKEN_DIGITS: Final = 16
 
@@ -114,6 +116,18 @@ def find_obstructing(claims: Claims, orphans: Sequence[Orphan], plans: Sequence[
         for orphan in orphans
         if not orphan.is_shared and any(_replaces(claims, item, orphan) for item in writers.get(orphan.key[0], ()))
     ]
+
+
+def plan_obstructing_imports(inheritance: Inheritance, plans: Sequence[Plan], zone: Fqdn) -> list[Plan]:
+    """Return the deletions that `find_obstructing` would cause if the imported records were in a snapshot."""
+    writers = [plan.item for plan in plans if plan.change is not None and not plan.item.deleting]
+    held_ids = {record.id for plan in plans for record in plan.held}
+    by_key: dict[RecordKey, list[RemoteRecord]] = {}
+    for record in inheritance.find_obstructing(writers):
+        if record.id not in held_ids:
+            by_key.setdefault((Fqdn(record.name), RecordType(record.type)), []).append(record)
+    orphans = (Orphan(key, tuple(records), frozenset(), is_shared=False) for key, records in by_key.items())
+    return [orphan.plan_deletion(inheritance.codec, zone) for orphan in orphans]
 
 
 def _replaces(claims: Claims, item: Item, orphan: Orphan) -> bool:

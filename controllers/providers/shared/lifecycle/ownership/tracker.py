@@ -9,7 +9,7 @@ from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.ownership import MAX_LISTED_ORPHANS, OwnershipStatus
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
 from controllers.providers.shared.lifecycle.ownership.claims import Claims, key_of, merge
-from controllers.providers.shared.lifecycle.ownership.entries import compute_entries
+from controllers.providers.shared.lifecycle.ownership.entries import build_imported_entries, compute_entries
 from controllers.providers.shared.lifecycle.ownership.orphans import (
     Orphan,
     compute_removal_token,
@@ -35,6 +35,7 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import (
     describe_competing_histories,
 )
 from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
+from controllers.providers.shared.lifecycle.registry import Heir
 from controllers.providers.shared.ownership import ownership_error_condition
 from kube import system
 from ownership.backends.protocol import Backend, StateLookup
@@ -129,7 +130,9 @@ class OwnershipTracker:
 
     # Review
 
-    async def review(self, plans: Sequence[Plan], replan: Replan, saved: States) -> list[Plan]:
+    async def review(
+        self, plans: Sequence[Plan], replan: Replan, saved: States, heirs: Mapping[str, Heir]
+    ) -> list[Plan]:
         """Recover records, block what would harm another owner or tenant, and add the deletions of orphans. This only reads."""
         plans = [block_reserved_name(plan, self._planner.domain) for plan in plans]
         names = {plan.item.name for plan in plans if depends_on_ownership(plan)}
@@ -148,6 +151,10 @@ class OwnershipTracker:
             zone_namespace=self._tracking.zone_namespace,
             former_owners=self._tracking.former_owners,
         )
+        if heirs and not view.state.has_manifest(view.owner_id):
+            # The first revision ends the import for every later cluster, so it must have all that was imported.
+            for key, entries in build_imported_entries(claims, heirs).items():
+                self._memory.set_entries(key, self._memory.get_entries(key) or entries)
         self._review = Review(claims)
         plans = self._review.check(plans, replan)
         if self._is_stopped or self._tracking.only_deletes:

@@ -1,0 +1,199 @@
+"""The one-time import of external-dns's registry, and the state that it leaves in the ZoneUnit. See ADR 0029."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Final
+
+from pydantic import ValidationError
+
+from controllers.api.condition import Reason, condition_false
+from controllers.providers.shared.lifecycle.errors import ProviderError
+from controllers.providers.shared.lifecycle.events import IMPORTED, NOT_IMPORTED, ZoneEvents
+from controllers.providers.shared.lifecycle.model import Listing, RemoteRecord, RemoteZone
+from controllers.providers.shared.lifecycle.protocol import Backend, Codec, Parameters
+from controllers.providers.shared.lifecycle.registry import Heir, find_imports
+from controllers.runtime.recorder import EventType
+from kube.text import format_list, pluralize
+from ownership.errors import OwnershipError
+from ownership.state import read_state
+from zonemodel.model import Model
+
+IMPORTING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Reading the registry of external-dns.")
+MAX_STATE_BYTES: Final = 384 * 1024
+"""Room for about 30,000 records. With the largest spec, the ZoneUnit still fits in etcd."""
+_DIGEST_CHARS: Final = 12
+_GROUP_OVERHEAD_BYTES: Final = len('{"namespace":"","proven":false,"digests":""},')
+_MAX_NAMED_NAMESPACES: Final = 5
+
+
+class ImportPhase(StrEnum):
+    DUE = "Due"
+    DONE = "Done"
+
+
+class WaitingRecords(Model):
+    """The imported records of one heir that no RecordSet has yet. Spaces separate their digests."""
+
+    namespace: str
+    proven: bool
+    digests: str
+
+
+class ImportState(Model):
+    """The persisted state of the import. A Zone that first connected without `importRegistries` has none."""
+
+    phase: ImportPhase
+    waiting: tuple[WaitingRecords, ...] = ()
+
+    @classmethod
+    def parse(cls, stored: object) -> ImportState | None:
+        try:
+            return None if stored is None else cls.model_validate(stored)
+        except ValidationError:
+            return None
+
+    @classmethod
+    def from_heirs(cls, heirs: Mapping[str, Heir]) -> ImportState:
+        """Return the state after the import, with as many of these digests as fit."""
+        return cls(phase=ImportPhase.DONE, waiting=tuple(_group_by_heir(heirs)))
+
+    def to_heirs(self) -> dict[str, Heir]:
+        heirs: dict[str, Heir] = {}
+        for each in self.waiting:
+            heirs |= dict.fromkeys(each.digests.split(), Heir(each.namespace, each.proven))
+        return heirs
+
+
+DUE: Final = ImportState(phase=ImportPhase.DUE)
+NOTHING_IMPORTED: Final = ImportState(phase=ImportPhase.DONE)
+
+
+def _group_by_heir(heirs: Mapping[str, Heir]) -> Iterator[WaitingRecords]:
+    groups: dict[Heir, list[str]] = defaultdict(list)
+    for digest in sorted(heirs):
+        groups[heirs[digest]].append(digest)
+    free_bytes = MAX_STATE_BYTES
+    # The largest namespace goes last, so that it cannot crowd out the others.
+    for heir, digests in sorted(groups.items(), key=lambda group: len(group[1])):
+        free_bytes -= _GROUP_OVERHEAD_BYTES + len(heir.namespace)
+        count = min(len(digests), free_bytes // (_DIGEST_CHARS + 1))
+        if count <= 0:
+            return
+        free_bytes -= count * (_DIGEST_CHARS + 1)
+        yield WaitingRecords(namespace=heir.namespace, proven=heir.is_proven, digests=" ".join(digests[:count]))
+
+
+@dataclass(slots=True)
+class ImportMemory:
+    """What one listing showed. It can have missed records, so nothing is final before a second.
+
+    Attributes:
+        first_reading: The heirs by digest, while the import is due.
+        absent: The digests of the waiting records that the last complete listing did not have.
+    """
+
+    first_reading: dict[str, Heir] | None = None
+    absent: frozenset[str] = field(default_factory=frozenset)
+
+
+@dataclass(frozen=True, slots=True)
+class RegistryImporter:
+    """The import for one zone, during one reconcile."""
+
+    codec: Codec
+    backend: Backend
+    zone: RemoteZone
+    parameters: Parameters
+    memory: ImportMemory
+    events: ZoneEvents
+
+    async def advance(self, state: ImportState | None) -> ImportState | None:
+        """Return the next state, which must be saved before anything is written to the zone. Raises ProviderError."""
+        if state is not None and state.phase is ImportPhase.DONE:
+            return state
+        if not self.parameters.import_registries:
+            return None
+        if state is None:
+            return self._skip("the Zone was connected before its ZoneClass had importRegistries", EventType.WARNING)
+
+        listing = await self.backend.list_records(self.zone, ())
+        if listing.unverified_sets:
+            return DUE
+        reading = self._read(listing.records)
+        if self.memory.first_reading is None:
+            self.memory.first_reading = reading
+            return DUE
+        if await self._has_snapshot():
+            return self._skip("the zone already has the ownership records of this owner ID", EventType.NORMAL)
+        found = self.memory.first_reading | reading
+        self.memory.first_reading = None
+        imported = ImportState.from_heirs(found)
+        self._report(imported.to_heirs().values(), len(found))
+        return imported
+
+    def find_waiting(
+        self, state: ImportState, listing: Listing, owned_ids: Collection[str], *, is_complete: bool
+    ) -> tuple[dict[str, Heir], ImportState]:
+        """Return the heirs of the listed records by ID, and the state without the records that no longer wait.
+
+        A record waits until the saved status lists it in `owned_ids`, or until someone else changes or deletes it.
+        An equal record that appears afterwards is not ours.
+        """
+        waiting = state.to_heirs()
+        listed = {digest: each.id for each in listing.records if (digest := self._digest(each)) in waiting}
+        finished = {digest for digest, record_id in listed.items() if record_id in owned_ids}
+        if is_complete and not listing.unverified_sets:
+            absent = frozenset(waiting.keys() - listed.keys())
+            finished |= absent & self.memory.absent
+            self.memory.absent = absent
+        if finished:
+            state = ImportState.from_heirs({each: heir for each, heir in waiting.items() if each not in finished})
+        return {record_id: waiting[digest] for digest, record_id in listed.items() if digest not in finished}, state
+
+    def _read(self, records: Sequence[RemoteRecord]) -> dict[str, Heir]:
+        heirs = find_imports(self.codec, records, self.parameters.import_registries)
+        return {self._digest(record): heirs[record.id] for record in records if record.id in heirs}
+
+    def _digest(self, record: RemoteRecord) -> str:
+        """Identify a record with its present values."""
+        text = "\n".join((self.zone.id, record.id, record.name, *self.codec.fingerprints(record)))
+        return base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()[:_DIGEST_CHARS]
+
+    async def _has_snapshot(self) -> bool:
+        """Return whether an earlier cluster or Zone with this owner ID has connected. A damaged snapshot shows that too."""
+        owner = self.parameters.ownership.owner
+        if owner is None:
+            return False
+        try:
+            state = await read_state(self.backend.ownership_backend(self.zone), (owner,))
+        except OwnershipError as error:
+            raise ProviderError(str(error)) from error
+        return state.has_manifest(owner)
+
+    def _skip(self, cause: str, kind: EventType) -> ImportState:
+        self.memory.first_reading = None
+        message = f"Did not import the registry of external-dns, because {cause}. Adopt any records that conflict."
+        self.events.on_zone(NOT_IMPORTED, message, kind)
+        return NOTHING_IMPORTED
+
+    def _report(self, heirs: Collection[Heir], found: int) -> None:
+        owners = ", ".join(sorted({each.owner_id for each in self.parameters.import_registries}))
+        message = f"Imported {pluralize(len(heirs), 'record')} of external-dns owner {owners}."
+        if namespaces := sorted({each.namespace for each in heirs if each.namespace}):
+            message += f" Namespaces: {format_list(namespaces, _MAX_NAMED_NAMESPACES)}."
+        if unproven := sum(not each.is_proven for each in heirs):
+            message += (
+                f" Another cluster may own {unproven:,} of them, so only a request for the same targets takes those."
+            )
+        self.events.on_zone(IMPORTED, message)
+        if excess := found - len(heirs):
+            message = (
+                f"The ZoneUnit has no room for {pluralize(excess, 'record')} of the largest namespaces. Adopt them."
+            )
+            self.events.on_zone(NOT_IMPORTED, message, EventType.WARNING)

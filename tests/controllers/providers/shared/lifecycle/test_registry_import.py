@@ -1,0 +1,308 @@
+"""The import of external-dns's registry, with and without ownership tracking."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controllers.providers.shared.lifecycle import registry_import
+from controllers.providers.shared.lifecycle.errors import ProviderError
+from controllers.providers.shared.lifecycle.events import IMPORTED, NOT_IMPORTED
+from controllers.providers.shared.lifecycle.model import Item, RemoteZone
+from controllers.providers.shared.lifecycle.registry import Heir, find_imports
+from controllers.providers.shared.lifecycle.registry_import import ImportState
+from controllers.providers.shared.lifecycle.store import IMPORT_KEY, read_stored_zone
+from controllers.providers.shared.ownership import ImportRegistry
+from tests.controllers.providers.shared.lifecycle.fake import (
+    ADDRESS,
+    CODEC,
+    DOMAIN,
+    OTHER_ADDRESS,
+    TARGET,
+    Record,
+    a,
+    cname,
+    item,
+)
+from tests.controllers.providers.shared.lifecycle.harness import Cluster, zone_class
+from tests.controllers.providers.shared.lifecycle.test_ownership import (
+    ORIGIN,
+    OTHER,
+    RIVAL,
+    SHOP,
+    TRACKED,
+    check_drift,
+    entry,
+    listed,
+    publish_as,
+    run_for,
+    status,
+)
+
+WWW = Record("www")
+GRANTED_RIVAL: dict[str, Any] = {**RIVAL, "may_adopt": True}
+Mode = dict[str, str]
+in_both_modes = pytest.mark.parametrize("mode", [TRACKED, {}], ids=["tracked", "untracked"])
+
+
+def registered(label: str = "a-www", owner: str = "prod", resource: str = "ingress/shop/web") -> Record:
+    value = f"heritage=external-dns,external-dns/owner={owner},external-dns/resource={resource}"
+    return Record(f"{label} {value}", value, f"{label}.{DOMAIN}", "TXT")
+
+
+def unconnected(mode: Mode, *records: Record, owner: str = "prod") -> Cluster:
+    cluster = Cluster(ownership=mode, importRegistries=[{"ownerID": owner}])
+    cluster.service.zone = RemoteZone("Z", (), cluster.service.limits)
+    cluster.service.records = list(records or (WWW, registered(owner=owner)))
+    cluster.adopt("Z")
+    return cluster
+
+
+def imported(mode: Mode, *records: Record, owner: str = "prod") -> Cluster:
+    cluster = unconnected(mode, *records, owner=owner)
+    run_for(cluster, 60)
+    return cluster
+
+
+def request(cluster: Cluster, wanted: Item) -> str:
+    cluster.declare(wanted)
+    run_for(cluster, 60)
+    return cluster.condition(wanted.key.name).reason
+
+
+def answers(cluster: Cluster) -> list[str]:
+    return sorted(record.value for record in cluster.service.records if record.type != "TXT")
+
+
+def rebuild(cluster: Cluster) -> None:
+    cluster.manifest["status"] = {}
+    cluster.restart()
+
+
+ASSIGNED = {"unregistered": [{"hostname": WWW.name, "namespace": "blog"}]}
+
+
+@pytest.mark.parametrize(
+    ("entries", "settings", "heir"),
+    [
+        ([registered()], {}, Heir("shop", True)),
+        ([registered("www")], {}, Heir("shop", True)),
+        ([registered(), registered("www", resource="ingress/old/web")], {}, Heir("shop", True)),
+        ([registered("k8s.a-www")], {"txtPrefix": "K8s."}, Heir("shop", True)),
+        ([registered("www-a")], {"txtSuffix": "-%{record_type}"}, Heir("shop", True)),
+        ([registered()], {"txtPrefix": "k8s."}, None),
+        ([registered(owner="default")], {"ownerID": "default"}, Heir("shop", False)),
+        ([registered(), registered(owner="other")], {}, None),
+        ([registered(), registered(resource="ingress/blog/web")], {}, Heir("", True)),
+        ([registered(resource="node/one")], {}, Heir("", True)),
+        ([registered(resource=f"ingress/{'x' * 64}/web")], {}, Heir("", True)),
+        ([registered(), registered("a-a-www")], {}, None),  # Both are the entries of the host a-www.
+        ([registered(), registered("a-a-www", resource="ingress/blog/web")], {}, Heir("shop", True)),
+        ([], {}, None),
+        ([], ASSIGNED, Heir("blog", False)),
+        ([registered(resource="")], ASSIGNED, Heir("blog", True)),
+        ([registered(owner="other")], ASSIGNED, None),
+        ([registered("www"), registered("txt-www")], {}, Heir("shop", True)),
+    ],
+)
+def test_entries_decide_the_heir(entries: list[Record], settings: dict[str, Any], heir: Heir | None) -> None:
+    registry = ImportRegistry.model_validate({"ownerID": "prod", **settings})
+    mail = Record("mail", "1 mail.test", type="MX")
+    assert find_imports(CODEC, [WWW, mail, *entries], [registry]) == ({WWW.id: heir} if heir else {})
+
+
+@in_both_modes
+@pytest.mark.parametrize("wanted", [a(**SHOP), a("www", OTHER_ADDRESS, tenant_namespace="shop"), cname(**SHOP)])
+def test_record_waits_for_its_namespace_which_then_controls_it(mode: Mode, wanted: Item) -> None:
+    cluster = imported(mode)
+    cluster.restart()
+    run_for(cluster, 2000)
+    assert (cluster.service.batches, cluster.zone_condition.reason) == ([], "Programmed")
+    assert request(cluster, wanted) == "Programmed"
+    assert answers(cluster) == list(wanted.desired)
+    assert len(cluster.service.batches) <= 1
+
+    cluster.apply(replace(wanted, source=wanted.source.model_copy(update={"deletion_requested": True})))
+    assert cluster.service.records == [registered()]
+    assert cluster.events.count(("zone", IMPORTED)) == 1
+
+
+@in_both_modes
+@pytest.mark.parametrize("rival", [RIVAL, GRANTED_RIVAL, {}])
+def test_other_namespace_gets_nothing_at_the_name(mode: Mode, rival: dict[str, Any]) -> None:
+    cluster = imported(mode)
+    beside = item("v6", name="www", type="AAAA", aaaa={"addresses": ["2001:db8::1"]}, **rival)
+    for wanted in (beside, cname("alias", name="www", **rival), a(**rival)):
+        assert request(cluster, wanted) == "ProviderConflict"
+    cluster.apply(a(deleting=True, **rival))
+    assert cluster.service.batches == []
+    assert request(cluster, a(**SHOP)) == "Programmed"
+
+
+@in_both_modes
+def test_explicit_adoption_overrides_the_heir(mode: Mode) -> None:
+    assert request(imported(mode), a(adoption={}, **GRANTED_RIVAL)) == "Programmed"
+
+
+@in_both_modes
+def test_record_without_a_namespace_needs_a_grant(mode: Mode) -> None:
+    cluster = imported(mode, WWW, registered(resource=""))
+    assert request(cluster, a(**SHOP)) == "ProviderConflict"
+    assert request(cluster, a(**GRANTED_RIVAL)) == "Programmed"
+
+
+@in_both_modes
+def test_record_of_the_default_owner_is_taken_only_with_its_targets(mode: Mode) -> None:
+    cluster = imported(mode, owner="default")
+    for wanted in (a("other", OTHER_ADDRESS, name="www", **SHOP), cname("alias", name="www", **SHOP), a(**RIVAL)):
+        assert request(cluster, wanted) == "ProviderConflict"
+    assert (cluster.service.batches, listed(cluster)) == ([], set())
+    assert request(cluster, a(**SHOP)) == "Programmed"
+
+
+@in_both_modes
+def test_later_entry_counts_for_nothing(mode: Mode) -> None:
+    cluster = imported(mode, WWW)
+    cluster.service.records.append(registered())
+    cluster.restart()
+    assert request(cluster, a(**SHOP)) == "ProviderConflict"
+
+
+@in_both_modes
+def test_record_that_was_changed_afterwards_is_not_ours(mode: Mode) -> None:
+    cluster = imported(mode)
+    cluster.service.records[0] = replace(WWW, value=OTHER_ADDRESS)
+    assert request(cluster, a(**SHOP)) == "ProviderConflict"
+
+
+def test_record_is_inherited_once() -> None:
+    cluster = imported({})
+    cluster.apply(a(**SHOP))
+    cluster.declare(a(deleting=True, **SHOP))
+    cluster.reconcile()
+    cluster.service.records.append(WWW)
+    assert request(cluster, a("again", name="www", **SHOP)) == "ProviderConflict"
+
+
+@pytest.mark.parametrize(("listings", "reason"), [(1, "Programmed"), (2, "ProviderConflict")])
+def test_record_is_forgotten_after_two_listings_without_it(listings: int, reason: str) -> None:
+    cluster = imported({})
+    cluster.service.records.remove(WWW)
+    for _ in range(listings):
+        check_drift(cluster)
+    cluster.service.records.append(WWW)
+    assert request(cluster, a(**SHOP)) == reason
+
+
+@pytest.mark.parametrize("incomplete", [0, 1])
+def test_failed_and_incomplete_listings_lose_nothing(incomplete: int) -> None:
+    cluster = unconnected(TRACKED)
+    for number in range(2):
+        cluster.service.failures["list_records"] = ProviderError("Unavailable.")
+        cluster.reconcile(60)
+        cluster.service.records = [WWW] if number == incomplete else [WWW, registered()]
+        cluster.reconcile(60)
+    assert request(cluster, a(**SHOP)) == "Programmed"
+
+
+class CrashError(Exception):
+    pass
+
+
+@in_both_modes
+@pytest.mark.parametrize("writes", range(1, 6))
+def test_import_survives_a_crash_before_any_write(mode: Mode, writes: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = unconnected(mode)
+    patch = cluster._patch
+
+    async def crash(*args: Any, **options: Any) -> dict[str, Any]:
+        if len(cluster.writes) == writes:
+            raise CrashError
+        return await patch(*args, **options)
+
+    with monkeypatch.context() as crashing:
+        crashing.setattr(cluster, "_patch", crash)
+        cluster.restart()
+        with pytest.raises(CrashError):
+            request(cluster, a("www", OTHER_ADDRESS, **SHOP))
+    cluster.restart()
+    assert request(cluster, a("www", OTHER_ADDRESS, **SHOP)) == "Programmed"
+
+
+def test_status_lists_a_record_before_its_values_change(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = imported({}, WWW, Record("second", OTHER_ADDRESS), registered())
+
+    async def crash(*_: object) -> None:
+        raise CrashError
+
+    monkeypatch.setattr(cluster.service, "apply", crash)
+    with pytest.raises(CrashError):
+        request(cluster, a(**SHOP))
+    result = cluster.entry()
+    assert result is not None
+    assert result.has_records
+
+
+@pytest.mark.parametrize(("address", "stored"), [(ADDRESS, ADDRESS), (ORIGIN, "(proxied)")])
+def test_rebuilt_cluster_recovers_from_the_snapshot_instead_of_the_registry(address: str, stored: str) -> None:
+    cluster = imported(TRACKED, Record("www", address), registered(), Record("sso", name=f"sso.{DOMAIN}"))
+    assert (listed(cluster), status(cluster).removal_token) == ({f"www {stored}"}, None)
+    cluster.service.records.append(registered("a-sso"))
+    rebuild(cluster)
+    assert request(cluster, a("sso", **SHOP)) == "ProviderConflict"
+    assert request(cluster, a(**RIVAL)) == "ProviderConflict"
+    assert request(cluster, a("www", OTHER_ADDRESS, **SHOP)) == "Programmed"
+
+
+def test_record_that_another_owner_lists_is_neither_listed_nor_changed() -> None:
+    cluster = unconnected(TRACKED)
+    publish_as(cluster, OTHER, entry(OTHER))
+    assert request(cluster, a("www", OTHER_ADDRESS, **SHOP)) == "ProviderConflict"
+    assert (answers(cluster), listed(cluster)) == ([ADDRESS], set())
+
+
+def test_zone_that_is_connected_already_imports_nothing_and_says_so() -> None:
+    cluster = unconnected({})
+    importing, cluster.zone_class = cluster.zone_class, zone_class()
+    cluster.settle()
+    cluster.zone_class = importing
+    assert request(cluster, a(**SHOP)) == "ProviderConflict"
+    assert cluster.events.count(("zone", NOT_IMPORTED)) == 1
+
+
+@pytest.mark.parametrize(("text", "reason"), [(registered().value, "ProviderInvalidRequest"), ("text", "Programmed")])
+def test_record_set_cannot_write_an_entry(text: str, reason: str) -> None:
+    assert request(imported({}), item("a-sso", type="TXT", txt={"values": [text]}, **GRANTED_RIVAL)) == reason
+
+
+@in_both_modes
+def test_legacy_entry_beside_a_cname_does_not_block_its_edit(mode: Mode) -> None:
+    cluster = imported(mode, Record("www", "old.example.net", type="CNAME"), registered("www"))
+    assert (request(cluster, cname(**SHOP)), answers(cluster)) == ("Programmed", [TARGET])
+
+
+@in_both_modes
+def test_addresses_stay_if_a_legacy_entry_excludes_their_cname(mode: Mode) -> None:
+    cluster = imported(mode, WWW, registered("www"))
+    assert (request(cluster, cname(**SHOP)), cluster.service.batches) == ("ProviderConflict", [])
+
+
+def test_largest_namespace_is_cut_when_the_status_is_full(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(registry_import, "MAX_STATE_BYTES", 200)
+    hosts = [Record(f"h{number}", name=f"h{number}.{DOMAIN}") for number in range(20)]
+    entries = [registered(f"a-{each.id}", resource="ingress/rival/web") for each in hosts]
+    cluster = imported({}, *hosts, *entries, WWW, registered())
+    assert ("zone", NOT_IMPORTED) in cluster.events
+    assert request(cluster, a(**SHOP)) == "Programmed"
+
+
+@pytest.mark.slow
+def test_thousands_of_names_take_three_listings_and_little_status() -> None:
+    hosts = [Record(f"h{number}", name=f"h{number}.{DOMAIN}") for number in range(3000)]
+    cluster = imported(TRACKED, *hosts, *(registered(f"a-{each.id}") for each in hosts))
+    state = ImportState.model_validate(read_stored_zone(cluster.unit.status).state[IMPORT_KEY])
+    assert len(state.to_heirs()) == len(listed(cluster)) == len(hosts)
+    assert len(state.model_dump_json()) < 14 * len(hosts)
+    assert cluster.service.calls.count("list_records") == 3
