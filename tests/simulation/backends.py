@@ -78,6 +78,10 @@ class Route53Backend(Route53Driver):
         with self._aws.lock:
             del self._zone(domain).records[parse_name(name), "TXT", ""]
 
+    def add_text(self, domain: str, name: str, text: str) -> None:
+        with self._aws.lock:
+            self._zone(domain).apply([("CREATE", route53.api_record_set(name, "TXT", f'"{text}"', ttl=TTL))])
+
     def changes(self) -> dict[str, bool]:
         """Return the ID of each change, and whether a client has been told that it is INSYNC."""
         return {each.id: each.polls < 0 for each in self._aws.route53.changes.values()}
@@ -126,6 +130,9 @@ class CloudflareBackend(CloudflareDriver):
         records = self._state.records[self._zone_id(domain)]
         for record_id in [key for key, each in records.items() if (each["name"], each["type"]) == (name, "TXT")]:
             del records[record_id]
+
+    def add_text(self, domain: str, name: str, text: str) -> None:
+        self._state.add_record(self._zone_id(domain), type="TXT", name=name, content=f'"{text}"', ttl=TTL)
 
 
 class Rfc2136Backend(Rfc2136Driver):
@@ -207,6 +214,25 @@ class ExternalBackend(ExistingZoneDriver):
             texts = {each for _, each in self.lookup(domain, name, rdtype)}
             texts = texts - {text} if line.startswith(";") else texts | {text}
             self.backend.set_records(domain, name, rdtype, TTL, *sorted(texts))
+
+
+PREVIOUS_OWNER: Final = "prod"
+IMPORTING: Final = {"importRegistries": [{"ownerID": PREVIOUS_OWNER}]}
+"""The parameters of a ZoneClass that replaces the external-dns of `register`."""
+
+
+def register(backend: SharedZoneDriver, domain: str, label: str, namespace: str) -> str:
+    """Write external-dns's entry for the A records of a name out of band, and return its text."""
+    name = f"a-{label}.{domain}"
+    text = (
+        f"heritage=external-dns,external-dns/owner={PREVIOUS_OWNER},external-dns/resource=ingress/{namespace}/{label}"
+    )
+    if isinstance(backend, Route53Backend | CloudflareBackend):
+        backend.add_text(domain, name, text)
+    else:
+        assert isinstance(backend, ExistingZoneDriver)
+        backend.backend.set_records(domain, name, "TXT", TTL, f'"{text}"')
+    return text
 
 
 BACKENDS: Final[dict[str, type[SharedZoneDriver]]] = {

@@ -22,7 +22,7 @@ from standalone.store.record import Event
 from tests.cli.command import printed_restore
 from tests.product.harness import condition, is_programmed
 from tests.simulation import faults, refusals
-from tests.simulation.backends import ExternalBackend
+from tests.simulation.backends import IMPORTING, ExternalBackend, register
 from tests.simulation.cluster import API, MANAGERS, NAME_SERVERS, Cluster, Object, run_cluster
 from tests.simulation.hostile import forged_metadata, with_metadata
 from tests.simulation.monitors import Monitors, Validator, path_of
@@ -320,6 +320,46 @@ def create_at_provider(view: View) -> Object:
     backend.prepare_zone(view.domain)
     create_zone = getattr(backend, "create_zone", None)
     return {"adoption": create_zone(view.domain)} if create_zone else {}
+
+
+@promise()
+def registry_is_imported_once(trial: Trial) -> None:
+    """What external-dns published goes to the namespace in its entry, whoever asks first. A later entry gives nothing."""
+    cluster, source = trial.cluster, PATHS["service"]
+    site = Site(cluster, "migrated", trial.path.provider)
+    view, backend = site.public, cluster.backends[trial.path.provider]
+    zone = view.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}], **create_at_provider(view))
+    registered = ("pay", "cart", "left")
+    for label in (*registered, FOREIGN):
+        backend.set_addresses(view.domain, f"{label}.{view.domain}", FOREIGN_ADDRESS)
+    for label in registered:
+        register(backend, view.domain, label, SHOP)
+    entries = [view.answers(f"a-{label}", "TXT") for label in registered]
+    source.publish(site, Change(RIVAL, "pay", FOREIGN_ADDRESS))
+    source.publish(site, site.change(RIVAL, "cart"))
+    zone_class = view.zone_class()
+    tracking = {} if view.provider == "webhook" else {"ownership": {"mode": "Snapshot", "ownerID": "blue"}}
+    zone_class["spec"]["parameters"] = zone_class["spec"].get("parameters", {}) | IMPORTING | tracking
+    cluster.apply(zone_class, zone)
+    wait_until_programmed(cluster, zone)
+
+    register(backend, view.domain, FOREIGN, RIVAL)
+    source.publish(site, site.change(RIVAL, FOREIGN))
+    trial.assert_stays("cart", FOREIGN_ADDRESS, view=view)
+    source.publish(site, Change(SHOP, "pay", FOREIGN_ADDRESS))
+    cluster.world.sleep(QUIET_S)
+    source.publish(site, site.change(RIVAL, "pay"))
+    trial.assert_stays("pay", FOREIGN_ADDRESS, view=view)
+    for change in (site.change(SHOP, "pay"), site.change(SHOP, "cart")):
+        source.publish(site, change)
+        view.wait_for(change.label, change.value)
+
+    assert view.answers("left") == view.answers(FOREIGN) == only(FOREIGN_ADDRESS)
+    returning = view.record_set(Change(SHOP, "left", f"pay.{view.domain}", "CNAME"))
+    cluster.apply(returning)
+    cluster.world.sleep(2 * QUIET_S)
+    assert is_programmed(cluster.get(returning) or {})
+    assert [view.answers(f"a-{label}", "TXT") for label in registered] == entries
 
 
 # Namespaces and the way out

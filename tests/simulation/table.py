@@ -81,7 +81,7 @@ NOT_APPLICABLE: Final[dict[Cell, str]] = {
     **_cells("adoption_needs_permission", "external", "The provider never changes a zone."),
     **_cells(("foreign_records_are_untouched", "eviction_applies"), "external", "The provider never changes a record."),
     **_cells(
-        ("two_owners_share_a_name", "altered_record_stays_ours"),
+        ("two_owners_share_a_name", "registry_is_imported_once", "altered_record_stays_ours"),
         (*_WRITERS, "external"),
         "The rule belongs to the providers that write to another service, whatever wrote the RecordSet.",
     ),

@@ -12,7 +12,7 @@ from typing import Final
 from controllers.api.group import RECONCILE_REQUEST
 from tests.product.harness import condition, is_programmed
 from tests.simulation import faults
-from tests.simulation.backends import CloudflareBackend, Route53Backend
+from tests.simulation.backends import IMPORTING, CloudflareBackend, Route53Backend, register
 from tests.simulation.cluster import Cluster, Object
 from tests.simulation.exact import manifests
 from tests.simulation.exact.content import Key, RRset
@@ -46,7 +46,12 @@ def set_up(run: Run, dice: Dice) -> None:
     run.second_owner = run.cleanup.enter_context(run_neighbor(cluster))
     _install(run, run.second_owner, SECOND_OWNER_ID)
     _publish_elsewhere(run, run.second_owner, SECOND_OWNERS, _FOREIGN)
+    # external-dns has left www to the shop. The later entry must give nothing, even to a rebuilt cluster.
+    _set_by_hand(run, "www", _FOREIGN)
+    main.tenancy.unmanaged["www", "A"] = replace(main.tenancy.unmanaged["www", "A"], tenant=SHOP)
+    _register(run, "www", SHOP)
     _install(run, cluster, _owner_id(run))
+    _register(run, HAND_MADE, dice.pick("forger", (SHOP, RIVAL)))
     run.monitors.watch(Site.of(view))
     providers.watch_writes(run)
     for name, author, rdtype in (("www", SHOP, "A"), ("api", OWNER, "A"), ("shop", SHOP, "CNAME")):
@@ -58,6 +63,8 @@ def _install(run: Run, cluster: Cluster, owner_id: str) -> None:
     create_namespaces(cluster)
     cluster.apply(*map(manifests.namespace, TENANTS))
     zone_class, zone = manifests.chart_objects(cluster, run.main, owner_id)
+    if owner_id != SECOND_OWNER_ID:
+        zone_class["spec"]["parameters"] |= IMPORTING
     cluster.apply(zone_class, zone)
     wait_until_programmed(cluster, zone)
 
@@ -82,6 +89,12 @@ def _set_by_hand(run: Run, name: str, spec: Spec | None) -> None:
     run.cluster.backends[main.provider].set_addresses(main.domain, main.absolute(name), *addresses)
     if spec is not None:
         _expect_foreign(run, name, spec)
+
+
+def _register(run: Run, name: str, namespace: str) -> None:
+    main = run.main
+    text = register(run.cluster.backends[main.provider], main.domain, name, namespace)
+    main.tenancy.unmanaged[f"a-{name}", "TXT"] = Unmanaged(RRset(TTL, frozenset({text})))
 
 
 def _expect_foreign(run: Run, name: str, spec: Spec) -> None:
