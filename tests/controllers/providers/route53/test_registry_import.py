@@ -22,7 +22,7 @@ REGISTRIES = [ImportRegistry(owner_id="blue")]
 
 def entry(label: str, owner: str = "blue", **routing: Any) -> Route53Record:
     value = f'"heritage=external-dns,external-dns/owner={owner},external-dns/resource=ingress/shop/web"'
-    fields = {"Name": f"{label}.example.com.", "Type": "TXT", "TTL": 300, "ResourceRecords": [{"Value": value}]}
+    fields = {"Name": f"{label}.example.test.", "Type": "TXT", "TTL": 300, "ResourceRecords": [{"Value": value}]}
     return parse_record(fields | routing)
 
 
@@ -38,7 +38,7 @@ def entry(label: str, owner: str = "blue", **routing: Any) -> Route53Record:
 )
 def test_alias_is_imported_from_each_format(label: str, kind: str, entry_label: str) -> None:
     target = {"DNSName": "lb.example.net.", "HostedZoneId": "Z2", "EvaluateTargetHealth": True}
-    alias = parse_record({"Name": f"{label}.example.com.", "Type": kind, "AliasTarget": target})
+    alias = parse_record({"Name": f"{label}.example.test.", "Type": kind, "AliasTarget": target})
     assert find_imports(CODEC, [alias, entry(entry_label)], REGISTRIES) == {alias.id: Heir("shop", is_proven=True)}
 
 
@@ -58,7 +58,7 @@ async def test_only_our_member_of_a_shared_name_is_taken(
     for owner in ("blue", "green"):
         records += [*sets(weighted(owner)), entry("a-www", owner, SetIdentifier=owner, Weight=1)]
     item = convert(weighted(member, 5, TWO) | {"tenantNamespace": tenant, "mayAdopt": may_adopt})
-    planner = Planner(describe(CODEC), ZONE, Fqdn("example.com"), Listing(records))
+    planner = Planner(describe(CODEC), ZONE, Fqdn("example.test"), Listing(records))
     heirs = find_imports(CODEC, records, REGISTRIES)
 
     (plan,) = await plan_and_review(planner, [item], {item.key: NO_RECORDS}, "platform", None, heirs=heirs)

@@ -10,11 +10,12 @@ import pytest
 from controllers.providers.shared.lifecycle import registry_import
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.events import IMPORTED, NOT_IMPORTED
-from controllers.providers.shared.lifecycle.model import Item, RemoteZone
+from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteZone
 from controllers.providers.shared.lifecycle.registry import Heir, find_imports
 from controllers.providers.shared.lifecycle.registry_import import ImportState
 from controllers.providers.shared.lifecycle.store import IMPORT_KEY, read_stored_zone
 from controllers.providers.shared.ownership import ImportRegistry
+from ownership.errors import QuotaError
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
     CODEC,
@@ -28,6 +29,7 @@ from tests.controllers.providers.shared.lifecycle.fake import (
 )
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, zone_class
 from tests.controllers.providers.shared.lifecycle.test_ownership import (
+    ME,
     ORIGIN,
     OTHER,
     RIVAL,
@@ -36,6 +38,7 @@ from tests.controllers.providers.shared.lifecycle.test_ownership import (
     check_drift,
     entry,
     listed,
+    lose_pages,
     publish_as,
     run_for,
     status,
@@ -254,6 +257,44 @@ def test_rebuilt_cluster_recovers_from_the_snapshot_instead_of_the_registry(addr
     assert request(cluster, a("sso", **SHOP)) == "ProviderConflict"
     assert request(cluster, a(**RIVAL)) == "ProviderConflict"
     assert request(cluster, a("www", OTHER_ADDRESS, **SHOP)) == "Programmed"
+
+
+def test_damaged_snapshot_also_prevents_a_second_import() -> None:
+    cluster = imported(TRACKED)
+    lose_pages(cluster, ME)
+    rebuild(cluster)
+    assert request(cluster, a(**SHOP)) == "ProviderConflict"
+
+
+def test_records_are_taken_and_edited_in_a_zone_without_room_for_a_snapshot(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def refuse(*_: object, **__: object) -> None:
+        raise QuotaError("full")
+
+    monkeypatch.setattr("ownership.publish.Publisher.update", refuse)
+    cluster = imported(TRACKED)
+    cluster.restart()
+    assert request(cluster, a(**SHOP)) == "Programmed"
+    request(cluster, a("www", OTHER_ADDRESS, observed_generation=2, **SHOP))
+    assert (answers(cluster), cluster.events.count(("zone", IMPORTED))) == ([OTHER_ADDRESS], 1)
+
+
+@pytest.mark.parametrize("is_imported", [False, True])
+def test_listing_that_the_backend_doubts_decides_nothing(is_imported: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def list_nothing(*_: object) -> Listing:
+        return Listing([], unverified_sets=[(WWW.name, WWW.type)])
+
+    cluster = imported({}) if is_imported else unconnected({})
+    with monkeypatch.context() as doubting:
+        doubting.setattr(cluster.service, "list_records", list_nothing)
+        run_for(cluster, 2000 if is_imported else 20)
+    assert request(cluster, a(**SHOP)) == "Programmed"
+
+
+@in_both_modes
+def test_heir_adds_another_type_beside_its_waiting_record(mode: Mode) -> None:
+    cluster = imported(mode)
+    assert request(cluster, item("www", type="AAAA", aaaa={"addresses": ["2001:db8::1"]}, **SHOP)) == "Programmed"
+    assert answers(cluster) == [ADDRESS, "2001:db8::1"]
 
 
 def test_record_that_another_owner_lists_is_neither_listed_nor_changed() -> None:
