@@ -5,4 +5,3 @@ providers:
   cloudflare: {enabled: true, endpoint: {conversionAPI: {enabled: false}}}
   route53: {enabled: false}
 endpoint: {ingressSource: {enabled: true}}
-zones: {provider: cloudflare}

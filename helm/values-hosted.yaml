@@ -6,4 +6,3 @@ providers:
   route53: {enabled: false}
   cloudflare: {enabled: false}
 endpoint: {ingressSource: {enabled: true}}
-zones: {provider: hosted}

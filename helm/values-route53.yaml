@@ -5,4 +5,3 @@ providers:
   route53: {enabled: true, endpoint: {conversionAPI: {enabled: false}}}
   cloudflare: {enabled: false}
 endpoint: {ingressSource: {enabled: true}}
-zones: {provider: route53}

@@ -1,22 +1,7 @@
-# Zones to create in the release namespace, with their ZoneClass and identity. Removing a domain or the release keeps them.
-zones:
-  # hosted, route53, cloudflare, rfc2136 or webhook. It must be enabled under `providers`.
-  provider: ""
-  # Marks this cluster's records at the provider. Give each cluster its own. `off` turns ownership tracking off, which is the
-  # default for webhooks. Required for the other providers, except hosted.
-  ownerID: ""
-  # The spec of the provider's identity, such as {accountID: "123456789012"} for Route 53, where the region defaults to us-east-1.
-  identity: {}
-  # The parameters of the ZoneClass, such as nameServers for hosted zones.
-  parameters: {}
-  # Hold mass changes until they are confirmed, as in a ZoneClass's spec: for example {maxPercent: 30}.
-  changeGuard: null
-  # Who may publish, as in a Zone's spec. [{namespaces: {from: All}}] allows every namespace, and [] only that of the release.
-  # Required unless each domain has its own.
-  allowedRecordSets: null
-  # Each has a name, and optionally the zoneID of an existing cloud zone, adoptRecords, allowedRecordSets, sources, moves and annotations.
-  # A domain below another one is delegated in it, except with a webhook or the record deletion policy Retain.
-  domains: []
+# Zones to create in the release namespace, with one entry for each provider account or view. Removing a domain or the release keeps them.
+# An entry has domains, and optionally a name, provider, ownerID, identity, parameters, changeGuard, allowedRecordSets and sources.
+# Example: [{ownerID: prod, identity: {accountID: "123456789012"}, allowedRecordSets: [], domains: [{name: example.com}]}]
+zones: []
 
 # DNS providers. A disabled provider has no controllers, webhooks or RBAC permissions. Its CRDs are still installed.
 providers:

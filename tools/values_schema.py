@@ -18,39 +18,64 @@ WRITABLE_PROVIDERS: Final = ("cloudflare", "hosted", "rfc2136", "route53", "webh
 
 
 def render_values_schema() -> str:
-    """Return values.schema.json with an up-to-date `zones` property."""
-    schema = json.loads(VALUES_SCHEMA.read_text(encoding="utf-8"))
-    schema["properties"]["zones"] = _without_descriptions(_zones_schema())
-    return json.dumps(schema, indent=2) + "\n"
-
-
-def _zones_schema() -> Schema:
+    """Return values.schema.json with an up-to-date `zones` property, and the definitions and rules for it."""
     kinds = [json.loads(text)["properties"] for _, text in schema_files()]
     specs = {each["kind"]["const"]: each["spec"] for each in kinds}
     _constrain_identities(specs)
+    definitions = _shared_definitions(specs) | {name: _provider_constraints(name, specs) for name in WRITABLE_PROVIDERS}
+
+    schema = json.loads(VALUES_SCHEMA.read_text(encoding="utf-8"))
+    schema["properties"]["zones"] = _without_descriptions({"type": "array", "items": _entry_schema(specs)})
+    schema["allOf"] = [_implied_provider_rule(name) for name in WRITABLE_PROVIDERS]
+    schema["definitions"] = _without_descriptions(definitions)
+    return json.dumps(schema, indent=2) + "\n"
+
+
+def _shared_definitions(specs: dict[str, Schema]) -> dict[str, Schema]:
+    """Return the fields that both an entry and a domain have."""
     zone = specs["Zone"]["properties"]
     grant = zone["allowedRecordSets"]["items"]["properties"]
     grant["records"]["items"]["properties"]["types"]["items"]["pattern"] = "^[A-Z][A-Z0-9-]*$"
+    return {"allowedRecordSets": zone["allowedRecordSets"] | {"maxItems": MAX_GRANTS}, "sources": zone["sources"]}
+
+
+def _entry_schema(specs: dict[str, Schema]) -> Schema:
+    zone = specs["Zone"]["properties"]
     domain = _closed_object(
         name=zone["domainName"],
         zoneID={"type": "string"},
-        adoptRecords={"type": "boolean"},
-        allowedRecordSets={"allOf": [{"type": "array"}, {"$ref": "#/properties/zones/properties/allowedRecordSets"}]},
-        sources=zone["sources"],
+        allowedRecordSets=_reference("allowedRecordSets"),
+        sources=_reference("sources"),
         moves=zone["moves"],
         annotations={"type": "object", "additionalProperties": {"type": "string"}},
     )
-    zones = _closed_object(
-        provider={"enum": ["", *WRITABLE_PROVIDERS]},
+    entry = _closed_object(
+        name={"type": "string", "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$", "maxLength": 63},
+        provider={"enum": list(WRITABLE_PROVIDERS)},
         # YAML reads an unquoted `off` as false.
         ownerID={"anyOf": [{"type": "string"}, {"const": False}]},
         identity={"type": "object"},
         parameters={"type": "object"},
-        changeGuard=specs["ZoneClass"]["properties"]["changeGuard"] | {"type": ["object", "null"]},
-        allowedRecordSets=zone["allowedRecordSets"] | {"type": ["array", "null"], "maxItems": MAX_GRANTS},
-        domains={"type": "array", "items": domain | {"required": ["name"]}},
+        changeGuard=specs["ZoneClass"]["properties"]["changeGuard"],
+        allowedRecordSets=_reference("allowedRecordSets"),
+        sources=_reference("sources"),
+        domains={"type": "array", "minItems": 1, "items": domain | {"required": ["name"]}},
     )
-    return zones | {"allOf": [_provider_rule(name, specs) for name in WRITABLE_PROVIDERS]}
+    rules = [
+        {"if": {"required": ["provider"], "properties": {"provider": {"const": name}}}, "then": _reference(name)}
+        for name in WRITABLE_PROVIDERS
+    ]
+    return entry | {"required": ["domains"], "allOf": rules}
+
+
+def _implied_provider_rule(name: str) -> Schema:
+    """Return the rule that applies a provider's constraints to the entries that name none, if it is the only one."""
+    switches = {each: {"properties": {"enabled": {"const": each == name}}} for each in WRITABLE_PROVIDERS}
+    entry = {"if": {"required": ["provider"]}, "else": _reference(name)}
+    return {
+        "if": {"properties": {"providers": {"properties": switches}}},
+        "then": {"properties": {"zones": {"items": entry}}},
+    }
 
 
 def _constrain_identities(specs: dict[str, Schema]) -> None:
@@ -65,8 +90,8 @@ def _constrain_identities(specs: dict[str, Schema]) -> None:
     rfc2136["required"] = ["server"]
 
 
-def _provider_rule(name: str, specs: dict[str, Schema]) -> Schema:
-    """Return the constraints that apply if this provider has domains. `specs` has the spec of each kind."""
+def _provider_constraints(name: str, specs: dict[str, Schema]) -> Schema:
+    """Return the constraints on an entry with this provider. `specs` has the spec of each kind."""
     (registration,) = (each for each in REGISTRATIONS if each.name == name)
     (version,) = registration.provider_manifest()["spec"]["versions"]
     parameters = convert_schema(version["zoneClass"]["schemas"]["parameters"]["openAPIV3Schema"])
@@ -79,8 +104,12 @@ def _provider_rule(name: str, specs: dict[str, Schema]) -> Schema:
     adoption = version["zone"]["schemas"]["adoption"]["openAPIV3Schema"]
     for id_field in adoption.get("required", ()):
         values["domains"] = {"items": {"properties": {"zoneID": adoption["properties"][id_field]}}}
-    selected = {"provider": {"const": name}, "domains": {"minItems": 1}}
-    return {"if": {"required": list(selected), "properties": selected}, "then": {"properties": values}}
+    required = [key for key, each in values.items() if each.get("required")]
+    return {"properties": values, "required": required}
+
+
+def _reference(definition: str) -> Schema:
+    return {"$ref": f"#/definitions/{definition}"}
 
 
 def _closed_object(**properties: Schema) -> Schema:

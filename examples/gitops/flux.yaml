@@ -26,7 +26,7 @@ spec:
     serviceAccount: {annotations: {eks.amazonaws.com/role-arn: "arn:aws:iam::123456789012:role/dns-api"}}
     people: {aggregateClusterRoles: true}
     zones:
-      ownerID: prod
+    - ownerID: prod
       identity: {accountID: "123456789012"}
       parameters: {zoneCreationPolicy: Deny}
       allowedRecordSets:

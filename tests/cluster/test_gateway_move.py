@@ -29,9 +29,10 @@ TIMEOUT_S = 120
 def production_values(zone_id: str) -> Object:
     """Return the guide's values for Route 53, with its grant of the apex and a wildcard, and the Gateway source."""
     values, *_, grants = map(yaml.safe_load, code_blocks(read_page("docs/guides/production.md"), "yaml"))
-    values["zones"] |= grants["zones"]
-    values["zones"]["identity"]["accountID"] = route53.ACCOUNT
-    values["zones"]["domains"][0]["zoneID"] = zone_id
+    (entry,) = values["zones"]
+    entry |= grants
+    entry["identity"]["accountID"] = route53.ACCOUNT
+    entry["domains"][0]["zoneID"] = zone_id
     return {**values, "endpoint": {"gatewaySource": {"enabled": True}}}
 
 

@@ -8,13 +8,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.provider import Provider, parse_provider
 from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.registry import REGISTRATIONS
 from tests.helm.chart import find_object, names
 from tests.helm.documented import PRESETS, documented_values, gitops_specs
-from tests.readme.shell import read_page
+from tests.readme.shell import code_blocks, read_page
 from tests.standalone.kubectl.command import Command, Result
 from tools.chart import BIN, CHART, NAMESPACE, Manifest, helm
 from tools.chart_files import NO_PRUNE_ANNOTATIONS
@@ -26,13 +25,19 @@ class BuiltInProviders(NullReader):
         return parse_provider(find_object(manifests, "Provider", name))
 
 
-def template(home: Path, preset: str, zones: str = "") -> Result:
-    """Render the documented values, with some entries of `zones` replaced."""
+def template(home: Path, preset: str, *entries: str) -> Result:
+    """Render the documented values. Each of `entries` has fields that replace those of the documented entry."""
     values = yaml.safe_load(documented_values(preset))
-    replacements = yaml.safe_load(f"{{{zones}}}")
-    values["zones"] |= replacements
-    if replacements.get("provider") in ("rfc2136", "webhook"):
-        values["providers"] = {replacements["provider"]: {"enabled": True}}
+    documented = values["zones"].pop()
+    for text in entries:
+        entry = documented | yaml.safe_load(f"{{{text}}}")
+        values["zones"].append({key: value for key, value in entry.items() if value is not None})
+        if entry.get("provider") in ("rfc2136", "webhook"):
+            values["providers"] = {entry["provider"]: {"enabled": True}}
+    return template_values(home, preset, values)
+
+
+def template_values(home: Path, preset: str, values: Manifest) -> Result:
     arguments = ("template", "dns-api", str(CHART), f"--values={CHART}/values-{preset}.yaml", "--values=-")
     return Command(BIN / "helm", home, NAMESPACE).run(*arguments, stdin=yaml.safe_dump(values))
 
@@ -115,16 +120,14 @@ def test_domain_below_another_is_delegated(tmp_path: Path, settings: str, expect
 
 
 def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
-    own = "zoneID: Z1, adoptRecords: true, allowedRecordSets: [], sources: {excludeNetworks: [private]}"
+    own = "zoneID: Z1, allowedRecordSets: [], sources: {excludeNetworks: [private]}"
     own += ", moves: [{zoneClassRef: {name: next}, provider: {name: hosted.dns.appthrust.io, version: v1alpha1}}]"
     manifests = parse(template(tmp_path, "route53", f"domains: [{{name: a.test, {own}}}, {{name: b.test}}]"))
     first, second = (find_object(manifests, "Zone", name) for name in ("a.test", "b.test"))
-    assert first["metadata"]["annotations"][ADOPTION_ANNOTATION] == "enabled"
     assert first["spec"]["adoption"] == {"hostedZoneId": "Z1"}
     assert first["spec"]["allowedRecordSets"] == []
     assert first["spec"]["sources"] == {"excludeNetworks": ["private"]}
     assert first["spec"]["moves"][0]["zoneClassRef"] == {"name": "next"}
-    assert ADOPTION_ANNOTATION not in second["metadata"]["annotations"]
     assert second["spec"]["allowedRecordSets"] == [{"namespaces": {"from": "All"}}]
     assert second["spec"].keys().isdisjoint({"adoption", "sources", "moves"})
 
@@ -133,17 +136,21 @@ def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("preset", "zones", "message"),
     [
-        ("route53", "provider: ''", "zones.provider: is required"),
-        ("route53", "ownerID: ''", "zones.ownerID: is required"),
+        ("route53", "domains: []", "/zones/0/domains"),
+        ("route53", "name: LAN", "/zones/0/name"),
+        ("route53", "identity: null", "'identity'"),
+        ("route53", "provider: route53, identity: {}", "accountID"),
+        ("hosted", "parameters: null", "'parameters'"),
+        ("route53", "ownerID: ''", "zones[0].ownerID: is required"),
         ("cloudflare", "ownerID: null", "no other cluster uses in these zones, or set it to off"),
-        ("route53", "ownerID: on", "/zones/ownerID"),
-        ("route53", "ownerID: 'a=b'", "/zones/ownerID"),
+        ("route53", "ownerID: on", "/zones/0/ownerID"),
+        ("route53", "ownerID: 'a=b'", "/zones/0/ownerID"),
         ("route53", "identity: {}", "accountID"),
-        ("route53", "identity: {accountID: 123456789012}", "/zones/identity/accountID"),
+        ("route53", "identity: {accountID: 123456789012}", "/zones/0/identity/accountID"),
         ("route53", "parameters: {recordDeletionPolcy: Retain}", "recordDeletionPolcy"),
-        ("route53", "parameters: {ownership: {mode: Disabled}}", "set zones.ownerID instead"),
-        ("route53", "domains: [{name: Example.com.}]", "/zones/domains/0/name"),
-        ("route53", "domains: [{name: a.test, zoneID: /hostedzone/Z1}]", "/zones/domains/0/zoneID"),
+        ("route53", "parameters: {ownership: {mode: Disabled}}", "set zones[0].ownerID instead"),
+        ("route53", "domains: [{name: Example.com.}]", "/zones/0/domains/0/name"),
+        ("route53", "domains: [{name: a.test, zoneID: /hostedzone/Z1}]", "/zones/0/domains/0/zoneID"),
         ("route53", "domains: [{name: a.test}, {name: a.test}]", "a.test is repeated"),
         ("route53", "domains: [{name: a.test, annotations: {helm.sh/resource-policy: x}}]", "managed by the chart"),
         ("route53", "allowedRecordSets: null", "who may publish in example.com"),
@@ -159,8 +166,8 @@ def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
         ("hosted", "provider: route53, parameters: {}, identity: {accountID: '123456789012'}", "route53 is disabled"),
         ("hosted", "parameters: {}", "nameServers"),
         ("hosted", "parameters: {nameServers: [{name: ns.example.com}]}", "ns.example.com needs addresses"),
-        ("hosted", "ownerID: prod", "zones.ownerID: must not be set"),
-        ("hosted", "identity: {a: b}", "zones.identity: must not be set"),
+        ("hosted", "ownerID: prod", "zones[0].ownerID: must not be set"),
+        ("hosted", "identity: {a: b}", "zones[0].identity: must not be set"),
         ("hosted", "domains: [{name: a.test, zoneID: Z1}]", "zoneID: must not be set"),
     ],
 )
@@ -168,6 +175,52 @@ def test_invalid_values_are_rejected_by_name(tmp_path: Path, preset: str, zones:
     result = template(tmp_path, preset, zones)
     assert result.code != 0
     assert message in result.stderr
+
+
+def test_documented_views_have_their_own_class_and_sources(tmp_path: Path) -> None:
+    (text,) = (each for each in code_blocks(read_page("docs/guides/views.md"), "yaml") if "\nzones:" in each)
+    values = yaml.safe_load(text)
+    manifests = parse(template_values(tmp_path, "cloudflare", values))
+    zones = [find_object(manifests, "Zone", name)["spec"] for name in ("example.com", "example.com-lan")]
+    assert [each["zoneClassRef"]["name"] for each in zones] == ["cloudflare", "lan"]
+    assert [each["sources"] for each in zones] == [each["sources"] for each in values["zones"]]
+
+
+@pytest.mark.slow
+def test_second_account_is_installed_before_a_manager_runs(tmp_path: Path) -> None:
+    second = "name: dev, identity: {accountID: '222222222222'}, domains: [{name: dev.example.com}]"
+    manifests = parse(template(tmp_path, "route53", "", second))
+    assert find_object(manifests, "Route53Identity", "dev")["spec"]["accountID"] == "222222222222"
+    assert find_object(manifests, "ZoneClass", "dev")["spec"]["identityRef"] == {"name": "dev"}
+    assert "delegation" in find_object(manifests, "Zone", "dev.example.com-dev")["spec"]
+    webhooks = find_object(manifests, "ValidatingWebhookConfiguration", "dns-api")["webhooks"]
+    lenient = " ".join(
+        each["matchConditions"][0]["expression"] for each in webhooks if each["failurePolicy"] == "Ignore"
+    )
+    assert lenient.count('["route53","dev"]') == 2
+    assert '["example.com","dev.example.com-dev"]' in lenient
+
+
+@pytest.mark.slow
+def test_internal_child_is_not_delegated_in_a_public_parent(tmp_path: Path) -> None:
+    lan = "provider: rfc2136, identity: {server: 10.0.0.1, unsigned: true}, domains: [{name: lan.example.com}]"
+    manifests = parse(template(tmp_path, "route53", "provider: route53", lan))
+    assert "delegation" not in find_object(manifests, "Zone", "lan.example.com")["spec"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("first", "second", "message"),
+    [
+        ("", WEBHOOK, "zones[0].provider: is required"),
+        ("", "domains: [{name: a.test}]", "zones[1].name: zones[0] is named route53 too"),
+        ("provider: route53, domains: [{name: a.test}]", WEBHOOK, "an entry that has a name"),
+        ("", "name: b", "zones[1].domains[0].zoneID: zones[0].domains[0] has this ID too"),
+        ("", "name: b, domains: [{name: example.com}]", "set sources.select in both"),
+    ],
+)
+def test_entries_that_collide_are_rejected(tmp_path: Path, first: str, second: str, message: str) -> None:
+    assert message in template(tmp_path, "route53", first, second).stderr
 
 
 def test_documented_values_are_short_and_match_the_readme() -> None:

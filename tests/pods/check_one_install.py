@@ -157,23 +157,23 @@ def test_release_comes_and_goes_without_deleting_records(cluster: Cluster, route
     assert route53.records()[HOST, "A"] == [ADDRESS]
 
     # A running manager validates the chart's objects. Only admission knows this rule.
-    policies = "--set=zones.parameters.zoneDeletionPolicy=Delete,zones.parameters.recordDeletionPolicy=Retain"
+    policies = "--set=zones[0].parameters.zoneDeletionPolicy=Delete,zones[0].parameters.recordDeletionPolicy=Retain"
     assert "must not be Retain" in release("upgrade", policies).stderr
 
     # Add a domain that exists already, first without its ID.
     other = route53.client.create_hosted_zone(Name="example.org", CallerReference="other")["HostedZone"]["Id"]
-    added = "--set=zones.domains[1].name=example.org"
+    added = "--set=zones[0].domains[1].name=example.org"
     succeeds(release("upgrade", added))
     eventually(cluster, lambda: programmed(cluster, "example.org").get("reason") == "ProviderConflict", "a conflict")
-    succeeds(release("upgrade", added, f"--set=zones.domains[1].zoneID={other.removeprefix('/hostedzone/')}"))
+    succeeds(release("upgrade", added, f"--set=zones[0].domains[1].zoneID={other.removeprefix('/hostedzone/')}"))
     eventually(cluster, lambda: programmed(cluster, "example.org")["status"] == "True", "the adoption")
 
     records, writes = route53.records(), route53.count_writes()
     assert writes > 0
-    succeeds(release("upgrade", "--set-json=zones.allowedRecordSets=[]"))
+    succeeds(release("upgrade", "--set-json=zones[0].allowedRecordSets=[]"))
     wait_for_state(cluster, "Frozen")
     for feature in ("endpoint.ingressSource", "providers.route53"):
-        succeeds(release("upgrade", "--set-json=zones.domains=[]", f"--set={feature}.enabled=false"))
+        succeeds(release("upgrade", "--set-json=zones=[]", f"--set={feature}.enabled=false"))
         cluster.wait_for_rollout("manager")
     kept = cluster.kubectl.json("get", "zones,zoneclasses,route53identities")["items"]
     assert [each["metadata"].get("deletionTimestamp") for each in kept] == [None] * 4
@@ -186,13 +186,13 @@ def test_release_comes_and_goes_without_deleting_records(cluster: Cluster, route
     # The new release changes an object that was kept, while no manager runs.
     status = {"status": {"loadBalancer": {"ingress": [{"ip": NEW_ADDRESS}]}}}
     cluster.api.patch(f"/apis/networking.k8s.io/v1/namespaces/{SHOP}/ingresses/web/status", status)
-    succeeds(release("install", "--set=zones.parameters.tags.team=dns,manager.nodeSelector.absent=label"))
+    succeeds(release("install", "--set=zones[0].parameters.tags.team=dns,manager.nodeSelector.absent=label"))
     only_the_installer_skips_admission(cluster)
     succeeds(release("upgrade"))
     eventually(cluster, lambda: route53.records()[HOST, "A"] == [NEW_ADDRESS], "the new address")
 
     wait_for_state(cluster, "Live")
-    succeeds(release("upgrade", "--set-json=zones.domains=[]"))
+    succeeds(release("upgrade", "--set-json=zones=[]"))
     succeeds(cluster.cli.run("zone", "delete", DOMAIN, "-n", NAMESPACE, "--keep-records", "--force", "--yes"))
     assert route53.records()[HOST, "A"] == [NEW_ADDRESS]
 

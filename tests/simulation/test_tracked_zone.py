@@ -342,4 +342,4 @@ def test_policy_that_denies_ownership_records_is_reported_with_the_fix() -> None
             problem = status_of(site)["ownership"]["problem"]
 
     assert problem["reason"] == "WriteRefused"
-    assert all(each in problem["message"] for each in ("_dw-p.", "_dnsweaver-state.", "zones.ownerID: off"))
+    assert all(each in problem["message"] for each in ("_dw-p.", "_dnsweaver-state.", "ownerID: off"))

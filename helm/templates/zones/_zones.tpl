@@ -5,7 +5,7 @@
 {{- $keep := dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Delete=false,Prune=false" "kustomize.toolkit.fluxcd.io/prune" "disabled" }}
 {{- range $key, $_ := last . }}
 {{- if hasKey $keep $key }}
-{{- fail (printf "zones.domains: annotation %s of %s is managed by the chart and cannot be overridden" $key (index $ 1)) }}
+{{- fail (printf "zones: annotation %s of %s is managed by the chart and cannot be overridden" $key (index $ 1)) }}
 {{- end }}
 {{- end -}}
 namespace: {{ $root.Release.Namespace | quote }}
@@ -16,60 +16,149 @@ annotations:
   {{- merge $keep (last .) | toYaml | nindent 2 }}
 {{- end }}
 
+{{/* The provider of an entry of `zones`, or nothing if that is ambiguous. Takes (list $ ENTRY). */}}
+{{- define "dns-api.entry-provider" -}}
+{{- $enabled := without (include "dns-api.enabled" (first .) | fromJsonArray) "external" }}
+{{- if (last .).provider }}{{ (last .).provider }}{{ else if eq (len $enabled) 1 }}{{ first $enabled }}{{ end }}
+{{- end }}
+
+{{/* The name of an entry's ZoneClass and identity. Takes (list $ ENTRY). */}}
+{{- define "dns-api.class-name" -}}
+{{- (last .).name | default (include "dns-api.entry-provider" .) }}
+{{- end }}
+
+{{/* The name of a Zone. It depends on no other entry, so that adding a view renames nothing. Takes (list ENTRY DOMAIN). */}}
+{{- define "dns-api.zone-name" -}}
+{{- (last .).name }}{{ with (first .).name }}-{{ . }}{{ end }}
+{{- end }}
+
 {{/* The names of the objects that `zones` declares, by resource, as JSON. */}}
 {{- define "dns-api.declared" -}}
 {{- $declared := dict }}
-{{- with (.Values.zones).domains }}
-{{- $provider := $.Values.zones.provider }}
-{{- $domains := list }}
-{{- range . }}{{ $domains = append $domains .name }}{{ end }}
-{{- $declared = dict "zones" $domains "zoneclasses" (list $provider) (printf "%sidentities" $provider) (list $provider) }}
+{{- range $entry := .Values.zones }}
+{{- $class := include "dns-api.class-name" (list $ $entry) }}
+{{- $identities := printf "%sidentities" (include "dns-api.entry-provider" (list $ $entry)) }}
+{{- range list "zoneclasses" $identities }}
+{{- $_ := set $declared . (append (dig . list $declared) $class) }}
+{{- end }}
+{{- range $entry.domains }}
+{{- $_ := set $declared "zones" (append (dig "zones" list $declared) (include "dns-api.zone-name" (list $entry .))) }}
+{{- end }}
 {{- end }}
 {{- toJson $declared }}
 {{- end }}
 
-{{/* The owner ID, or nothing if ownership is not tracked. Takes `zones`. YAML reads an unquoted `off` as false. */}}
+{{/* The owner ID, or nothing if ownership is not tracked. Takes an entry. YAML reads an unquoted `off` as false. */}}
 {{- define "dns-api.owner-id" -}}
 {{- if and .ownerID (ne (toString .ownerID) "off") }}{{ .ownerID }}{{ end }}
 {{- end }}
 
+{{/* "true" if anyone can query the zones of an entry. Takes (list $ ENTRY). */}}
+{{- define "dns-api.is-public" -}}
+{{- $isCloud := has (include "dns-api.entry-provider" .) (list "route53" "cloudflare") }}
+{{- if and $isCloud (ne (dig "parameters" "zoneType" "" (last .)) "Private") }}true{{ end }}
+{{- end }}
+
+{{/* "true" if a domain is to be delegated in the nearest domain above it. Takes (list $ ENTRY DOMAIN). */}}
+{{- define "dns-api.is-delegated" -}}
+{{- $root := first . }}
+{{- $entry := index . 1 }}
+{{- $child := (last .).name }}
+{{- $parent := "" }}
+{{- $parentEntry := dict }}
+{{- range $other := $root.Values.zones }}
+{{- /* Another entry can be an internal view, whose name servers must not appear in a public zone. */}}
+{{- $areBothPublic := and (include "dns-api.is-public" (list $root $entry)) (include "dns-api.is-public" (list $root $other)) }}
+{{- if or (deepEqual $entry $other) $areBothPublic }}
+{{- range $other.domains }}
+{{- if and (hasSuffix (print "." .name) $child) (gt (len .name) (len $parent)) }}
+{{- $parent = .name }}
+{{- $parentEntry = $other }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- /* A webhook cannot tell a delegation from the child's own NS records, and with Retain, none could be removed. */}}
+{{- $isWebhook := eq (include "dns-api.entry-provider" (list $root $entry)) "webhook" }}
+{{- $retains := eq (dig "parameters" "recordDeletionPolicy" "" $parentEntry) "Retain" }}
+{{- /* A VPC's resolver finds the most specific private zone by itself. */}}
+{{- $isPrivate := eq (dig "parameters" "zoneType" "" $entry) "Private" }}
+{{- if and $parent (not (or $isWebhook $retains $isPrivate)) }}true{{ end }}
+{{- end }}
+
 {{/* Reject the mistakes in `zones` that values.schema.json cannot find or explain. No webhook runs on a first install. */}}
 {{- define "dns-api.check-zones" -}}
-{{- $zones := .Values.zones }}
-{{- $provider := $zones.provider }}
+{{- /* Each of these has the path at which a key was first seen. */}}
+{{- $classes := dict }}
+{{- $zoneNames := dict }}
+{{- $zoneIDs := dict }}
+{{- $unselective := dict }}
+{{- range $index, $entry := .Values.zones }}
+{{- $entryPath := printf "zones[%d]" $index }}
+{{- include "dns-api.check-entry" (list $ $entryPath $entry) }}
+{{- $class := include "dns-api.class-name" (list $ $entry) }}
+{{- with get $classes $class }}
+{{- fail (printf "%s.name: %s is named %s too; give the new entry a name of its own" $entryPath . $class) }}
+{{- end }}
+{{- $_ := set $classes $class $entryPath }}
+
+{{- range $position, $domain := $entry.domains }}
+{{- $path := printf "%s.domains[%d]" $entryPath $position }}
+{{- $zoneName := include "dns-api.zone-name" (list $entry $domain) }}
+{{- with get $zoneNames $zoneName }}
+{{- fail (printf "%s.name: %s is repeated from %s; put a second view in an entry that has a name" $path $domain.name .) }}
+{{- end }}
+{{- $_ := set $zoneNames $zoneName $path }}
+{{- if $domain.zoneID }}
+{{- with get $zoneIDs $domain.zoneID }}
+{{- fail (printf "%s.zoneID: %s has this ID too; list the zone once, with the selectors of both in sources.select" $path .) }}
+{{- end }}
+{{- $_ := set $zoneIDs $domain.zoneID $path }}
+{{- end }}
+{{- $sources := dig "sources" $entry.sources $domain }}
+{{- if not (or ($sources).select ($sources).fallback) }}
+{{- with get $unselective $domain.name }}
+{{- fail (printf "%s: %s is also in %s, and neither says what it publishes; set sources.select in both, to [{}] for everything" $path $domain.name .) }}
+{{- end }}
+{{- $_ := set $unselective $domain.name $entryPath }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Takes (list $ PATH ENTRY). */}}
+{{- define "dns-api.check-entry" -}}
+{{- $root := first . }}
+{{- $path := index . 1 }}
+{{- $entry := last . }}
+{{- $provider := include "dns-api.entry-provider" (list $root $entry) }}
 {{- if not $provider }}
-{{- fail "zones.provider: is required with zones.domains; set it, or pass one of the chart's values files, such as values-route53.yaml" }}
+{{- fail (printf "%s.provider: is required unless exactly one provider is enabled; set it, or pass one of the chart's values files, such as values-route53.yaml" $path) }}
 {{- end }}
-{{- if not (get .Values.providers $provider).enabled }}
-{{- fail (printf "zones.provider: %s is disabled; set providers.%s.enabled" $provider $provider) }}
+{{- if not (get $root.Values.providers $provider).enabled }}
+{{- fail (printf "%s.provider: %s is disabled; set providers.%s.enabled" $path $provider $provider) }}
 {{- end }}
-{{- if and (eq $provider "hosted") (include "dns-api.owner-id" $zones) }}
-{{- fail "zones.ownerID: must not be set for the hosted provider, whose zones have no other writers" }}
+{{- if and (eq $provider "hosted") (include "dns-api.owner-id" $entry) }}
+{{- fail (printf "%s.ownerID: must not be set for the hosted provider, whose zones have no other writers" $path) }}
 {{- end }}
 {{- /* Many services behind a webhook cannot store the ownership records, so there tracking is off by default. */}}
-{{- $isUndecided := and (not $zones.ownerID) (not (kindIs "bool" $zones.ownerID)) }}
+{{- $isUndecided := and (not $entry.ownerID) (not (kindIs "bool" $entry.ownerID)) }}
 {{- if and $isUndecided (not (has $provider (list "hosted" "webhook"))) }}
-{{- fail "zones.ownerID: is required; choose a name that no other cluster uses in these zones, or set it to off to turn ownership tracking off" }}
+{{- fail (printf "%s.ownerID: is required; choose a name that no other cluster uses in these zones, or set it to off to turn ownership tracking off" $path) }}
 {{- end }}
-{{- if ($zones.parameters).ownership }}
-{{- fail "zones.parameters.ownership: is managed by the chart; set zones.ownerID instead, to an ID or to off" }}
+{{- if ($entry.parameters).ownership }}
+{{- fail (printf "%s.parameters.ownership: is managed by the chart; set %s.ownerID instead, to an ID or to off" $path $path) }}
 {{- end }}
-{{- include "dns-api.check-grants" (list "zones" $zones) }}
-{{- $seen := list }}
-{{- range $index, $domain := $zones.domains }}
-{{- $path := printf "zones.domains[%d]" $index }}
-{{- if has $domain.name $seen }}
-{{- fail (printf "%s.name: %s is repeated" $path $domain.name) }}
+{{- include "dns-api.check-grants" (list $path $entry) }}
+{{- range $index, $domain := $entry.domains }}
+{{- if not (or (hasKey $domain "allowedRecordSets") (hasKey $entry "allowedRecordSets")) }}
+{{- fail (printf "%s.allowedRecordSets: must say who may publish in %s; use [{namespaces: {from: All}}] for every namespace, or [] for only %s" $path $domain.name $root.Release.Namespace) }}
 {{- end }}
-{{- $seen = append $seen $domain.name }}
-{{- if not (or (kindIs "slice" $domain.allowedRecordSets) (kindIs "slice" $zones.allowedRecordSets)) }}
-{{- fail (printf "zones.allowedRecordSets: must say who may publish in %s; use [{namespaces: {from: All}}] for every namespace, or [] for only %s" $domain.name $.Release.Namespace) }}
-{{- end }}
-{{- include "dns-api.check-grants" (list $path $domain) }}
+{{- include "dns-api.check-grants" (list (printf "%s.domains[%d]" $path $index) $domain) }}
 {{- if eq $provider "hosted" }}
-{{- range $zones.parameters.nameServers }}
+{{- range $entry.parameters.nameServers }}
 {{- if and (hasSuffix (print "." $domain.name) (print "." .name)) (not .addresses) }}
-{{- fail (printf "zones.parameters.nameServers: %s needs addresses, because it is inside %s" .name $domain.name) }}
+{{- fail (printf "%s.parameters.nameServers: %s needs addresses, because it is inside %s" $path .name $domain.name) }}
 {{- end }}
 {{- end }}
 {{- end }}

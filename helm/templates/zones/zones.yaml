@@ -1,8 +1,8 @@
-{{- if (.Values.zones).domains }}
 {{- include "dns-api.check-zones" . }}
-{{- $zones := .Values.zones }}
-{{- $name := $zones.provider }}
-{{- $provider := .Files.Get (printf "files/%s/provider.yaml" $name) | fromYaml }}
+{{- range $index, $entry := .Values.zones }}
+{{- $name := include "dns-api.entry-provider" (list $ $entry) }}
+{{- $class := include "dns-api.class-name" (list $ $entry) }}
+{{- $provider := $.Files.Get (printf "files/%s/provider.yaml" $name) | fromYaml }}
 {{- $version := first $provider.spec.versions }}
 {{- $providerRef := dict "name" $provider.metadata.name "version" $version.name }}
 
@@ -13,69 +13,63 @@
 apiVersion: {{ $version.identity.resource.group }}/{{ $version.name }}
 kind: {{ $version.identity.resource.kind }}
 metadata:
-  {{- include "dns-api.kept-metadata" (list $ $name dict) | nindent 2 }}
+  {{- include "dns-api.kept-metadata" (list $ $class dict) | nindent 2 }}
 spec:
-  {{- mergeOverwrite $defaults $zones.identity | toYaml | nindent 2 }}
-{{- else if $zones.identity }}
-{{- fail (printf "zones.identity: must not be set, because the %s provider has no identity" $name) }}
+  {{- mergeOverwrite $defaults $entry.identity | toYaml | nindent 2 }}
+{{- else if $entry.identity }}
+{{- fail (printf "zones[%d].identity: must not be set, because the %s provider has no identity" $index $name) }}
 {{- end }}
 
-{{- $parameters := deepCopy ($zones.parameters | default dict) }}
-{{- with include "dns-api.owner-id" $zones }}{{ $_ := set $parameters "ownership" (dict "mode" "Snapshot" "ownerID" .) }}{{ end }}
+{{- $parameters := deepCopy ($entry.parameters | default dict) }}
+{{- with include "dns-api.owner-id" $entry }}{{ $_ := set $parameters "ownership" (dict "mode" "Snapshot" "ownerID" .) }}{{ end }}
 ---
 apiVersion: dns.appthrust.io/v1alpha1
 kind: ZoneClass
 metadata:
-  {{- include "dns-api.kept-metadata" (list $ $name dict) | nindent 2 }}
+  {{- include "dns-api.kept-metadata" (list $ $class dict) | nindent 2 }}
 spec:
   provider: {{ toJson $providerRef }}
   controllerName: {{ $provider.metadata.name }}/controller
   {{- if $version.identity }}
-  identityRef: {name: {{ $name }}}
+  identityRef: {name: {{ quote $class }}}
   {{- end }}
   # This keeps the records if kubectl, which ignores the annotations, deletes or prunes a Zone.
   deletionProtection: true
   {{- /* An empty object enables the guard with its defaults. */}}
-  {{- if kindIs "map" $zones.changeGuard }}
-  changeGuard: {{ toJson $zones.changeGuard }}
+  {{- if kindIs "map" $entry.changeGuard }}
+  changeGuard: {{ toJson $entry.changeGuard }}
   {{- end }}
   parameters:
     {{- toYaml $parameters | nindent 4 }}
 
 {{- /* A provider that adopts zones by ID has that as the only required field of spec.adoption. */}}
 {{- $idField := dig "zone" "schemas" "adoption" "openAPIV3Schema" "required" list $version | first }}
-{{- /* A webhook cannot tell a delegation from the child's own NS records, and with Retain, none could be removed. */}}
-{{- $canDelegate := and (ne $name "webhook") (ne (get $parameters "recordDeletionPolicy") "Retain") }}
-{{- range $index, $domain := $zones.domains }}
-{{- $hasParent := false }}
-{{- range $zones.domains }}{{ if hasSuffix (printf ".%s" .name) $domain.name }}{{ $hasParent = true }}{{ end }}{{ end }}
-{{- $annotations := deepCopy ($domain.annotations | default dict) }}
-{{- if $domain.adoptRecords }}{{ $_ := set $annotations "endpoint.dns.appthrust.io/route53-recordset-adoption" "enabled" }}{{ end }}
+{{- range $position, $domain := $entry.domains }}
 ---
 apiVersion: dns.appthrust.io/v1alpha1
 kind: Zone
 metadata:
-  {{- include "dns-api.kept-metadata" (list $ $domain.name $annotations) | nindent 2 }}
+  {{- include "dns-api.kept-metadata" (list $ (include "dns-api.zone-name" (list $entry $domain)) ($domain.annotations | default dict)) | nindent 2 }}
 spec:
   domainName: {{ $domain.name | quote }}
   provider: {{ toJson $providerRef }}
-  zoneClassRef: {name: {{ $name }}}
+  zoneClassRef: {name: {{ quote $class }}}
   {{- with $domain.zoneID }}
   {{- if not $idField }}
-  {{- fail (printf "zones.domains[%d].zoneID: must not be set, because the %s provider has no zone IDs" $index $name) }}
+  {{- fail (printf "zones[%d].domains[%d].zoneID: must not be set, because the %s provider has no zone IDs" $index $position $name) }}
   {{- end }}
   adoption: {{ dict $idField . | toJson }}
   {{- end }}
-  {{- if and $hasParent $canDelegate }}
+  {{- if include "dns-api.is-delegated" (list $ $entry $domain) }}
   delegation: {}
   {{- end }}
   allowedRecordSets:
-    {{- dig "allowedRecordSets" $zones.allowedRecordSets $domain | toYaml | nindent 4 }}
+    {{- dig "allowedRecordSets" $entry.allowedRecordSets $domain | toYaml | nindent 4 }}
   {{- with $domain.moves }}
   moves:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with $domain.sources }}
+  {{- with dig "sources" $entry.sources $domain }}
   sources:
     {{- toYaml . | nindent 4 }}
   {{- end }}

@@ -38,7 +38,7 @@ DUPLICATE_REPORT_S: Final = 3600.0
 MAX_NAMED_TENANTS: Final = 3
 TURN_OFF: Final = (
     "turn tracking off (`dns-api zone set ZONE --owner-id off`, `ownership.mode: Disabled` in the ZoneClass, "
-    "or `zones.ownerID: off` in the chart)"
+    "or `ownerID: off` in the chart)"
 )
 PERMANENT_ERRORS: Final = (RejectedError, AmbiguousError, SnapshotTooLargeError, FormatError)
 
