@@ -170,6 +170,7 @@ def _zone_request(request: Request, domain: Fqdn, namespace: str) -> lifecycle.Z
         server_group=group,
         catalog="catalog" in request.form,
         derives_pointers=True,
+        adopted_id=request.field("adopt") or None,
     )
     return with_primaries(wanted, primaries, request.field("tsig") or None)
 

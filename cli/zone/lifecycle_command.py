@@ -88,6 +88,9 @@ def create_command(
     server_group: Annotated[
         str | None, typer.Option(metavar="NAME", help="Group of name servers that serves a hosted zone.")
     ] = None,
+    adopt_zone: Annotated[
+        str | None, typer.Option(metavar="ID", help="Adopt this existing zone of the provider, without its records.")
+    ] = None,
     delegate: Annotated[
         bool | None,
         typer.Option(
@@ -133,6 +136,7 @@ def create_command(
             dnssec=dnssec,
             catalog=catalog,
             derives_pointers=True,
+            adopted_id=adopt_zone,
         )
         return with_primaries(request, source.primary or (), key_text)
 
@@ -201,7 +205,7 @@ def _require_same(zone: StoredZone, request: ZoneRequest, delegate: bool | None)
         raise CommandError(f"{exists} as a {_describe_kind(zone)} zone; see `dns-api zone show {request.domain}`")
     if request.provider and request.provider.name != zone.spec.provider.name:
         raise CommandError(f"{exists} with another provider; to add another view, set --name")
-    if request.zone_class or request.name_servers or request.primaries or request.connection:
+    if request.zone_class or request.name_servers or request.primaries or request.connection or request.adopted_id:
         raise CommandError(f"{exists}; to change it, see `dns-api zone set --help`; to add another view, set --name")
     if request.server_group and request.server_group != server_group_of(zone):
         raise CommandError(f"{exists} in another server group; choose another --name")

@@ -23,7 +23,7 @@ from controllers.api.ownership import OwnershipStatus
 from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
 from controllers.api.routing import HEALTH
-from controllers.api.server_group import group_of_class
+from controllers.api.server_group import PRIVATE_GROUP, group_of_class, is_private
 from controllers.api.ttl import TTL_ADJUSTMENT
 from controllers.api.zone import Secondary
 from controllers.api.zone_class import ZoneClass
@@ -139,12 +139,18 @@ class UnitZone(Model):
     def group(self) -> str:
         return self.server_group or DEFAULT_SERVER_GROUP
 
+    @property
+    def is_private(self) -> bool:
+        return self.server_group == PRIVATE_GROUP
+
     def find_class_mismatch(self, zone_class: ZoneClass) -> str | None:
         """Return the immutable setting that a re-created ZoneClass lacks, or None if it is the zone's class."""
         if self.controller_name is None:  # The Go dns-api wrote the ZoneUnit.
             return None
         if zone_class.spec.controller_name != self.controller_name:
             return f"controllerName {self.controller_name}"
+        if is_private(zone_class.spec.parameters) != self.is_private:
+            return "zoneType Private" if self.is_private else "zoneType Public"
         if group_of_class(zone_class) != self.group:
             return f"serverGroup {self.server_group}" if self.server_group else "no serverGroup"
         return None

@@ -5,7 +5,7 @@ metadata:
 spec:
   display:
     name: Amazon Route 53
-    description: Public hosted zones and record sets in Amazon Route 53.
+    description: Hosted zones and record sets in Amazon Route 53.
   versions:
   - name: v1alpha1
     served: true
@@ -22,6 +22,9 @@ spec:
       - rule: '!has(self.spec.parameters) || self.spec.parameters.?recordDeletionPolicy.orValue('''') != ''Retain'' || self.spec.parameters.?zoneDeletionPolicy.orValue('''')
           != ''Delete'''
         message: 'spec.parameters.recordDeletionPolicy: must not be Retain when zoneDeletionPolicy is Delete'
+      - rule: '!has(self.spec.parameters) || self.spec.parameters.?zoneType.orValue('''') != ''Private'' || (self.spec.parameters.?zoneCreationPolicy.orValue('''')
+          != ''Create'' && self.spec.parameters.?zoneDeletionPolicy.orValue('''') != ''Delete'')'
+        message: 'spec.parameters: private hosted zones can only be adopted. Remove zoneCreationPolicy and zoneDeletionPolicy.'
       schemas:
         parameters:
           openAPIV3Schema:
@@ -161,6 +164,12 @@ spec:
                 type: string
                 description: ID of the Route 53 hosted zone that is managed for this Zone.
                 pattern: ^[A-Z0-9]{1,32}$
+              zoneType:
+                type: string
+                description: Private if the ZoneClass is for private zones.
+                enum:
+                - Public
+                - Private
     recordSet:
       validationRules:
       - rule: '!has(self.spec.options) || !has(self.spec.options.routing) || [has(self.spec.options.routing.weighted), has(self.spec.options.routing.failover),

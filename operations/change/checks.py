@@ -13,7 +13,7 @@ from enum import Enum, auto
 from typing import Final
 
 from controllers.api.group import GROUP, ZONES
-from controllers.api.server_group import group_in
+from controllers.api.server_group import PRIVATE_GROUP, group_in
 from kube.errors import Forbidden
 from kube.text import format_list
 from operations.change.occlusion import ZoneAfterChanges, find_answered_below, find_wildcard_above
@@ -200,6 +200,8 @@ async def wildcards_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
 
 def find_parents(child: Effect, zones: Sequence[StoredZone]) -> list[StoredZone]:
     """Return the Zones that answer for a new zone's names until it exists."""
+    if child.server_group == PRIVATE_GROUP:
+        return []  # It is adopted, so it answers already.
     domain = child.zone.domain
     # The view of another team's Zone is unknown, so it may be the same.
     in_view = [each for each in zones if not each.is_readable or group_in(each.provider_data) == child.server_group]
@@ -249,7 +251,7 @@ async def managed_records(evidence: Evidence) -> AsyncIterator[Concern]:
 
 async def public_reverse_zones(evidence: Evidence) -> AsyncIterator[Concern]:
     """Report that the default server group still answers for private addresses when an internal view is added."""
-    for group in sorted({each.server_group for each in evidence.having(Fate.CREATED)} - {""}):
+    for group in sorted({each.server_group for each in evidence.having(Fate.CREATED)} - {"", PRIVATE_GROUP}):
         for zone in await evidence.read_zones(Selection(search=['.arpa"'])):
             is_public = is_hosted(zone) and zone.is_readable and not group_in(zone.provider_data)
             if is_public and is_private_reverse_zone(zone.domain):

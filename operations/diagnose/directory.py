@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Collection, Iterable, Sequence
 
-from controllers.api.server_group import group_in
+from controllers.api.server_group import group_in, is_private
 from operations.read.apex import is_hosted
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
@@ -23,6 +23,7 @@ class ZoneRecords:
         self.key = zone.key
         self.domain = zone.domain
         self.server_group = group_in(zone.provider_data)
+        self.is_private = is_private(zone.provider_data)
         self._by_name: dict[str, list[Record]] = {}
         for record in records:
             self._by_name.setdefault(record.fqdn, []).append(record)
@@ -112,6 +113,11 @@ class Directory:
 
         candidates = [each for each in self.views_of(domain) if each.server_group in (group, "")]
         return max(candidates, key=likeness, default=None)
+
+    def find_private(self, name: str, start: StoredZone | None) -> ZoneRecords | None:
+        """Return the closest private cloud zone that answers for a name to the clients of `start`, if any."""
+        enclosing = (self.choose(domain, start) for domain in (name, *ancestors(name)))
+        return next((each for each in enclosing if each is not None and each.is_private), None)
 
 
 def owner_of(record: Record) -> str:

@@ -132,6 +132,10 @@ class ZoneObservation:
         return summarize_status(self.records.zone.manifest) != LIVE
 
     @property
+    def is_private(self) -> bool:
+        return self.records is not None and self.records.is_private
+
+    @property
     def is_served(self) -> bool:
         return self.zone is not None or not self.is_pending
 
@@ -205,6 +209,10 @@ class Lookup:
     @property
     def zone(self) -> ZoneRecords | None:
         return self.authority.records if self.authority else None
+
+    @property
+    def is_private(self) -> bool:
+        return self.zone is not None and self.zone.is_private
 
     @property
     def target(self) -> str | None:

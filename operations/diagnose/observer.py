@@ -71,7 +71,8 @@ class _Once(Generic[T]):
 class Observer:
     """The observer of one command or page. It observes each zone once. Methods raise KubeError, but not Forbidden."""
 
-    def __init__(self, finder: ServerFinder, directory: Directory) -> None:
+    def __init__(self, finder: ServerFinder, directory: Directory, *, has_chosen_resolver: bool = False) -> None:
+        self.has_chosen_resolver = has_chosen_resolver
         self.finder, self.directory, self.client = finder, directory, finder.dns_client
         self._zones = _Once[ZoneObservation]()
         self._referrals = _Once[Referral | None]()
@@ -90,11 +91,17 @@ class Observer:
         """Return an observer that knows these objects, and sends only the queries that the reader's user may send."""
         client = DiagnosticClient(on_progress, is_confined=await is_confined(reader))
         return Observer(
-            ServerFinder(reader, system_namespace, zones, records, client, resolvers), Directory(zones, records)
+            ServerFinder(reader, system_namespace, zones, records, client, resolvers),
+            Directory(zones, records),
+            has_chosen_resolver=bool(resolvers),
         )
 
     async def observe_path(self, name: str, view: StoredZone | None) -> AsyncIterator[ZoneObservation]:
         """Yield the zones from the topmost Zone down to a name, as the clients of `view` meet them."""
+        if private := self.directory.find_private(name, view):
+            # It has neither a parent nor servers, and public ones must not learn its names.
+            yield ZoneObservation(private.domain, private)
+            return
         parent = None
         for domain in reversed([name, *ancestors(name)]):
             records = self.directory.choose(domain, view)

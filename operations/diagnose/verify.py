@@ -13,6 +13,7 @@ import dns.rdatatype
 from controllers.api.condition import ConditionResult
 from controllers.api.group import ZONE_CLASSES
 from controllers.api.record_set import RecordSet, is_active, parse_record_set
+from controllers.api.server_group import is_private
 from controllers.api.zone_class import parse_zone_class
 from controllers.probe.address import Address, ServerName
 from controllers.probe.answer import Answer, ProbeRecord, Question
@@ -164,6 +165,9 @@ async def _get_zone(client: Client, request: VerifyRequest) -> StoredZone:
     if zone.spec.read_only_reason:
         problem = f"{zone.domain} is a secondary or catalog zone, so it has no RecordSets to verify"
         raise CommandError(f"{problem}; `dns-api record list {zone.domain}` shows its records")
+    if is_private(zone.provider_data) and not request.servers:
+        problem = f"Zone {key} is a private zone, so it has no name servers to ask"
+        raise CommandError(f"{problem}; `dns-api record list {key}` shows whether its provider has the records")
     return zone
 
 

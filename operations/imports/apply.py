@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
+from controllers.api.server_group import is_private
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.probe.address import parse_server
 from controllers.providers.shared.source_zone import SkipReason, SourceZone
@@ -465,6 +466,9 @@ async def verify_import(
     """Compare an imported zone's answers with its records. Returns None if the user cannot find its servers."""
     zone = await fetch_zone(client, key)
     request = replace(request, zone=key.name)
+    if not request.servers and is_private(zone.provider_data):
+        warn("the records are live, but their answers were not compared, because a private zone has no name servers")
+        return None
     if not request.servers and is_hosted(zone):
         try:
             await list_ready_servers(client, request.system_namespace)

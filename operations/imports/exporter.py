@@ -10,6 +10,7 @@ from typing import Any, Final
 from controllers.api.derived import EXPORT_MARK, find_derivation
 from controllers.api.group import DESCRIPTION, GROUP, HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.move import place_name
+from controllers.api.server_group import PRIVATE_GROUP
 from controllers.providers.hosted.config import CONTROLLER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader
 from operations.change.builder import ApexError, head_from_parameters, head_from_server_names
@@ -204,6 +205,8 @@ def _find_header(manifests: Sequence[Manifest], zone: Manifest, domain: Fqdn, op
         names = [str(each.value) for each in Field("", zone).at("status.nameServers").items()]
         if names:
             return head_from_server_names(names, domain)
+        if _text(zone, "status.provider.data.zoneType") == PRIVATE_GROUP:
+            return head_from_server_names(["ns.invalid"], domain)  # It has none, but a zone file needs one.
     except ApexError as error:
         raise ZoneExportError(f"{_label(zone)}: {error}") from error
     raise ZoneExportError(

@@ -34,6 +34,7 @@ from operations.read.installation import NAME_SERVER_LABEL, find_up_address
 from operations.read.manifests import Manifest
 from operations.read.moves import classes_in_use
 from operations.read.objects import StoredZone, parse_each, parse_required
+from operations.read.providers import find_registration
 from operations.read.reader import Reader, fetch_zones
 from operations.read.selection import EVERYTHING, Selection, named, with_domain
 from operations.read.setting import NAME_SERVERS, edit_spec, validate_hosted
@@ -74,6 +75,7 @@ class ZoneRequest:
         server_group: The group of name servers. Empty selects the default group, unless `zone_class` names another.
         connection: The existing server that has the zone, if the zone is to get its own RFC 2136 class.
         derives_pointers: A new reverse zone gets automatic PTR records, unless it has its records elsewhere.
+        adopted_id: The provider's ID of an existing zone to manage. Its records are left as they are.
     """
 
     domain: Fqdn
@@ -90,6 +92,7 @@ class ZoneRequest:
     server_group: str = ""
     connection: ServerConnection | None = None
     derives_pointers: bool = False
+    adopted_id: str | None = None
 
     @property
     def zone_name(self) -> str:
@@ -203,7 +206,8 @@ async def _find_candidates(client: Client, request: ZoneRequest, classes: Sequen
     labels = await read_namespace_labels(client, request.namespace)
     eligible = [each for each in classes if _is_eligible(each, request, labels)]
     hosted = [each for each in eligible if each.spec.provider == BINDING.provider]
-    if request.provider is None and hosted != eligible and await find_up_address(client):
+    names_provider = request.provider is not None or bool(request.adopted_id)
+    if not names_provider and hosted != eligible and await find_up_address(client):
         return hosted  # `dns-api up` serves a zone itself, whichever providers have been connected since.
     return eligible
 
@@ -231,10 +235,29 @@ def _build(
         zone["spec"]["secondary"] = {"primaries": list(request.primaries)}
     if request.catalog:
         zone["spec"]["catalog"] = True
-    starts_empty = not (request.primaries or request.catalog or provider.name in _FOR_EXISTING_ZONES)
+    if request.adopted_id:
+        zone["spec"]["adoption"] = {_require_adoption_key(provider): request.adopted_id}
+    starts_empty = not (
+        request.adopted_id or request.primaries or request.catalog or provider.name in _FOR_EXISTING_ZONES
+    )
     if request.derives_pointers and starts_empty and is_reverse_domain(request.domain):
         zone["spec"]["reverse"] = {}
     return [*classes, zone]
+
+
+def _find_adoption_key(provider: ProviderRef) -> str | None:
+    registration = find_registration(provider.name)
+    return registration.zone_adoption_key if registration is not None else None
+
+
+def _require_adoption_key(provider: ProviderRef) -> str:
+    if key := _find_adoption_key(provider):
+        return key
+    raise CommandError(
+        f"the provider {provider.name} does not adopt zones by ID",
+        "choose a ZoneClass of Route 53 or Cloudflare",
+        cli_fix="set --zone-class to one of Route 53 or Cloudflare",
+    )
 
 
 def _find_refusal(request: ZoneRequest, zone_class: ZoneClass) -> str | None:
@@ -368,6 +391,8 @@ async def read_namespace_labels(client: Client, namespace: str) -> Mapping[str, 
 def _is_eligible(zone_class: ZoneClass, request: ZoneRequest, namespace_labels: Mapping[str, str]) -> bool:
     """Return whether a class can be chosen for a user who did not name it."""
     if zone_class.deleting or not _has_provider(zone_class, request) or _find_refusal(request, zone_class):
+        return False
+    if request.adopted_id and not _find_adoption_key(zone_class.spec.provider):
         return False
     if group_of_class(zone_class) != request.server_group:
         return False

@@ -10,6 +10,7 @@ from typing import Final
 from controllers.api.condition import AdvisoryType, Reason
 from controllers.api.delegation import DELEGATION_FINALIZER, read_delegation_ttl_s
 from controllers.api.group import ZONES
+from controllers.api.server_group import PRIVATE_GROUP, is_private
 from controllers.api.zone import MAX_DELEGATION_TTL_S
 from kube.client import Client
 from kube.errors import Forbidden
@@ -54,6 +55,9 @@ async def _has_parent(client: Client, zone: StoredZone, new_classes: Sequence[Ma
     if not enclosing:
         return False
     group = await read_future_group(client, zone, new_classes)
+    if group == PRIVATE_GROUP:
+        return False
+    enclosing = [each for each in enclosing if not is_private(each.provider_data)]
     in_view = [each for each in enclosing if not group or not each.is_readable or server_group_of(each) == group]
     nearest = max((each.domain for each in in_view), key=len, default=None)
     for parent in (each for each in in_view if each.domain == nearest):
@@ -80,6 +84,8 @@ def build_delegation_patch(zone: StoredZone, *, enabled: bool | None, ttl: str |
     domain = zone.domain
     if zone.spec.catalog:
         raise InputError("delegation", f"{domain} is a catalog zone, which is never delegated")
+    if enabled and is_private(zone.provider_data):
+        raise InputError("delegation", f"{domain} is a private zone, which its VPCs reach without a delegation")
     if not (enabled or (enabled is None and zone.spec.delegation is not None)):
         if ttl:
             raise InputError(TTL_FIELD, f"{domain} is not delegated automatically; turn that on to set its TTL")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import uuid
 from collections.abc import Iterator
@@ -22,6 +23,7 @@ from bench.external_dns import find_binary
 from controllers.api.group import ZONE_CLASSES
 from controllers.apps.source.ingress import INGRESSES
 from tests.cli.command import Cli
+from tests.cli.console.test_server import sign_in
 from tests.controllers.providers.route53 import harness as route53
 from tests.interop.check_dnssec import run
 from tests.interop.check_dnssec_clock import DOMAIN as SIGNED_DOMAIN
@@ -123,10 +125,12 @@ def sent(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[str]]:
     moto.stop()
 
 
-def create_hosted_zone(aws: Any) -> str:
+def create_hosted_zone(aws: Any, **options: Any) -> str:
     """Create hosted zones until moto picks an ID that starts with Z, as real IDs do."""
     while True:
-        zone_id = str(aws.create_hosted_zone(Name=DOMAIN, CallerReference=str(uuid.uuid4()))["HostedZone"]["Id"])
+        zone_id = str(
+            aws.create_hosted_zone(Name=DOMAIN, CallerReference=str(uuid.uuid4()), **options)["HostedZone"]["Id"]
+        )
         if (zone_id := zone_id.rpartition("/")[2]).startswith("Z"):
             return zone_id
         aws.delete_hosted_zone(Id=zone_id)
@@ -203,3 +207,33 @@ def test_public_zone_equals_that_of_external_dns(tmp_path: Path, sent: list[str]
             lambda: address_records(aws, ours) == {each for each in expected if "shop" not in each}, "a deletion"
         )
     assert [each for each in sent if "10.0.0." in each] == []
+
+
+def test_private_zones_are_adopted_by_import_and_in_the_console(tmp_path: Path, sent: list[str]) -> None:
+    aws = boto3.Session().client("route53", region_name="us-east-1")
+    private = {"HostedZoneConfig": {"PrivateZone": True}, "VPC": {"VPCRegion": "us-east-1", "VPCId": "vpc-1"}}
+    imported, adopted = create_hosted_zone(aws, **private), create_hosted_zone(aws, **private)
+    record = {"Name": hosts("db"), "Type": "A", "TTL": 60, "ResourceRecords": [{"Value": "10.0.0.1"}]}
+    batch: Any = {"Changes": [{"Action": "CREATE", "ResourceRecordSet": record}]}
+    aws.change_resource_record_sets(HostedZoneId=imported, ChangeBatch=batch)
+    private_class = route53.zone_class("private")
+    private_class["spec"]["parameters"] = {"zoneType": "Private"}
+
+    async def adopt_in_console() -> None:
+        url = next(line.split()[1] for line in product.banner.splitlines() if line.startswith("  console "))
+        async with sign_in(url) as session:
+            form = {"zone": DOMAIN, "name": "adopted", "class": "private", "adopt": adopted}
+            assert "Created" in (await session.send("/zones/new", form))[1]
+
+    product = Product(tmp_path, options=("--route53", "--route53-change-check-seconds=0.5"))
+    product.fork = False  # It needs this test's environment.
+    with running(product) as cli:
+        for each in (route53.identity(accountID="123456789012"), private_class):
+            cli.ok("apply", "-f", "-", stdin=json.dumps(with_metadata(each, namespace="default")))
+        cli.ok("zone", "import", f"--route53={imported}", "--name=imported", "--zone-class=private", "--apply")
+        asyncio.run(adopt_in_console())
+        for name, zone_id, address in (("imported", imported, "10.0.0.2"), ("adopted", adopted, "10.0.0.3")):
+            cli.ok("record", "set", "db", "A", address, "--ttl=60", f"--zone={name}")
+            assert address_records(aws, zone_id) == {f"{hosts('db')} 60 A {address}"}
+            assert not cli.object(f"zone/{name}")["status"].get("nameServers")
+            assert aws.get_hosted_zone(Id=zone_id)["VPCs"] == [private["VPC"]]

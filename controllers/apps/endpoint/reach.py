@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from controllers.api.condition import AdvisoryType, ConditionStatus, find_condition, find_refusal
-from controllers.api.server_group import group_of_class
+from controllers.api.server_group import PRIVATE_GROUP, group_of_class
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, EndpointInputs
 from controllers.apps.endpoint.selection import usable_zones
@@ -13,7 +13,12 @@ from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.records import RecordType
 
 PUBLIC_PROVIDERS: Final = frozenset({"route53.dns.appthrust.io", "cloudflare.dns.appthrust.io"})
-"""The providers whose zones anyone can query. They answer from a child only through a delegation."""
+"""The providers whose zones anyone can query, unless private. They answer from a child only through a delegation."""
+
+
+def is_private_zone(zone: Zone, inputs: EndpointInputs) -> bool:
+    zone_class = inputs.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
+    return group_of_class(zone_class) == PRIVATE_GROUP
 
 
 def find_undelegated(zone: Zone, inputs: EndpointInputs) -> Zone | None:
@@ -21,7 +26,13 @@ def find_undelegated(zone: Zone, inputs: EndpointInputs) -> Zone | None:
     delegated = find_condition(zone.status.conditions, AdvisoryType.DELEGATED)
     if delegated is None:
         return None  # No parent is known, or its records are not.
-    parents = usable_zones(zone.spec.domain_name.partition(".")[2], inputs.zones_for_domain)
+    if is_private_zone(zone, inputs):
+        return None  # Its VPCs reach it directly.
+
+    def delegating_zones(domain: str) -> list[Zone]:
+        return [each for each in inputs.zones_for_domain(domain) if not is_private_zone(each, inputs)]
+
+    parents = usable_zones(zone.spec.domain_name.partition(".")[2], delegating_zones)
     if not parents:
         return None
     if delegated.status is not ConditionStatus.TRUE:

@@ -50,7 +50,7 @@ from controllers.apps.endpoint.plan import (
     plan_without_zone,
     report_unused_targets,
 )
-from controllers.apps.endpoint.reach import PUBLIC_PROVIDERS
+from controllers.apps.endpoint.reach import PUBLIC_PROVIDERS, is_private_zone
 from controllers.apps.endpoint.selection import Verdict
 from controllers.apps.endpoint.state import (
     find_answering,
@@ -138,7 +138,7 @@ def _placement_statuses(hostname: str, inputs: EndpointInputs) -> tuple[Hostname
                 ref=FullRef(namespace=zone.meta.namespace, name=zone.meta.name),
                 reason=verdict.reason,
                 message=verdict.message if explains else "",
-                warning=_warn_of_private_addresses(zone, verdict) if explains else None,
+                warning=_warn_of_private_addresses(zone, verdict, inputs) if explains else None,
             )
         )
     has_choice = len(placements) > 1 or any(each.zone.spec.sources is not None for each in placements)
@@ -146,8 +146,8 @@ def _placement_statuses(hostname: str, inputs: EndpointInputs) -> tuple[Hostname
     return tuple(found) if has_choice or is_notable else None
 
 
-def _warn_of_private_addresses(zone: Zone, verdict: Verdict) -> str | None:
-    if zone.spec.provider.name not in PUBLIC_PROVIDERS:
+def _warn_of_private_addresses(zone: Zone, verdict: Verdict, inputs: EndpointInputs) -> str | None:
+    if zone.spec.provider.name not in PUBLIC_PROVIDERS or is_private_zone(zone, inputs):
         return None
     addresses = [each.value for each in verdict.targets if each.type is TargetType.IP_ADDRESS]
     private = [each for each in addresses if is_in_networks(each, PRIVATE_NETWORKS)]

@@ -41,6 +41,9 @@ _MAX_QUOTED_CHARS: Final = 512
 _NO_PARENT: Final = condition_false(
     Reason.NOT_DELEGATED, "No Zone in the same view is the parent of this one. Create it, or turn delegation off."
 )
+_PRIVATE: Final = condition_false(
+    Reason.DELEGATION_FAILED, "A private zone answers in its VPCs without a delegation. Remove spec.delegation."
+)
 _WAITING_FOR_CHILD: Final = condition_unknown(
     Reason.DELEGATION_PENDING, "The zone is delegated as soon as it serves the names that it takes over."
 )
@@ -96,7 +99,7 @@ def plan_delegations(
 
     for child in family.children:
         if _asks(child) and child.key not in plan.results:
-            plan.report(child, _NO_PARENT)
+            plan.report(child, _PRIVATE if child.is_private else _NO_PARENT)
     return plan
 
 

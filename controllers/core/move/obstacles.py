@@ -9,7 +9,7 @@ from typing import Final
 from controllers.api.condition import ConditionResult
 from controllers.api.group import GROUP
 from controllers.api.move import Move
-from controllers.api.server_group import group_of_class
+from controllers.api.server_group import PRIVATE_GROUP, group_of_class
 from controllers.api.zone import BlockCause, Zone, ZoneStatus
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit, find_missing_part
@@ -76,6 +76,10 @@ def _find_provider_obstacle(current: ZoneInputs, destination: ZoneInputs, move: 
     if errors := list(storage.validate_payload(ClaimKind.RECORD_SET, "adoption", adoption)):
         return f"recordAdoption is not valid for a RecordSet: {format_errors(errors)}."
     if not is_same_servers(current, destination):
+        if PRIVATE_GROUP in (current.units[0].spec.zone.group, group_of_class(destination.zone_class)):
+            return (
+                "A move cannot start or end at a private zone, which has no delegation to switch. Create another Zone."
+            )
         if not current.can_keep_records and not move.delete_records:
             return "The current provider cannot keep the records of a zone that leaves. Set deleteRecords."
         return None

@@ -118,10 +118,14 @@ class Child:
         return self.zone.key
 
     @property
+    def is_private(self) -> bool:
+        return self.units[0].spec.zone.is_private
+
+    @property
     def view(self) -> str:
         """The server group of the parents that should delegate to it."""
         delegation = self.zone.spec.delegation
-        if delegation is not None and delegation.server_group is not None:
+        if delegation is not None and delegation.server_group is not None and not self.is_private:
             return delegation.server_group
         return self.units[0].spec.zone.group
 
@@ -216,7 +220,8 @@ def _read_child(lookups: Lookups, zone: Zone) -> Child | None:
 def _read_parents(lookups: Lookups, domain: str) -> Iterator[Parent]:
     nearer_groups: set[str] = set()
     for ancestor in ancestors(domain):
-        units = [unit for unit in lookups.units_at(ancestor) if unit.spec.part == 0]
+        # The resolver of a VPC picks the closest private zone by itself, so such a zone gets no delegations.
+        units = [unit for unit in lookups.units_at(ancestor) if unit.spec.part == 0 and not unit.spec.zone.is_private]
         for unit in sorted(units, key=lambda each: each.key):
             parent = _read_parent(lookups, unit, domain.removesuffix(f".{ancestor}"))
             # A delegation stays where it is until a new Zone in between is delegated itself.

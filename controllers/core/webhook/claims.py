@@ -19,6 +19,7 @@ from controllers.api.record_withdrawal import (
     address_label,
     is_canonical_address,
 )
+from controllers.api.server_group import PRIVATE_GROUP
 from controllers.api.zone import GrantFrom, Zone
 from controllers.api.zone_class import MAX_CLASS_TTL_S, NamespacesFrom
 from controllers.api.zone_unit import PART_NAME
@@ -243,6 +244,7 @@ def validate_zone_class(new: Manifest, old: Manifest | None, resolution: Resolut
     errors += _require_controller_name(spec.child("controllerName"))
     if old is not None:
         errors += validate_immutable(spec, Field("spec", old.get("spec")), ZONE_CLASS_IMMUTABLE_FIELDS)
+        errors += _validate_same_zone_type(spec, Field("spec", old.get("spec")))
     errors += validate_resolution(spec, resolution)
     if contract:
         errors += _validate_identity(spec.child("identityRef"), contract)
@@ -254,6 +256,13 @@ def validate_zone_class(new: Manifest, old: Manifest | None, resolution: Resolut
     errors += _validate_class_ttl(spec.child("ttl"))
     errors += _validate_change_guard(spec.child("changeGuard"))
     return errors or rules.failures
+
+
+def _validate_same_zone_type(new: Field, old: Field) -> Iterator[FieldError]:
+    """Reject a change to or from Private. Writing out the default is no change."""
+    path = "parameters.zoneType"
+    if PRIVATE_GROUP in (new.at(path).value, old.at(path).value):
+        yield from validate_immutable(new, old, [path])
 
 
 def _require_controller_name(name: Field) -> Iterator[FieldError]:

@@ -209,7 +209,8 @@ class HostedZoneBackend(Backend):
         zone_type = ZoneType.PRIVATE if zone.private else ZoneType.PUBLIC
         if zone_type is not self.parameters.zone_type:
             mismatch = (
-                f"Hosted zone {zone.id} is {zone_type.lower()}. To adopt it, use a ZoneClass with zoneType {zone_type}."
+                f"Hosted zone {zone.id} is {zone_type.lower()}. "
+                f"To adopt it, create the Zone with a ZoneClass that has zoneType {zone_type}."
             )
         elif zone.name != self.spec.domain_name:
             mismatch = f"The name of hosted zone {zone.id} does not match spec.domainName."
@@ -231,7 +232,8 @@ def _describe_existing(zone: HostedZone) -> str:
 
 
 def to_remote(zone: HostedZone, mismatch: str | None = None) -> RemoteZone:
-    return RemoteZone(zone.id, zone.name_servers, LIMITS, {"hostedZoneID": zone.id}, mismatch)
+    name_servers = () if zone.private else zone.name_servers  # Those in a private zone's NS records are placeholders.
+    return RemoteZone(zone.id, name_servers, LIMITS, {"hostedZoneID": zone.id}, mismatch)
 
 
 def _created_ids(change: Change) -> tuple[str, ...]:

@@ -85,6 +85,13 @@ CLASS_NAMESPACE: Final = "appthrust.io/zone-class-namespace"
 CLASS_NAME: Final = "appthrust.io/zone-class-name"
 RESERVED_TAGS: Final = frozenset({MANAGED_BY, ZONE_NAMESPACE, ZONE_NAME, CLASS_NAMESPACE, CLASS_NAME})
 
+PRIVATE_ZONE_RULE: Final = ValidationRule(
+    rule="!has(self.spec.parameters) || self.spec.parameters.?zoneType.orValue('') != 'Private'"
+    " || (self.spec.parameters.?zoneCreationPolicy.orValue('') != 'Create'"
+    " && self.spec.parameters.?zoneDeletionPolicy.orValue('') != 'Delete')",
+    message="spec.parameters: private hosted zones can only be adopted. Remove zoneCreationPolicy and zoneDeletionPolicy.",
+)
+
 
 class SameNamePolicy(StrEnum):
     """The policy for creating a hosted zone when one with the same name exists."""
@@ -163,7 +170,18 @@ def evaluate_parameters(payload: Mapping[str, Any] | None) -> Parameters | Condi
     if reserved:
         message = f"{PARAMETERS_PATH}.tags: must not use keys reserved by dns-api, got {', '.join(reserved)}."
         return condition_false(Reason.DENIED_BY_POLICY, message)
+    if parsed.zone_type is ZoneType.PRIVATE:
+        return _restrict_to_adoption(parsed)
     return parsed
+
+
+def _restrict_to_adoption(parameters: Parameters) -> Parameters | ConditionResult:
+    """Deny creation and deletion, which would both change the VPCs' view of the domain."""
+    is_explicit = "zone_creation_policy" in parameters.model_fields_set
+    asks_to_create = is_explicit and parameters.zone_creation_policy is CreationPolicy.CREATE
+    if asks_to_create or parameters.zone_deletion_policy is DeletionPolicy.DELETE:
+        return condition_false(Reason.INVALID_PARAMETERS, PRIVATE_ZONE_RULE.message)
+    return parameters.model_copy(update={"zone_creation_policy": CreationPolicy.DENY})
 
 
 def parse_parameters(payload: Mapping[str, Any] | None) -> Parameters | tuple[FieldError, ...]:
@@ -246,6 +264,7 @@ class Route53ZoneProviderData(Model):
             description="ID of the Route 53 hosted zone that is managed for this Zone.",
         ),
     ] = None
+    zone_type: Annotated[ZoneType | None, Field(description="Private if the ZoneClass is for private zones.")] = None
 
 
 class Options(Payload):
@@ -481,7 +500,7 @@ def _alias_zone_id(request: AliasRequest) -> str:
 RECORD_STYLE: Final = RecordStyle(build_alias)
 
 
-_DESCRIPTION: Final = "Public hosted zones and record sets in Amazon Route 53."
+_DESCRIPTION: Final = "Hosted zones and record sets in Amazon Route 53."
 _HAS_ALIAS: Final = "has(self.spec.options) && has(self.spec.options.alias)"
 _POLICIES: Final = ", ".join(f"has(self.spec.options.routing.{each})" for each in PolicyKind)
 _POLICY_COUNT: Final = f"[{_POLICIES}].filter(each, each).size()"
@@ -520,7 +539,7 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone_class=ZoneClassContract(
             schemas=ZoneClassSchemas(parameters=payload_schema(Parameters, "Settings of a Route 53 ZoneClass.")),
-            validation_rules=(OWNERSHIP_RULE, RECORD_DELETION_RULE),
+            validation_rules=(OWNERSHIP_RULE, RECORD_DELETION_RULE, PRIVATE_ZONE_RULE),
         ),
         zone=ZoneContract(
             schemas=ZoneSchemas(

@@ -42,7 +42,10 @@ def resolver_stands_in_for_servers(lookup: Lookup) -> Iterator[Finding]:
     outcome = "no resolver answered"
     if lookup.resolver:
         outcome = f"the resolver {lookup.resolver} answers {summarize(lookup.resolver_answers)}"
-    if lookup.is_confined:
+    if lookup.is_private and lookup.resolver is None:
+        fix = "to see its answer, run `dns-api trace` in one of them, with that VPC's resolver as --resolver"
+        yield Finding(Status.UNKNOWN, f"{authority} is a private zone, which answers only in its VPCs", fix=fix)
+    elif lookup.is_confined:
         yield Finding(Status.UNKNOWN, reason, fix="to look it up, run `dns-api trace` on your own machine")
     elif lookup.answers:
         yield Finding(Status.OK if lookup.data else Status.NOTE, f"for {name}, {outcome}")

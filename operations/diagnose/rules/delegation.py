@@ -30,7 +30,7 @@ def _report(seen: ZoneObservation, status: Status, message: str, owner: str = ""
 
 
 def parent_answers(seen: ZoneObservation) -> Iterator[Finding]:
-    if seen.is_served and seen.referral is None:
+    if seen.is_served and seen.referral is None and not seen.is_private:
         reason = f"no server of {seen.parent} answered for it" if seen.parent else "no parent zone was found"
         yield _report(seen, Status.NOTE, f"the delegation of {seen.domain} was not checked, because {reason}")
 

@@ -111,14 +111,15 @@ class NameWalker:
 
     async def _look_up(self, name: str, types: Sequence[str], *, wants_all_types: bool = False) -> Lookup:
         # The parent answers for a DS record.
-        authority = await self._find_authority(name.partition(".")[2] if list(types) == ["DS"] else name)
+        asks_parent = list(types) == ["DS"] and not self._observer.directory.find_private(name, self._view)
+        authority = await self._find_authority(name.partition(".")[2] if asks_parent else name)
         records = authority.records.answering(name) if authority and authority.records else []
         if wants_all_types:
             types = [*types, *_declared_types(name, authority, records)]
         lookup = Lookup(name, authority, records, tuple(dict.fromkeys(["CNAME", *types]))[:MAX_TYPES], wants_all_types)
         if authority is not None and authority.targets:
             lookup = await self._ask_servers(lookup, authority)
-        else:
+        elif not lookup.is_private or self._observer.has_chosen_resolver:  # The system's may be a public one.
             lookup = await self._ask_resolver(lookup)
         self.observations.append(lookup)
         return lookup

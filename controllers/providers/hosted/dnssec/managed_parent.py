@@ -60,7 +60,8 @@ def _groups_of_other_views(units: Informer[ZoneUnit], child: ZoneUnit) -> set[st
 
 def _closest_enclosing_units(units: Informer[ZoneUnit], domain: str) -> Collection[ZoneUnit]:
     for ancestor in ancestors(domain):
-        found = select_active(units.by_index(DOMAIN_INDEX, ancestor))
+        active = select_active(units.by_index(DOMAIN_INDEX, ancestor))
+        found = [each for each in active if not each.spec.zone.is_private]  # No chain of trust leads through those.
         if found:
             return found
     return ()

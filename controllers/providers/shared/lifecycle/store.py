@@ -19,6 +19,7 @@ from controllers.api.condition import (
 )
 from controllers.api.ownership import OwnershipStatus
 from controllers.api.routing import read_health
+from controllers.api.server_group import PRIVATE_GROUP, ZONE_TYPE_FIELD
 from controllers.api.ttl import TTL_ADJUSTMENT, TtlAdjustment, read_ttl_adjustment
 from controllers.api.zone_unit import PrivateProviderData, ZoneUnitStatus, is_pruned
 from controllers.providers.shared.lifecycle.access import ZONE_PROPAGATED_REASONS, SavedClass
@@ -228,7 +229,11 @@ class StatusStore:
         return _read_stored(entry.provider if entry is not None else None)
 
     def _dump_zone(self) -> StoredZone:
-        stored = self._format.dump_zone(self.zone, self._public_data)
+        data = dict(self._public_data)
+        if self._view.parts[0].spec.zone.is_private:
+            # Readers of the Zone must keep its names from public servers even before the provider has answered.
+            data[ZONE_TYPE_FIELD] = PRIVATE_GROUP
+        stored = self._format.dump_zone(self.zone, data)
         state = dict(stored.state)
         if self.saved_class is not None:
             state[SAVED_CLASS_KEY] = self.saved_class.dump()
