@@ -20,6 +20,7 @@ from typing import Final
 
 import yaml
 
+from bench.external_dns import find_binary
 from tools import node
 from tools.chart import CHART
 from tools.polling import poll_until
@@ -40,6 +41,7 @@ FILES: Final = (
     "uninstall",
     "lifecycle",
     "one_install",
+    "switch",
 )
 """The test files in the order in which they run. They share one release until `uninstall` removes it."""
 TARGETS: Final = ("server", "manager")
@@ -83,6 +85,8 @@ def run_on_kind(name: str, pytest: Sequence[str]) -> int:
 def run_on_own_node(pytest: Sequence[str], *, keep: bool) -> int:
     check_host()
     node.install_programs()
+    print("==> external-dns", flush=True)
+    find_binary()
     with own_node(keep=keep) as enter:
         settings = {
             "CAN_ADD_NODE": "true",
