@@ -169,10 +169,6 @@ providers:
 endpoint:
   # Namespace for generated RecordSets. Defaults to the namespace of each endpoint.
   recordSetNamespace: ""
-  # Publish only the objects whose labels match this selector, such as `dns=public`.
-  labelFilter: ""
-  # Publish only the objects whose annotations match this selector.
-  annotationFilter: ""
   # Namespaces whose Services can supply the address of any Istio Gateway, such as istio-system. Tenants must not be able to write there.
   istioNamespaces: []
   serviceSource:
@@ -192,10 +188,6 @@ endpoint:
   ingressSource:
     # Publish Ingress hostnames.
     enabled: false
-    # Ingress classes to publish. Empty means all.
-    classes: []
-    # Do not publish the hosts that an Ingress lists only in spec.tls.
-    ignoreTLSSpec: false
   dnsEndpointSource:
     # Publish DNSEndpoints. Requires the external-dns CRD.
     enabled: false

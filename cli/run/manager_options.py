@@ -11,10 +11,8 @@ from typing import Annotated, Any, Final, TypeVar
 
 import typer
 
-from controllers.api.meta import LabelSelector
 from controllers.apps.registry import DEFAULT_SOURCES, SOURCES, AppsConfig
 from controllers.apps.shared.deletion_delay import DELETION_DELAY_S
-from controllers.apps.shared.filters import SourceFilter, parse_selector
 from controllers.apps.shared.hostnames import split_list
 from controllers.audit.resolver import DEFAULT_LOOKUP_LIMIT, AuditConfig
 from controllers.probe.address import Address, parse_server
@@ -176,37 +174,16 @@ def _app_options(default_sources: frozenset[str]) -> Iterator[inspect.Parameter]
     yield from (
         _option(f"{source.name}_source_enabled", source.name in default_sources, source.help) for source in SOURCES
     )
-    text = "Publish only the Ingresses of this class. Repeatable. Default: all classes."
-    option = typer.Option("--ingress-class", envvar="INGRESS_CLASS", metavar="NAME", help=text)
-    yield _parameter("ingress_class", None, option).replace(annotation=Annotated[list[str] | None, option])
     text = "Namespace whose Services can supply the address of any Istio Gateway. Repeatable. Default: only its own."
     yield _list_option("istio_namespace", "NAME", text)
-    for name in ("label", "annotation"):
-        text = f"Publish only the Services, Ingresses, routes and DNSEndpoints whose {name}s match this selector."
-        yield _option(f"{name}_filter", "", text)
-    yield _option("ignore_ingress_tls_spec", False, "Do not publish the hosts that an Ingress lists only in spec.tls.")
-
-
-def _parse_filter(values: Mapping[str, Any], name: str) -> LabelSelector | None:
-    try:
-        return parse_selector(values[name])
-    except ValueError as error:
-        raise typer.BadParameter(str(error), param_hint=_flag(name)) from error
 
 
 def _build_apps_config(values: Mapping[str, Any]) -> AppsConfig:
     sources = frozenset(source.name for source in SOURCES if values[f"{source.name}_source_enabled"])
-    classes = frozenset(name for each in values["ingress_class"] or () for name in split_list(each))
     return AppsConfig(
         record_set_namespace=values["endpoint_recordset_namespace"] or None,
         sources=sources,
-        ingress_classes=classes,
         istio_namespaces=frozenset(name for each in values["istio_namespace"] or () for name in split_list(each)),
-        filter=SourceFilter(
-            labels=_parse_filter(values, "label_filter"),
-            annotations=_parse_filter(values, "annotation_filter"),
-            ignore_ingress_tls=values["ignore_ingress_tls_spec"],
-        ),
         deletion_delay_s=values["endpoint_deletion_delay"],
     )
 

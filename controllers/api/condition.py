@@ -198,6 +198,7 @@ class Reason(StrEnum):
     HEALTH_CHECK_DENIED = "HealthCheckDenied"
     HEALTH_UNKNOWN = "HealthUnknown"
     HIDDEN_BY_DELEGATION = "HiddenByDelegation"
+    TUNNEL_NOT_PROXIED = "TunnelNotProxied"
     ADOPTION_IGNORED = "AdoptionIgnored"
     SHARED_HOSTNAME = "SharedHostname"
     TTL_ADJUSTED = "TTLAdjusted"
@@ -332,7 +333,7 @@ OWNERSHIP_REASONS: Final = {
 
 WARNING_REASONS: Final = {
     (AdvisoryType.WARNING, _T): frozenset(
-        {R.HIDDEN_BY_DELEGATION, R.SHARED_HOSTNAME, R.ADOPTION_IGNORED, R.TTL_ADJUSTED}
+        {R.HIDDEN_BY_DELEGATION, R.TUNNEL_NOT_PROXIED, R.SHARED_HOSTNAME, R.ADOPTION_IGNORED, R.TTL_ADJUSTED}
     )
 }
 """The core controller's own remark on an accepted Zone or RecordSet. It is present only while it applies."""

@@ -35,6 +35,7 @@ MAX_HOSTNAMES: Final = 500
 MAX_TARGETS: Final = 100
 MAX_ORIGINS: Final = 32
 """A route has one origin for each Gateway, and the Gateway API allows this many parents."""
+MAX_SELECTOR_RESULTS: Final = 512
 MAX_STATE_MESSAGE_CHARS: Final = 320
 EXPECTED_RECORDS_SIZE: Final = (
     f"records with at most {MAX_TEXT_CHARS} characters and {MAX_PARTS} fields, labels and list items in total"
@@ -92,6 +93,8 @@ UNKNOWN_REASONS: Final = frozenset(
     {EndpointReason.CONVERSION_UNAVAILABLE, EndpointReason.NAMESPACE_NOT_RESOLVED, EndpointReason.NO_TARGETS}
 )
 """Transient reasons, reported with status Unknown. Other failures are reported with status False."""
+LEFT_OUT_BY_CHOICE: Final = frozenset({EndpointReason.NOT_SELECTED, EndpointReason.ADDRESSES_EXCLUDED})
+"""The reasons that the owner of a Zone intends, and that are therefore no problem."""
 
 
 class PlacementReason(StrEnum):
@@ -103,6 +106,7 @@ class PlacementReason(StrEnum):
     OVERRIDDEN = "Overridden"
     NOT_SELECTED = "NotSelected"
     ADDRESSES_EXCLUDED = "AddressesExcluded"
+    NO_TARGETS = "NoTargets"
     AMBIGUOUS = "Ambiguous"
     SOURCE_UNKNOWN = "SourceUnknown"
 
@@ -219,6 +223,9 @@ class EndpointOptions(Model):
     ttl: Ttl = None
     alias: Annotated[
         bool | None, Field(description="Whether to prefer an alias to a CNAME, on Route 53 and in hosted zones.")
+    ] = None
+    ignore_default_alias: Annotated[
+        bool | None, Field(description="Whether the provider chooses the type even if the Zone prefers aliases.")
     ] = None
     alias_type: Annotated[
         AliasType | None, Field(description="A or AAAA, to create an alias of only that type. Defaults to both.")
@@ -350,7 +357,7 @@ class Origin(Model):
             json_schema_extra=_ATOMIC,
         ),
     ] = None
-    labels: Annotated[dict[str, str] | None, Field(description="Labels of the object.")] = None
+    service_type: Annotated[ServiceType | None, Field(description="Type of the Service.")] = None
     inferred: Annotated[
         bool | None,
         Field(description="Whether the targets were discovered, so that they give way to declared ones."),
@@ -424,7 +431,7 @@ class EndpointRecordSetSpec(Model):
         tuple[EndpointTarget, ...],
         Field(
             max_length=MAX_TARGETS,
-            description="Targets of the hostnames: IP addresses or a single hostname. May be empty only with overrides.",
+            description="Targets of the hostnames: IP addresses or a single hostname. May be empty with overrides or origins.",
             json_schema_extra=_ATOMIC,
         ),
     ] = ()
@@ -433,6 +440,24 @@ class EndpointRecordSetSpec(Model):
         Field(max_length=MAX_HOSTNAMES, description="Settings of individual hostnames.", json_schema_extra=_ATOMIC),
     ] = None
     origins: Origins = None
+    skipped_origins: Annotated[
+        Origins, Field(description="Like origins, for the hostnames that the source has skipped.")
+    ] = None
+    tls_only_hostnames: Annotated[
+        tuple[str, ...] | None,
+        Field(
+            max_length=2 * MAX_HOSTNAMES,
+            description="Hostnames that the Ingress lists only in spec.tls.",
+            json_schema_extra=_ATOMIC,
+        ),
+    ] = None
+    selector_results: Annotated[
+        dict[str, bool] | None,
+        Field(
+            max_length=MAX_SELECTOR_RESULTS,
+            description="Whether the source matches the label and annotation selectors of its Zones, by their digests.",
+        ),
+    ] = None
 
     @cached_property
     def has_oversized_records(self) -> bool:

@@ -12,6 +12,8 @@ from zonemodel.model import Model
 from zonemodel.records import MAX_TTL_S
 
 DEFAULT_TTL_S: Final = 300
+AUTOMATIC_TTL: Final = 1
+"""The TTL with which a source asks for Cloudflare's automatic one."""
 TTL_ADJUSTMENT: Final = "ttlAdjustment"
 """The key in a RecordSet's `status.provider.data`."""
 

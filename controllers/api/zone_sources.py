@@ -9,6 +9,7 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
+from controllers.api.group import GROUP
 from controllers.api.meta import LabelSelector, NamespacedRef
 from zonemodel.model import Model
 from zonemodel.records import MAX_TTL_S
@@ -28,6 +29,9 @@ PRIVATE_NETWORKS: Final = tuple(
         *("0.0.0.0/8", "127.0.0.0/8", "::/127"),  # Unspecified and loopback
     )
 )
+CLOUDFLARE: Final = "cloudflare.dns.appthrust.io"
+_DEFAULT_PROVIDERS: Final = {"proxied": ("cloudflare",), "alias": ("route53", "hosted")}
+"""The defaults that only some of the built-in providers have."""
 _ATOMIC: Final = {"x-kubernetes-list-type": "atomic"}
 
 Network = IPv4Network | IPv6Network
@@ -217,6 +221,10 @@ class ZoneSources(Model):
     defaults: Annotated[SourceDefaults | None, Field(description="Settings that annotations override.")] = None
 
     @property
+    def selectors(self) -> tuple[SourceSelector, ...]:
+        return (*(self.select or ()), *(self.fallback or ()))
+
+    @property
     def has_selectors(self) -> bool:
         return bool(self.select or self.fallback)
 
@@ -230,6 +238,14 @@ class ZoneSources(Model):
 
 
 ALL_SOURCES: Final = ZoneSources()
+
+
+def unsupported_defaults(provider: str) -> list[str]:
+    """Return the defaults that a built-in provider cannot turn on. Those of other providers are unknown."""
+    name, _, group = provider.partition(".")
+    if group != GROUP:
+        return []
+    return [field for field, providers in _DEFAULT_PROVIDERS.items() if name not in providers]
 
 
 def parse_networks(text: str) -> tuple[Network, ...]:

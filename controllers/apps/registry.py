@@ -13,7 +13,6 @@ from controllers.apps.include import controller as include
 from controllers.apps.reverse import controller as reverse
 from controllers.apps.shared.context import AppContext, AttachedApp, SourceContext
 from controllers.apps.shared.deletion_delay import DELETION_DELAY_S, DeletionDelay
-from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINT_SOURCE
 from controllers.apps.source.gateway import LISTENER_SET_SOURCE, ROUTE_REGISTRATIONS
 from controllers.apps.source.gateway_plan import ACCEPTANCE_GRACE_S
@@ -52,9 +51,7 @@ class AppsConfig:
 
     record_set_namespace: str | None = None
     sources: frozenset[str] = DEFAULT_SOURCES
-    ingress_classes: frozenset[str] = frozenset()
     istio_namespaces: frozenset[str] = frozenset()
-    filter: SourceFilter = NO_FILTER
     conversion_timeout_s: float = CONVERSION_TIMEOUT_S
     acceptance_grace_s: float = ACCEPTANCE_GRACE_S
     no_targets_grace_s: float = NO_TARGETS_GRACE_S
@@ -84,9 +81,7 @@ def attach_enabled_sources(
         config.acceptance_grace_s,
         config.no_targets_grace_s,
         config.sources,
-        config.ingress_classes,
         delay,
-        config.filter,
         config.istio_namespaces,
     )
     for attach in dict.fromkeys(source.attach for source in SOURCES if source.name in config.sources):

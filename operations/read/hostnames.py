@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any
 
-from controllers.api.endpoint import EndpointReason, HostnameState
+from controllers.api.endpoint import LEFT_OUT_BY_CHOICE, HostnameState
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from kube.errors import Forbidden, ResourceNotServed
 from operations.output.escaping import escape_line
@@ -15,8 +15,6 @@ from operations.read.manifests import Manifest
 from operations.read.reader import Reader
 from operations.read.selection import Selection
 from operations.read.store import describe_source
-
-_LEFT_OUT_BY_CHOICE: Final = (EndpointReason.NOT_SELECTED, EndpointReason.ADDRESSES_EXCLUDED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +36,7 @@ class RequestedHostname:
     def needs_action(self) -> bool:
         """Whether the hostname stays as it is until someone acts, and no Zone's selection of sources intends that."""
         is_stuck = self.state in (HostnameState.REFUSED, HostnameState.FROZEN)
-        return is_stuck and self.reason not in _LEFT_OUT_BY_CHOICE
+        return is_stuck and self.reason not in LEFT_OUT_BY_CHOICE
 
     @property
     def summary(self) -> str:

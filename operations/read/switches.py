@@ -118,7 +118,7 @@ def _flags_of(deployment: Mapping[str, Any]) -> dict[str, str]:
     values = defaultdict(list)
     for name, _, value in parts:
         values[name.removeprefix("--")].append(value)
-    repeatable = ("ingress-class", "istio-namespace")
+    repeatable = ("istio-namespace",)
     return {name: ",".join(each) if name in repeatable else each[-1] for name, each in values.items()}
 
 

@@ -23,7 +23,6 @@ from controllers.api.switches import (
 )
 from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.apps.registry import SOURCES, AppsConfig
-from controllers.apps.shared.filters import format_selector
 from controllers.apps.update.dyndns_server import DyndnsListenError, serve_dyndns
 from controllers.apps.update.gateway import UpdateGateway
 from controllers.manager import Manager, ManagerConfig
@@ -127,11 +126,7 @@ def _source_options(apps: AppsConfig) -> dict[str, str]:
     """Return the options with which `dns-api plan` predicts sources."""
     options = {
         "endpoint-recordset-namespace": apps.record_set_namespace,
-        "ingress-class": ",".join(sorted(apps.ingress_classes)),
         "istio-namespace": ",".join(sorted(apps.istio_namespaces)),
-        "label-filter": format_selector(apps.filter.labels) if apps.filter.labels else None,
-        "annotation-filter": format_selector(apps.filter.annotations) if apps.filter.annotations else None,
-        "ignore-ingress-tls-spec": "true" if apps.filter.ignore_ingress_tls else None,
     }
     return {name: value for name, value in options.items() if value}
 

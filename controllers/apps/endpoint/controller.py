@@ -18,6 +18,7 @@ from controllers.api.condition import (
     summarize_condition,
 )
 from controllers.api.endpoint import (
+    LEFT_OUT_BY_CHOICE,
     RESOLVED,
     EndpointProviderCapability,
     EndpointReason,
@@ -272,7 +273,7 @@ class EndpointController:
             resolved = each.status is ConditionStatus.TRUE
             if resolved and before is None:
                 continue
-            kind = EventType.NORMAL if resolved else EventType.WARNING
+            kind = EventType.NORMAL if resolved or each.reason in LEFT_OUT_BY_CHOICE else EventType.WARNING
             self._context.recorder.event(regarding, kind, each.reason, summarize_condition(each))
 
     def _update_gauges(self, change: Change[EndpointRecordSet]) -> tuple[()]:

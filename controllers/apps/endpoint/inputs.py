@@ -28,13 +28,12 @@ from controllers.api.record_set import RecordSet
 from controllers.api.ttl import default_ttl_s
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.selection import (
-    MAX_ZONES_PER_DOMAIN,
     Claim,
     Placement,
+    deciding_zones,
     domain_suffixes,
     is_usable,
     place,
-    usable_zones,
 )
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import read_skipped_hostnames
@@ -123,8 +122,8 @@ class EndpointInputs:
         return not members or members[0].key == self.key
 
     def placements(self, hostname: str) -> list[Placement]:
-        """Return the decisions of the usable Zones with the longest matching domain, oldest first."""
-        zones = usable_zones(hostname, self.zones_for_domain)[:MAX_ZONES_PER_DOMAIN]
+        """Return the decisions of the Zones that may publish a hostname, nearest and oldest first."""
+        zones = deciding_zones(hostname, self.zones_for_domain)
         return [self.placement(hostname, zone) for zone in zones]
 
     def placement(self, hostname: str, zone: Zone) -> Placement:

@@ -29,7 +29,6 @@ from controllers.api.endpoint import (
     UNKNOWN_REASONS,
     ConversionInput,
     ConversionZone,
-    EndpointOptions,
     EndpointReason,
     EndpointRecords,
     Fragment,
@@ -53,9 +52,11 @@ from controllers.api.replacement import can_replace
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.routing import ROUTING
 from controllers.api.translation import restate
-from controllers.api.ttl import DEFAULT_TTL_S
+from controllers.api.ttl import AUTOMATIC_TTL, DEFAULT_TTL_S
 from controllers.api.zone import Zone
+from controllers.api.zone_sources import CLOUDFLARE
 from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
+from controllers.apps.endpoint.defaults import defaults_of, fill_options
 from controllers.apps.endpoint.inputs import (
     EndpointInputs,
     generated_hostnames,
@@ -63,7 +64,6 @@ from controllers.apps.endpoint.inputs import (
     owner_key,
     record_key,
 )
-from controllers.apps.endpoint.routing import has_own_options
 from controllers.apps.endpoint.selection import (
     MAX_ZONES_PER_DOMAIN,
     PUBLISHED,
@@ -306,21 +306,11 @@ def relative_name(hostname: str, zone: Zone) -> str:
     return name
 
 
-def _with_default_ttl(options: EndpointOptions, ttl_s: int) -> EndpointOptions:
-    """Request the ZoneClass's default wherever the sources name no TTL."""
-    routing = options.routing
-    # Sets without any settings of their own inherit the endpoint's.
-    if routing is not None and routing.sets and has_own_options(routing.sets):
-        sets = tuple(each.model_copy(update={"ttl": each.ttl or ttl_s}) for each in routing.sets)
-        routing = routing.model_copy(update={"sets": sets})
-    return options.model_copy(update={"ttl": options.ttl or ttl_s, "routing": routing})
-
-
 def _conversion_input(spec: HostnameSpec, zone: Zone, default_ttl_s: int) -> ConversionInput | None:
     if not spec.targets:
         return None
     # Unless the ZoneClass has a default of its own, the choice stays with the provider.
-    options = spec.options if default_ttl_s == DEFAULT_TTL_S else _with_default_ttl(spec.options, default_ttl_s)
+    options = spec.options if default_ttl_s == DEFAULT_TTL_S else fill_options(spec.options, ttl=default_ttl_s)
     return ConversionInput(
         hostname=spec.hostname,
         name=relative_name(spec.hostname, zone),
@@ -332,9 +322,13 @@ def _conversion_input(spec: HostnameSpec, zone: Zone, default_ttl_s: int) -> Con
 
 def _literal_fragments(spec: HostnameSpec, zone: Zone, default_ttl_s: int) -> Iterator[Fragment]:
     """Yield a fragment without record data for each type in `spec.records`."""
+    name = relative_name(spec.hostname, zone)
     for kind in sorted({each.type for each in spec.records}):
-        ttl_s = min(each.ttl or default_ttl_s for each in spec.records if each.type == kind)
-        yield Fragment(type=kind, name=relative_name(spec.hostname, zone), ttl=ttl_s)
+        ttl_s = min(each.ttl or defaults_of(zone).ttl or default_ttl_s for each in spec.records if each.type == kind)
+        if ttl_s == AUTOMATIC_TTL and zone.spec.provider.name == CLOUDFLARE:
+            yield Fragment(type=kind, name=name, options={"ttl": "Auto"})
+        else:
+            yield Fragment(type=kind, name=name, ttl=ttl_s)
 
 
 def _parse_literal_records(spec: HostnameSpec, inputs: EndpointInputs) -> dict[RecordType, dict[str, Any]]:
@@ -376,6 +370,9 @@ def _explain_unusable(hostname: str, zones: Sequence[Zone]) -> HostnamePlan | No
 
 def _explain_refusals(hostname: str, placements: Sequence[Placement], endpoint: ObjectKey) -> HostnamePlan:
     verdicts = {each.zone.key: each.verdicts[endpoint] for each in placements}
+    for each in verdicts.values():
+        if each.reason is PlacementReason.NO_TARGETS:
+            return _failed_plan(hostname, None, EndpointReason.NO_TARGETS, each.message)
     is_excluded = any(each.reason is PlacementReason.ADDRESSES_EXCLUDED for each in verdicts.values())
     reason = EndpointReason.ADDRESSES_EXCLUDED if is_excluded else EndpointReason.NOT_SELECTED
     return _failed_plan(

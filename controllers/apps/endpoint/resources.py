@@ -96,12 +96,14 @@ def validate_endpoint(new: Manifest, old: Manifest | None) -> list[FieldError]:
     errors += validate_unique(list(hostnames.items()), lambda item: item.text, "hostname")
     names = {item.text for item in hostnames.items()}
     overrides = spec.child("overrides")
-    errors += _validate_overrides(overrides, names)
-    errors += _validate_targets(targets, required=_needs_shared_targets(overrides, names))
+    # A source without an address can get the default targets of a Zone.
+    needs_targets = not spec.child("origins").value
+    errors += _validate_overrides(overrides, names, needs_targets=needs_targets)
+    errors += _validate_targets(targets, required=needs_targets and _needs_shared_targets(overrides, names))
     return errors
 
 
-def _validate_overrides(overrides: Field, hostnames: Set[str | None]) -> Iterator[FieldError]:
+def _validate_overrides(overrides: Field, hostnames: Set[str | None], *, needs_targets: bool) -> Iterator[FieldError]:
     if overrides.size > MAX_HOSTNAMES:
         yield overrides.error(f"at most {MAX_HOSTNAMES} overrides", FieldErrorType.TOO_MANY)
         return
@@ -114,7 +116,9 @@ def _validate_overrides(overrides: Field, hostnames: Set[str | None]) -> Iterato
         if item.child("hostname").text not in hostnames:
             yield item.child("hostname").error("an item of spec.hostnames")
         if item.child("targets").present:
-            yield from _validate_targets(item.child("targets"), required=not item.child("records").value)
+            yield from _validate_targets(
+                item.child("targets"), required=needs_targets and not item.child("records").value
+            )
     if is_too_large(_rdata_texts(items)):
         yield overrides.error(f"{EXPECTED_RECORDS_SIZE}; split the object", FieldErrorType.TOO_LONG)
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from enum import IntEnum
 from itertools import chain, islice
 from typing import Final
 
@@ -16,6 +15,7 @@ from controllers.api.condition import Condition, ConditionStatus, ConditionType,
 from controllers.api.endpoint import (
     MAX_TARGETS,
     EndpointRecordSet,
+    EndpointRecordSetSpec,
     EndpointTarget,
     HostnameSpec,
     Origin,
@@ -24,9 +24,11 @@ from controllers.api.endpoint import (
     merge_options,
 )
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
-from controllers.api.meta import selector_matches
+from controllers.api.pattern import PatternError
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import ALL_SOURCES, SourceKind, SourceSelector, ZoneSources
+from controllers.apps.endpoint.defaults import apply_defaults, default_targets, defaults_of, is_of_allowed_family
+from controllers.apps.endpoint.matching import Match, SourceMetadata, allows_hostname, match_origin
 from kube.objects import ObjectKey
 from kube.text import format_list
 
@@ -39,6 +41,13 @@ SOURCE_MANAGERS: Final = frozenset(f"dns-api-{kind.lower()}" for kind in _OWNER_
 PUBLISHED: Final = frozenset({PlacementReason.SELECTED, PlacementReason.FALLBACK, PlacementReason.DEFAULT})
 UNDECIDED: Final = frozenset({PlacementReason.AMBIGUOUS, PlacementReason.SOURCE_UNKNOWN})
 _MATCH_ALL: Final = SourceSelector()
+_GATEWAY_PRECEDENCE: Final = (
+    PlacementReason.SOURCE_UNKNOWN,  # Using only the other Gateways could delete this one's addresses.
+    PlacementReason.SELECTED,
+    PlacementReason.DEFAULT,
+    PlacementReason.FALLBACK,
+    PlacementReason.NO_TARGETS,
+)
 
 
 def domain_suffixes(hostname: str) -> Iterator[str]:
@@ -65,6 +74,23 @@ def usable_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]
     return [zone for zone in found if zone.spec.read_only_reason is None] or found
 
 
+def deciding_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]]) -> list[Zone]:
+    """Return the Zones that may publish a hostname: the nearest usable ones, and those above that cover them."""
+    found = usable_zones(hostname, zones_for_domain)
+    if not found:
+        return []
+    for domain in islice(domain_suffixes(found[0].spec.domain_name), 1, None):
+        covering = [each for each in zones_for_domain(domain) if _sources_of(each).cover_child_zones]
+        classes_below = set(map(_class_key, found))
+        covering.sort(key=lambda each: each.key)
+        found += [each for each in covering if is_usable(each) and _class_key(each) not in classes_below]
+    return found[:MAX_ZONES_PER_DOMAIN]
+
+
+def _class_key(zone: Zone) -> ObjectKey:
+    return zone.spec.zone_class_ref.resolve_key(zone.meta.namespace)
+
+
 def is_usable(zone: Zone) -> bool:
     """Return whether a Zone is neither terminating nor rejected. One with no Accepted condition yet is usable."""
     return not zone.deleting and find_zone_rejection(zone) is None
@@ -85,14 +111,28 @@ class Claim:
     endpoint: ObjectKey
     spec: HostnameSpec
     origins: tuple[Origin, ...]
+    metadata: SourceMetadata
+    is_tls_only: bool
 
     @classmethod
     def of(cls, endpoint: EndpointRecordSet, hostname: str) -> Claim:
-        spec, labels = endpoint.spec.by_hostname[hostname], endpoint.meta.labels
-        origins = spec.origins or ()
-        if not origins and labels.get(MANAGED_BY_LABEL) not in SOURCE_MANAGERS:
-            origins = (Origin(kind=SourceKind.ENDPOINT_RECORD_SET, labels=dict(labels)),)
-        return cls(endpoint.key, spec, origins)
+        claim, labels = cls.from_spec(endpoint.key, endpoint.spec, hostname), endpoint.meta.labels
+        if claim.origins or labels.get(MANAGED_BY_LABEL) in SOURCE_MANAGERS:
+            return claim
+        origin = Origin(kind=SourceKind.ENDPOINT_RECORD_SET)
+        return replace(claim, origins=(origin,), metadata=replace(claim.metadata, labels=labels))
+
+    @classmethod
+    def from_spec(cls, endpoint: ObjectKey, spec: EndpointRecordSetSpec, hostname: str) -> Claim:
+        """Return a source's claim. A hostname that is not in the spec counts as skipped."""
+        own = spec.by_hostname.get(hostname) or HostnameSpec(hostname=hostname, origins=spec.skipped_origins)
+        metadata = SourceMetadata(endpoint.namespace, spec.selector_results or {})
+        return cls(endpoint, own, own.origins or (), metadata, hostname in (spec.tls_only_hostnames or ()))
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether the source has no address, and so relies on a Zone's default targets."""
+        return not self.spec.targets and not self.spec.records
 
     @property
     def is_declared(self) -> bool:
@@ -143,7 +183,7 @@ def place(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) 
     admitted = []
     for claim in claims:
         if verdicts[claim.endpoint].reason in PUBLISHED:
-            verdict = verdicts[claim.endpoint] = _filter_addresses(zone, claim, verdicts[claim.endpoint])
+            verdict = verdicts[claim.endpoint] = _add_targets(zone, claim, verdicts[claim.endpoint])
             if verdict.reason in PUBLISHED:
                 admitted.append(claim)
     specs = []
@@ -151,7 +191,22 @@ def place(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) 
         verdict = verdicts[claim.endpoint]
         specs.append(claim.spec.model_copy(update={"targets": verdict.targets}))
     preferred = _apply_precedence(admitted, specs, verdicts)
-    return Placement(zone, verdicts, merge_sources(preferred) if preferred else None)
+    return Placement(zone, verdicts, apply_defaults(merge_sources(preferred), zone) if preferred else None)
+
+
+def explain_left_out(claim: Claim, zones_for_domain: Callable[[str], Sequence[Zone]]) -> str | None:
+    """Return why no Zone selects a claim, or None if one might."""
+    hostname = claim.spec.hostname
+    # A Zone with a problem counts too, because its sources are not left out on purpose.
+    zones = candidate_zones(hostname, zones_for_domain) + deciding_zones(hostname, zones_for_domain)
+    messages = []
+    for key, zone in {each.key: each for each in zones}.items():
+        views = zones_for_domain(zone.spec.domain_name)
+        verdict = _select(zone, views, _narrow_to_gateways(zone, views, claim))
+        if verdict.reason is not PlacementReason.NOT_SELECTED:
+            return None
+        messages.append(f"Zone {key}: {verdict.message}")
+    return " ".join(messages) or None
 
 
 def _narrow_to_gateways(zone: Zone, zones_of_domain: Sequence[Zone], claim: Claim) -> Claim:
@@ -163,40 +218,44 @@ def _narrow_to_gateways(zone: Zone, zones_of_domain: Sequence[Zone], claim: Clai
         return claim
     by_reason: dict[PlacementReason, list[Origin]] = {}
     for origin in claim.origins:
-        verdict = _select(zone, zones_of_domain, replace(claim, origins=(origin,)))
-        by_reason.setdefault(verdict.reason, []).append(origin)
-    best_first = (PlacementReason.SELECTED, PlacementReason.DEFAULT, PlacementReason.FALLBACK)
-    selected = next((by_reason[each] for each in best_first if each in by_reason), None)
+        reason = _select(zone, zones_of_domain, replace(claim, origins=(origin,))).reason
+        if reason in PUBLISHED and origin.targets == () and not defaults_of(zone).targets:
+            reason = PlacementReason.NO_TARGETS
+        by_reason.setdefault(reason, []).append(origin)
+    selected = next((by_reason[each] for each in _GATEWAY_PRECEDENCE if each in by_reason), None)
     if selected is None:
         return claim
     declared = [each for each in selected if not each.inferred]
     origins = tuple(declared or selected)
-    targets = _gateway_targets(origins, claim.spec.targets or ())
+    targets = _merge_targets([_own_targets(each, claim.spec.targets or ()) for each in origins])
     return replace(claim, spec=claim.spec.model_copy(update={"targets": targets}), origins=origins)
 
 
-def _gateway_targets(origins: Sequence[Origin], targets: Sequence[EndpointTarget]) -> tuple[EndpointTarget, ...]:
-    """Return the addresses of all these Gateways, or only the first Gateway's target if that is a hostname."""
-    by_value = {each.value: each for each in targets}
-    groups = [[by_value[value] for value in each.targets or by_value if value in by_value] for each in origins]
-    if any(each.type is TargetType.HOSTNAME for each in groups[0]):
-        return tuple(groups[0])
-    merged = set(chain.from_iterable(groups))
-    return tuple(each for each in targets if each in merged and each.type is TargetType.IP_ADDRESS)
+def _own_targets(origin: Origin, targets: tuple[EndpointTarget, ...]) -> tuple[EndpointTarget, ...]:
+    if origin.targets is None:
+        return targets
+    values = set(origin.targets)
+    return tuple(each for each in targets if each.value in values)
 
 
-class _Match(IntEnum):
-    """The result of a list of selectors."""
-
-    NO = 0
-    UNKNOWN = 1
-    YES = 2
+def _filter_hostname(zone: Zone, claim: Claim) -> Verdict | None:
+    """Return the verdict of a Zone that does not take the hostname, whatever its selectors say."""
+    sources = _sources_of(zone)
+    if claim.is_tls_only and sources.ignore_ingress_tls:
+        return Verdict(PlacementReason.NOT_SELECTED, "spec.sources.ignoreIngressTLS leaves out hosts in spec.tls.")
+    try:
+        is_allowed = allows_hostname(sources.hostnames, claim.spec.hostname)
+    except PatternError:  # The Zone has bypassed admission.
+        return Verdict(PlacementReason.AMBIGUOUS, f"Zone {zone.key} has an invalid pattern in spec.sources.hostnames.")
+    return None if is_allowed else Verdict(PlacementReason.NOT_SELECTED, "spec.sources.hostnames leaves out the name.")
 
 
 def _select(zone: Zone, zones_of_domain: Sequence[Zone], claim: Claim) -> Verdict:
     if len(zones_of_domain) > MAX_ZONES_PER_DOMAIN:
         message = f"{zone.spec.domain_name} has more than {MAX_ZONES_PER_DOMAIN} Zones. Delete some of them."
         return Verdict(PlacementReason.AMBIGUOUS, message)
+    if verdict := _filter_hostname(zone, claim):
+        return verdict
     sources = _sources_of(zone)
     if not sources.has_selectors:
         return _select_by_default(zones_of_domain, claim)
@@ -205,9 +264,9 @@ def _select(zone: Zone, zones_of_domain: Sequence[Zone], claim: Claim) -> Verdic
         ("fallback", sources.fallback, PlacementReason.FALLBACK),
     ):
         match = _match(selectors or (), zone, claim)
-        if match is _Match.YES:
+        if match is Match.YES:
             return Verdict(reason, f"The source matches spec.sources.{name}.")
-        if match is _Match.UNKNOWN:
+        if match is Match.UNKNOWN:
             return _unknown_source(zone, claim)
     return Verdict(PlacementReason.NOT_SELECTED, f"No selector in spec.sources matches {_describe(claim)}.")
 
@@ -218,14 +277,16 @@ def _select_by_default(zones_of_domain: Sequence[Zone], claim: Claim) -> Verdict
     for other in zones_of_domain:
         specific = [each for each in _sources_of(other).select or () if each != _MATCH_ALL]
         match = _match(specific, other, claim)
-        if match is _Match.YES:
+        if match is Match.YES:
             return Verdict(
                 PlacementReason.NOT_SELECTED, f"It has no selector, and Zone {other.key} selects the source."
             )
-        if match is _Match.UNKNOWN:
+        if match is Match.UNKNOWN:
             return _unknown_source(other, claim)
     writable = [each for each in zones_of_domain if is_usable(each) and each.spec.read_only_reason is None]
-    rivals = [each.key for each in writable if not _sources_of(each).has_selectors]
+    rivals = [
+        each.key for each in writable if not _sources_of(each).has_selectors and not _filter_hostname(each, claim)
+    ]
     if len(rivals) > 1:
         names = format_list(sorted(rivals), MAX_LISTED)
         message = f"Zones {names} have the same domain and no selector. Set spec.sources.select in them."
@@ -235,15 +296,15 @@ def _select_by_default(zones_of_domain: Sequence[Zone], claim: Claim) -> Verdict
 
 def _unknown_source(zone: Zone, claim: Claim) -> Verdict:
     message = (
-        f"The selectors of Zone {zone.key} cannot be applied, because EndpointRecordSet {claim.endpoint} "
-        "does not name its source. Enable that source, and correct any warnings that it reports."
+        f"The selectors of Zone {zone.key} cannot be applied, because the source of EndpointRecordSet {claim.endpoint} "
+        "has not been compared with them."
     )
     return Verdict(PlacementReason.SOURCE_UNKNOWN, message)
 
 
-def _match(selectors: Sequence[SourceSelector], zone: Zone, claim: Claim) -> _Match:
+def _match(selectors: Sequence[SourceSelector], zone: Zone, claim: Claim) -> Match:
     if _MATCH_ALL in selectors:
-        return _Match.YES
+        return Match.YES
     if selectors and not claim.origins:
         return _Match.UNKNOWN
     is_match = any(_matches_origin(each, zone, origin) for each in selectors for origin in claim.origins)
@@ -274,17 +335,29 @@ def _sources_of(zone: Zone) -> ZoneSources:
     return zone.spec.sources or ALL_SOURCES
 
 
-def _filter_addresses(zone: Zone, claim: Claim, verdict: Verdict) -> Verdict:
-    """Add the claim's targets to a verdict, without the addresses that the Zone excludes."""
-    sources, targets = _sources_of(zone), claim.spec.targets or ()
-    excluded = [each.value for each in targets if each.type is TargetType.IP_ADDRESS and sources.excludes(each.value)]
-    if not excluded:
-        return replace(verdict, targets=targets)
-    remaining = tuple(each for each in targets if each.value not in excluded)
-    note = f"spec.sources.excludeNetworks leaves out {format_list(excluded, MAX_LISTED)}."
-    if not remaining and not claim.spec.records:
-        return Verdict(PlacementReason.ADDRESSES_EXCLUDED, note)
-    return Verdict(verdict.reason, f"{verdict.message} {note}", remaining)
+def _add_targets(zone: Zone, claim: Claim, verdict: Verdict) -> Verdict:
+    """Add the claim's targets, or else the Zone's, to a verdict, without the addresses that the Zone excludes."""
+    sources, defaults = _sources_of(zone), defaults_of(zone)
+    targets = claim.spec.targets or ()
+    notes = []
+    is_overridden = defaults.override_addresses and claim.is_inferred
+    if defaults.targets and (claim.is_empty or is_overridden):
+        targets = default_targets(zone)
+        notes.append("It gets spec.sources.defaults.targets.")
+    elif claim.is_empty and claim.spec.origins:
+        return Verdict(PlacementReason.NO_TARGETS, "The source has no address.")
+
+    addresses = [each for each in targets if each.type is TargetType.IP_ADDRESS]
+    for setting, excluded in (
+        ("excludeNetworks", [each.value for each in addresses if sources.excludes(each.value)]),
+        ("defaults.addressFamilies", [each.value for each in addresses if not is_of_allowed_family(each, defaults)]),
+    ):
+        if excluded:
+            targets = tuple(each for each in targets if each.value not in excluded)
+            notes.append(f"spec.sources.{setting} leaves out {format_list(excluded, MAX_LISTED)}.")
+    if addresses and not targets and not claim.spec.records:
+        return Verdict(PlacementReason.ADDRESSES_EXCLUDED, " ".join(notes))
+    return Verdict(verdict.reason, " ".join((verdict.message, *notes)), targets)
 
 
 def _apply_precedence(
@@ -311,6 +384,8 @@ def _apply_precedence(
     own = [each for each in claims if verdicts[each.endpoint].reason is not PlacementReason.FALLBACK]
     prefer(active, standby, "this source is only a standby")
     prefer(own, fallback, "this source is only a fallback", keep_records=False)
+    own_targets, empty = [each for each in claims if not each.is_empty], [each for each in claims if each.is_empty]
+    prefer(own_targets, empty, "this source has no address")
     declared, inferred = (each for each in claims if each.is_declared), (each for each in claims if each.is_inferred)
     prefer(declared, inferred, "its targets are declared")
     return list(remaining.values())
@@ -339,6 +414,7 @@ def merge_sources(specs: Sequence[HostnameSpec]) -> HostnameSpec:
 
 def _merge_targets(groups: Sequence[tuple[EndpointTarget, ...]]) -> tuple[EndpointTarget, ...]:
     """Return the first group's targets, and the addresses of the others if it has addresses too."""
+    groups = [each for each in groups if each]
     if not groups:
         return ()
     if all(each.type is TargetType.HOSTNAME for each in groups[0]):

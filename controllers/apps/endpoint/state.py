@@ -6,7 +6,7 @@ therefore passed on only if it cannot name another tenant's objects.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from controllers.api.condition import (
@@ -21,9 +21,11 @@ from controllers.api.condition import (
 )
 from controllers.api.endpoint import (
     CONVERTED_TYPES,
+    LEFT_OUT_BY_CHOICE,
     MAX_STATE_MESSAGE_CHARS,
     UNKNOWN_REASONS,
     EndpointReason,
+    EndpointRecordSet,
     HostnameState,
     Publication,
 )
@@ -33,8 +35,9 @@ from controllers.api.record_set import RecordSet, is_active
 from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, EndpointInputs, has_conflict, record_key
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, is_programmed
 from controllers.apps.endpoint.reach import find_undelegated
-from controllers.apps.endpoint.selection import candidate_zones
-from controllers.apps.shared.hostnames import SkippedHostname
+from controllers.apps.endpoint.selection import Claim, candidate_zones, explain_left_out
+from controllers.apps.shared.hostnames import SkippedHostname, read_skipped_hostnames
+from kube.objects import MAX_METADATA_ENTRIES
 from zonemodel.name import ancestors
 
 LIVE: Final = Publication(state=HostnameState.LIVE, reason=Reason.PROGRAMMED)
@@ -56,7 +59,10 @@ _FIXES: Final[dict[str, str]] = {
     ),
     EndpointReason.TARGET_CONFLICT: "Give the sources the same target, or remove the hostname from one of them.",
     EndpointReason.AMBIGUOUS_ZONE: "Ask the owner of the Zones to say in spec.sources which sources each one publishes.",
-    EndpointReason.NOT_SELECTED: "Change the class, Gateway or labels, or ask the Zone's owner to change spec.sources.",
+    EndpointReason.NOT_SELECTED: "To publish it, make the source match, or ask the Zone's owner to change spec.sources.",
+    EndpointReason.SOURCE_UNKNOWN: (
+        f"If this lasts, check that the source is enabled and readable, and has at most {MAX_METADATA_ENTRIES} annotations."
+    ),
     EndpointReason.ADDRESSES_EXCLUDED: "Use an address that the Zone allows, or a hostname in an internal Zone.",
     EndpointReason.ZONE_DELETING: "Use another hostname, or ask the Zone's owner to keep the Zone.",
     EndpointReason.NOT_ALLOWED_BY_ZONE: (
@@ -69,6 +75,9 @@ _FIXES: Final[dict[str, str]] = {
     Reason.PROVIDER_CONFLICT: "Use another hostname, or ask the Zone's owner to adopt or delete the existing records.",
     Reason.PROVIDER_INVALID_REQUEST: "Follow the Programmed condition of the hostname's RecordSets.",
     Reason.HIDDEN_BY_DELEGATION: "Publish the hostname in the delegated zone, or use another one.",
+    Reason.TUNNEL_NOT_PROXIED: (
+        "Set the cloudflare-proxied annotation to true, or ask the Zone's owner to set spec.sources.defaults.proxied."
+    ),
     Reason.NOT_DELEGATED: "Ask the Zone's owner to turn delegation on, or to import the parent's NS records for it.",
 }
 _NEUTRAL_MESSAGES: Final[dict[str, str]] = {
@@ -88,7 +97,9 @@ _TRACKING_FIX: Final = "Ask the Zone's owner to look at the Zone's status, or to
 _SHARED_FIX: Final = (
     "Make the same change in the other cluster, or remove the hostname there. The Zone's owner can tell which it is."
 )
-_OWN_RECORD_REASONS: Final = frozenset({Reason.NOT_ALLOWED_BY_ZONE, Reason.INVALID_PROVIDER_PAYLOAD})
+_OWN_RECORD_REASONS: Final = frozenset(
+    {Reason.NOT_ALLOWED_BY_ZONE, Reason.INVALID_PROVIDER_PAYLOAD, Reason.TUNNEL_NOT_PROXIED}
+)
 """The reasons of a RecordSet whose messages describe only that RecordSet."""
 _NOT_PUBLISHED: Final = "The Zone has not published the current records."
 _OBSERVING_PROVIDER: Final = "external.dns.appthrust.io"
@@ -122,6 +133,15 @@ def planned_state(
     return explain(state, failure.reason, failure.message)
 
 
+def find_skipped(endpoint: EndpointRecordSet, inputs: EndpointInputs) -> Iterator[SkippedHostname]:
+    """Yield the hostnames that a source has skipped. Its problem does not matter if no Zone selects it anyway."""
+    for each in read_skipped_hostnames(endpoint):
+        if message := explain_left_out(Claim.of(endpoint, each.hostname), inputs.zones_for_domain):
+            yield SkippedHostname(hostname=each.hostname, reason=EndpointReason.NOT_SELECTED, message=message)
+        else:
+            yield each
+
+
 def skipped_state(skipped: SkippedHostname) -> Publication:
     """Return the state of a hostname that its source could not put into the spec."""
     state = HostnameState.WAITING if skipped.waiting else HostnameState.REFUSED
@@ -130,8 +150,8 @@ def skipped_state(skipped: SkippedHostname) -> Publication:
 
 def without_source(state: Publication | None) -> Publication | None:
     """Return the state of a hostname whose source is disabled, so that nothing updates its EndpointRecordSet."""
-    if state is None:
-        return None
+    if state is None or _is_left_out(state):
+        return state
     is_published = state.state in (HostnameState.LIVE, HostnameState.FROZEN)
     return Publication(
         state=HostnameState.FROZEN if is_published else HostnameState.REFUSED,
@@ -162,9 +182,13 @@ def with_start_time(new: Publication | None, before: Publication | None, now: st
     """Set `since`. It survives a change of the reason, so that a flapping problem still raises an alert."""
     if new is None:
         return None
-    if before is not None and before.is_live == new.is_live:
+    if before is not None and before.is_live == new.is_live and _is_left_out(before) == _is_left_out(new):
         return new.model_copy(update={"since": before.since})
     return new.model_copy(update={"since": now})
+
+
+def _is_left_out(state: Publication) -> bool:
+    return state.reason in LEFT_OUT_BY_CHOICE
 
 
 def find_answering(desired: GeneratedRecordSet, plan: HostnamePlan, inputs: EndpointInputs) -> RecordSet | None:
@@ -210,7 +234,7 @@ def is_served(holder: RecordSet) -> bool:
 
 def _programmed_state(record_set: RecordSet) -> Publication:
     remark = find_condition(record_set.status.conditions, AdvisoryType.WARNING)
-    if remark is not None and remark.reason == Reason.HIDDEN_BY_DELEGATION:
+    if remark is not None and remark.reason in (Reason.HIDDEN_BY_DELEGATION, Reason.TUNNEL_NOT_PROXIED):
         return _explain_condition(HostnameState.REFUSED, remark)
     return LIVE
 

@@ -54,6 +54,7 @@ from controllers.apps.endpoint.reach import PUBLIC_PROVIDERS, is_private_zone
 from controllers.apps.endpoint.selection import Verdict
 from controllers.apps.endpoint.state import (
     find_answering,
+    find_skipped,
     is_outside_zones,
     is_served,
     planned_state,
@@ -61,7 +62,7 @@ from controllers.apps.endpoint.state import (
     with_start_time,
     without_source,
 )
-from controllers.apps.shared.hostnames import SkippedHostname, read_skipped_hostnames
+from controllers.apps.shared.hostnames import SkippedHostname
 from kube.text import format_list
 
 RECORDS_RETAINED_MESSAGE = "Previously published records are kept."
@@ -70,7 +71,9 @@ MAX_STATUS_TARGETS: Final = 2000
 PRIVATE_ADDRESS_EVENT: Final = "EndpointPrivateAddress"
 MAX_EXPLAINED_PLACEMENTS: Final = 1200
 """With more hostnames and Zones than this, the messages could exceed the object size limit."""
-_ABSENT: Final = frozenset({PlacementReason.NOT_SELECTED, PlacementReason.ADDRESSES_EXCLUDED})
+_ABSENT: Final = frozenset(
+    {PlacementReason.NOT_SELECTED, PlacementReason.ADDRESSES_EXCLUDED, PlacementReason.NO_TARGETS}
+)
 
 
 def build_status(
@@ -80,7 +83,7 @@ def build_status(
     plans = {hostname: _own_plan(each, inputs) for hostname, each in all_plans.items()}
     before = {each.hostname: each for each in endpoint.status.hostnames}
     generation = endpoint.meta.generation
-    skipped = {each.hostname: each for each in read_skipped_hostnames(endpoint)}
+    skipped = {each.hostname: each for each in find_skipped(endpoint, inputs)}
     is_source_disabled = endpoint.meta.labels.get(MANAGED_BY_LABEL) in inputs.context.disabled_managers
     found = []
     for hostname in (*sorted(plans), *(each for each in skipped if each not in plans)):

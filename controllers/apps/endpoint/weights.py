@@ -71,7 +71,14 @@ async def add_other_members(
 ) -> HostnameRequest | HostnamePlan:
     """Return the request with the members of the other namespaces, or a failed plan if those are unknown."""
     hostname, own = request.spec.hostname, inputs.key.namespace
-    specs = _find_other_specs(request, inputs)
+    specs = {}
+    for namespace, placement in _find_other_placements(request, inputs).items():
+        if placement.hold is not None:
+            # Leaving the members out would move their traffic whenever a selector is edited.
+            message = "A weighted source in another namespace has not been compared with the Zone's selectors."
+            return HostnamePlan(hostname, request.zone).with_failure(EndpointReason.SOURCE_UNKNOWN, message)
+        if placement.spec is not None and placement.spec.options.is_weighted:
+            specs[namespace] = placement.spec
     if not specs:
         return request
     if request.spec.options.is_weighted:
@@ -98,8 +105,8 @@ async def add_other_members(
     return replace(joined, omits_own_targets=is_left_out)
 
 
-def _find_other_specs(request: HostnameRequest, inputs: EndpointInputs) -> dict[str, HostnameSpec]:
-    """Return the weighted requests of the other namespaces, if they and this one may share the name."""
+def _find_other_placements(request: HostnameRequest, inputs: EndpointInputs) -> dict[str, Placement]:
+    """Return the requests of the other namespaces with weights, if they and this one may share the name."""
     hostname, own = request.spec.hostname, inputs.key.namespace
 
     # This comes before any conversion, so that a namespace without such a grant causes no work.
@@ -109,12 +116,7 @@ def _find_other_specs(request: HostnameRequest, inputs: EndpointInputs) -> dict[
     others = inputs.weighted_namespaces(hostname) - {own}
     if not others or not may_share(own):
         return {}
-    specs = {}
-    for namespace in filter(may_share, sorted(others)):
-        spec = inputs.placement_for(namespace, hostname, request.zone).spec
-        if spec is not None and spec.options.is_weighted:
-            specs[namespace] = spec
-    return specs
+    return {each: inputs.placement_for(each, hostname, request.zone) for each in filter(may_share, sorted(others))}
 
 
 def _is_listed(namespace: str, request: HostnameRequest, kind: RecordType, inputs: EndpointInputs) -> bool:

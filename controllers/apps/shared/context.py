@@ -17,7 +17,6 @@ from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit, is_published, items_of
 from controllers.apps.shared.deletion_delay import DeletionDelay
-from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EventRecorder
 from kube import system
@@ -100,9 +99,7 @@ class SourceContext:
     acceptance_grace_s: float
     no_targets_grace_s: float
     enabled: frozenset[str]
-    ingress_classes: frozenset[str]
     deletion_delay: DeletionDelay
-    filter: SourceFilter = NO_FILTER
     istio_namespaces: frozenset[str] = frozenset()
 
 

@@ -1,13 +1,11 @@
-"""The manager's settings that make the sources ignore some objects or hostnames in every Zone."""
+"""The text form of label selectors."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
-from controllers.api.meta import LabelSelector, SelectorOperator, SelectorRequirement, selector_matches
+from controllers.api.meta import LabelSelector, SelectorOperator, SelectorRequirement
 
 _KEY: Final = r"(?P<key>[A-Za-z0-9][-A-Za-z0-9_./]*)"
 _TERMS: Final = (
@@ -19,27 +17,6 @@ _TERMS: Final = (
     (re.compile(_KEY), SelectorOperator.EXISTS),
 )
 _COMMA_BETWEEN_TERMS: Final = re.compile(r",(?![^(]*\))")
-
-
-@dataclass(frozen=True, slots=True)
-class SourceFilter:
-    """Selectors that a Service, Ingress, route or DNSEndpoint must match. None matches every object."""
-
-    labels: LabelSelector | None = None
-    annotations: LabelSelector | None = None
-    ignore_ingress_tls: bool = False
-
-    def ignores(self, obj: Mapping[str, Any]) -> bool:
-        """Return whether an object is filtered out. This takes the manifest, because caches drop most annotations."""
-        metadata = obj.get("metadata") or {}
-        selectors = {"labels": self.labels, "annotations": self.annotations}
-        return any(
-            selector is not None and not selector_matches(selector, metadata.get(name) or {})
-            for name, selector in selectors.items()
-        )
-
-
-NO_FILTER: Final = SourceFilter()
 
 
 def parse_selector(text: str) -> LabelSelector | None:

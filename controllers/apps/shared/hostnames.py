@@ -25,6 +25,7 @@ SkipReason = Literal[
     EndpointReason.NO_MATCHING_LISTENER,
     EndpointReason.UNSUPPORTED_ANNOTATION,
     EndpointReason.NO_TARGETS,
+    EndpointReason.NOT_SELECTED,
     EndpointReason.INVALID_TARGET,
     EndpointReason.SOURCE_DISABLED,
     EndpointReason.SOURCE_UNREADABLE,
@@ -78,6 +79,10 @@ class Hostnames:
 
     published: tuple[str, ...]
     skipped: tuple[SkippedHostname, ...] = ()
+
+    @property
+    def requested(self) -> list[str]:
+        return sorted({*self.published, *(each.hostname for each in self.skipped)})
 
 
 def split_list(text: str) -> Iterator[str]:

@@ -97,7 +97,7 @@ class Annotations:
             return DesiredEndpoint()
         if self.blockers:
             skipped = self.skip(sorted({*desired.hostnames, *published}))
-            desired = DesiredEndpoint(dict.fromkeys(published, KEEP), skipped)
+            desired = replace(desired, hostnames=dict.fromkeys(published, KEEP), skipped=skipped, warnings=())
         return replace(desired, warnings=[*self.warnings(), *desired.warnings])
 
 
@@ -167,7 +167,7 @@ def parse_annotations(annotations: Mapping[str, str], supported: Container[str])
     settings = ((key, text) for key, text in annotations.items() if key.startswith(PREFIXES) or key in OWN_ANNOTATIONS)
     found = parse_settings(settings, supported)
     if found.options.alias is False:  # For external-dns, only a DNSEndpoint can opt out of an alias.
-        found = replace(found, options=found.options.model_copy(update={"alias": None}))
+        found = replace(found, options=found.options.model_copy(update={"alias": None, "ignore_default_alias": True}))
     if HOSTNAMES_ANNOTATION in annotations and "hostname" in supported:
         found = replace(found, controller=CONTROLLER_NAME)
         try:

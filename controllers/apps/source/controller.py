@@ -9,9 +9,13 @@ from typing import Any, Final, Generic, Protocol, TypeVar
 
 from controllers.api.endpoint import EndpointRecordSet
 from controllers.api.group import CRDS
+from controllers.api.zone import Zone
+from controllers.apps.endpoint.inputs import SUFFIX_INDEX
+from controllers.apps.endpoint.matching import ANNOTATIONS, LABELS
+from controllers.apps.endpoint.selection import is_usable
 from controllers.apps.endpoint.status import find_private_addresses
 from controllers.apps.shared.context import AttachedApp, SourceContext
-from controllers.apps.source.plan import KEEP, DesiredEndpoint, Published, freeze_unreadable
+from controllers.apps.source.plan import KEEP, AllAnnotations, DesiredEndpoint, Published, freeze_unreadable
 from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner, recorded_source, source_kind
 from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new, own_key
 from kube.errors import NotFound
@@ -28,8 +32,7 @@ class SourceObject(Protocol):
     def meta(self) -> ObjectMeta: ...
 
     @property
-    def ignored(self) -> bool:
-        """Whether the manager's label or annotation filter excludes the object."""
+    def all_annotations(self) -> AllAnnotations: ...
 
 
 T = TypeVar("T", bound=SourceObject)
@@ -60,10 +63,15 @@ class Source(Generic[T]):
         """Yield the EndpointRecordSet that the controller would write for each cached object, even an empty one."""
         writer = EndpointWriter(context, self.ref)
         for key, obj in self.objects.items():
-            if not obj.meta.deleting and not obj.ignored:
+            if not obj.meta.deleting:
                 existing = context.endpoints.get(endpoint_key(self.ref, key))
-                published = existing.spec.by_hostname if existing is not None else {}
-                yield writer.preview(obj.meta, self.plan(obj, published), published)
+                yield writer.preview(obj.meta, self.plan_object(obj, existing), existing)
+
+    def plan_object(self, obj: T, existing: EndpointRecordSet | None) -> DesiredEndpoint:
+        """Compute an object's endpoint, with the metadata that Zones can select it by."""
+        desired = self.plan(obj, existing.spec.by_hostname if existing is not None else {})
+        own = {LABELS: obj.meta.labels, ANNOTATIONS: obj.all_annotations}
+        return replace(desired, selectable={**desired.selectable, **own})
 
 
 def attach_sources(sources: Sequence[Source[Any]], context: SourceContext) -> AttachedApp:
@@ -111,6 +119,7 @@ class SourceController(Generic[T]):
         self._watches = Watches()
         self._watches.watch(source.objects, own_key, self.controller)
         self._watches.watch(context.endpoints, self._map_endpoint, self.controller)
+        self._watches.watch(context.app.zones, self._map_zone, self.controller)
         for informer, affected_keys in source.related.items():
             self._watches.watch(informer, affected_keys, self.controller)
         self._unsubscribes = [
@@ -136,8 +145,8 @@ class SourceController(Generic[T]):
             existing = self._endpoints.get(endpoint_key(source.ref, key))
             is_deleted = obj is None or obj.meta.deleting
             desired = None
-            if obj is not None and not is_deleted and not obj.ignored:
-                desired = source.plan(obj, existing.spec.by_hostname if existing is not None else {})
+            if obj is not None and not is_deleted:
+                desired = source.plan_object(obj, existing)
         if obj is not None and desired is not None:
             return await self._writer.sync(obj.meta, desired, existing)
         if key in source.objects.undecodable:
@@ -168,6 +177,16 @@ class SourceController(Generic[T]):
         owners = [find_owner(self._source.ref, each.meta) for _, each in self._endpoints.items()]
         for key in (*cached, *filter(None, owners)):
             self.controller.enqueue(key)
+
+    def _map_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
+        """Yield the objects with hostnames in a Zone whose source settings have changed or taken effect."""
+        zones = list(old_and_new(change))
+        states = [(each.meta.uid, each.spec.sources, is_usable(each)) for each in zones]
+        if len(states) == 2 and states[0] == states[1]:
+            return
+        for domain in sorted({each.spec.domain_name for each in zones if each.spec.sources is not None}):
+            endpoints = self._endpoints.by_index(SUFFIX_INDEX, domain)
+            yield from filter(None, (find_owner(self._source.ref, each.meta) for each in endpoints))
 
     def _map_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
         """Yield the owner, ignoring status updates that bring nothing to report."""

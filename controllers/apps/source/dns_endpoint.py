@@ -5,13 +5,11 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from functools import partial
 from typing import Any, Final
 
 from controllers.api.endpoint import CONVERTED_TYPES, EXPECTED_RECORDS_SIZE, EndpointRecords, TargetType, merge_options
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
-from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.source.annotations import (
     MAX_LIST_ITEMS,
@@ -24,6 +22,7 @@ from controllers.apps.source.annotations import (
 from controllers.apps.source.controller import Source
 from controllers.apps.source.plan import (
     KEEP,
+    AllAnnotations,
     DesiredEndpoint,
     DesiredHostname,
     Published,
@@ -31,6 +30,7 @@ from controllers.apps.source.plan import (
     Targets,
     build_origin,
     classify_targets,
+    read_all_annotations,
 )
 from kube.informer import Informer
 from kube.objects import ObjectMeta, ResourceRef
@@ -56,20 +56,18 @@ class DnsEndpoint:
     meta: ObjectMeta
     entries: Mapping[str, Sequence[Entry]]
     too_large: bool = False
-    ignored: bool = False
+    all_annotations: AllAnnotations = None
 
 
-def parse_dns_endpoint(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTER) -> DnsEndpoint:
+def parse_dns_endpoint(obj: Mapping[str, Any]) -> DnsEndpoint:
     meta = ObjectMeta.parse(obj)
-    if source_filter.ignores(obj):
-        return DnsEndpoint(meta, {}, ignored=True)
     items = [item for item in (obj.get("spec") or {}).get("endpoints") or () if item]
     if _is_too_large(items):
-        return DnsEndpoint(meta, {}, too_large=True)
+        return DnsEndpoint(meta, {}, too_large=True, all_annotations=read_all_annotations(obj))
     entries: dict[str, list[Entry]] = {}
     for item in items:
         entries.setdefault(normalize_hostname(item.get("dnsName") or "."), []).append(_parse_entry(item))
-    return DnsEndpoint(meta, entries)
+    return DnsEndpoint(meta, entries, all_annotations=read_all_annotations(obj))
 
 
 def _is_too_large(items: Sequence[Mapping[str, Any]]) -> bool:
@@ -114,17 +112,19 @@ def plan_dns_endpoint(obj: DnsEndpoint, published: Published) -> DesiredEndpoint
             hostnames[hostname] = KEEP if blocked else _plan_hostname(entries)
         except ValueError as error:
             hostnames[hostname] = DesiredHostname(Targets(errors=(f"{hostname}: {error}",)))
-    origin = build_origin(SourceKind.DNS_ENDPOINT, obj.meta, inferred=False)
+    origin = build_origin(SourceKind.DNS_ENDPOINT, inferred=False)
     return annotations.apply(DesiredEndpoint(hostnames, skipped, warnings).with_origin(origin), published)
 
 
 def _plan_hostname(entries: Sequence[Entry]) -> DesiredHostname:
-    records, converted = [], []
+    records, converted, without_targets = [], [], []
     for entry in entries:
         kind = RecordType.parse(entry.type)
         if kind is None:
             raise ValueError(f"recordType must be a type such as A or TXT, got {entry.type!r}")
         if not entry.targets:
+            if kind in CONVERTED_TYPES:
+                without_targets.append(entry)
             continue
         if kind in CONVERTED_TYPES:
             _validate_targets(entry)
@@ -137,11 +137,11 @@ def _plan_hostname(entries: Sequence[Entry]) -> DesiredHostname:
             records[-1].body()  # Report invalid data on the DNSEndpoint.
     targets = classify_targets(target for each in converted for target in each.targets)
     options = merge_options(
-        each.settings.options.for_targets(classify_targets(each.targets).valid) for each in converted
+        each.settings.options.for_targets(classify_targets(each.targets).valid) for each in converted or without_targets
     )
     if options.routing is not None and options.routing.sets and targets.valid:
         targets = _representative_targets(targets)
-    return DesiredHostname(targets, options, tuple(records), keep_s=0)
+    return DesiredHostname(targets, options, tuple(records), keep_s=0, takes_default=bool(without_targets))
 
 
 def _representative_targets(targets: Targets) -> Targets:
@@ -171,7 +171,7 @@ def _quote_text(text: str) -> str:
 
 
 def _attach(context: SourceContext) -> AttachedApp:
-    objects = Informer(context.app.client, DNS_ENDPOINTS, partial(parse_dns_endpoint, source_filter=context.filter))
+    objects = Informer(context.app.client, DNS_ENDPOINTS, parse_dns_endpoint)
     return Source(DNS_ENDPOINTS, objects, plan_dns_endpoint).attach(context)
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.endpoint import EndpointRecordSet, HostnameState, Publication
+from controllers.api.endpoint import LEFT_OUT_BY_CHOICE, EndpointReason, EndpointRecordSet, HostnameState, Publication
 from controllers.apps.shared.context import AppContext
 from controllers.runtime.recorder import EventType
 from kube.objects import ObjectKey, ObjectReference
@@ -51,6 +51,7 @@ class HostnameEvents:
         if endpoint.status.observed_generation != endpoint.meta.generation:
             return math.inf  # The status write that follows requeues the source.
         states = {each.hostname: each.publication for each in endpoint.status.hostnames if each.publication}
+        states = {name: each for name, each in states.items() if each.reason not in LEFT_OUT_BY_CHOICE}
         key = ObjectKey(owner.namespace, owner.name)
         regarding, sent = self._sent.get(key, (owner, {}))
         if regarding != owner:
@@ -101,7 +102,8 @@ class HostnameEvents:
 
     def _remaining_wait_s(self, publication: Publication) -> float:
         """Return how much longer a hostname may wait before that is worth an Event."""
-        if publication.state is not HostnameState.WAITING:
+        # After a selector is edited, every source is unknown for a moment.
+        if publication.state is not HostnameState.WAITING and publication.reason != EndpointReason.SOURCE_UNKNOWN:
             return 0.0
         return ORDINARY_WAIT_S - self._age_s(publication)
 

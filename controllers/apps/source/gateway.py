@@ -56,7 +56,7 @@ class RoutePlanner:
     def create_source(self, ref: ResourceRef) -> Source[Route]:
         """Create the source for one kind of route."""
         app = self._context.app
-        parse = partial(parse_route, ref=ref, source_filter=self._context.filter)
+        parse = partial(parse_route, ref=ref)
         routes = Informer(app.client, ref, parse, other_versions=["v1alpha2"] if ref != HTTP_ROUTES else [])
         routes.add_index(_GATEWAY_INDEX, lambda each: each.parent_keys(GATEWAYS))
         routes.add_index(_LISTENER_SET_INDEX, lambda each: each.parent_keys(LISTENER_SETS))

@@ -16,7 +16,6 @@ from typing import Any, Final
 from controllers.api.endpoint import MAX_HOSTNAMES, MAX_ORIGINS, MAX_TARGETS, EndpointReason, HostnameSpec, Origin
 from controllers.api.meta import LabelSelector, selector_matches
 from controllers.api.zone_sources import SourceKind
-from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.source.annotations import COMMON_NAMES, MAX_LIST_ITEMS, Annotations, parse_annotations
 from controllers.apps.source.plan import (
@@ -29,6 +28,7 @@ from controllers.apps.source.plan import (
     build_origin,
     classify_targets,
     parse_targets,
+    read_all_annotations,
     skip_without_targets,
 )
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
@@ -206,7 +206,7 @@ class Route:
     hostnames: tuple[str, ...]
     parents: tuple[ParentRef, ...]
     parent_statuses: tuple[RouteParentStatus, ...]
-    ignored: bool = False
+    all_annotations: AllAnnotations = None
 
     @property
     def supported_parents(self) -> tuple[ParentRef, ...]:
@@ -250,9 +250,7 @@ def parse_listener_set(obj: Mapping[str, Any]) -> ListenerSet:
     )
 
 
-def parse_route(
-    obj: Mapping[str, Any], ref: ResourceRef = HTTP_ROUTES, source_filter: SourceFilter = NO_FILTER
-) -> Route:
+def parse_route(obj: Mapping[str, Any], ref: ResourceRef = HTTP_ROUTES) -> Route:
     """Parse a route of kind `ref`. Raises ValueError or KeyError if it is malformed."""
     meta = ObjectMeta.parse(obj)
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
@@ -270,7 +268,7 @@ def parse_route(
         ("",) if inherits_hostname else annotations.select_hostnames(defined),
         tuple(_parse_parent_ref(each, meta.namespace) for each in parents),
         tuple(found for each in status.get("parents") or () for found in _parse_parent_statuses(each, meta.namespace)),
-        source_filter.ignores(obj),
+        read_all_annotations(obj),
     )
 
 

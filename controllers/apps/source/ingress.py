@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
-from functools import partial
 from itertools import islice
 from typing import Any, Final
 
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
-from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.source.annotations import COMMON_NAMES, MAX_LIST_ITEMS, parse_annotations
 from controllers.apps.source.controller import Source
 from controllers.apps.source.plan import (
+    AllAnnotations,
     DesiredEndpoint,
     DesiredHostname,
     Published,
@@ -21,6 +20,7 @@ from controllers.apps.source.plan import (
     build_origin,
     classify_targets,
     load_balancer_targets,
+    read_all_annotations,
 )
 from kube.informer import Informer
 from kube.objects import ObjectMeta, ResourceRef
@@ -37,25 +37,24 @@ class Ingress:
     meta: ObjectMeta
     class_name: str
     hostnames: tuple[str, ...]
+    tls_only: frozenset[str]
     addresses: Targets
-    ignored: bool = False
+    all_annotations: AllAnnotations = None
 
 
-def parse_ingress(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTER) -> Ingress:
+def parse_ingress(obj: Mapping[str, Any]) -> Ingress:
     meta, spec = ObjectMeta.parse(obj), obj.get("spec") or {}
     class_name = spec.get("ingressClassName") or meta.annotations.get("kubernetes.io/ingress.class", "")
-    hosts = [rule.get("host") for rule in spec.get("rules") or ()]
-    if not source_filter.ignore_ingress_tls:
-        hosts += [host for tls in spec.get("tls") or () for host in tls.get("hosts") or ()]
+    rule_hosts = [rule.get("host") for rule in spec.get("rules") or ()]
+    hosts = rule_hosts + [host for tls in spec.get("tls") or () for host in tls.get("hosts") or ()]
     # One more than the limit is enough to know that it is exceeded.
     hostnames = tuple(islice(dict.fromkeys(filter(None, hosts)), MAX_LIST_ITEMS + 1))
-    return Ingress(meta, class_name, hostnames, load_balancer_targets(obj), source_filter.ignores(obj))
+    tls_only = frozenset(hostnames).difference(rule_hosts)
+    return Ingress(meta, class_name, hostnames, tls_only, load_balancer_targets(obj), read_all_annotations(obj))
 
 
-def plan_ingress(classes: Collection[str], ingress: Ingress, published: Published) -> DesiredEndpoint:
-    """Compute an Ingress's endpoint. Empty `classes` selects every Ingress."""
-    if classes and ingress.class_name not in classes:
-        return DesiredEndpoint()
+def plan_ingress(ingress: Ingress, published: Published) -> DesiredEndpoint:
+    """Compute an Ingress's endpoint."""
     annotations = parse_annotations(ingress.meta.annotations, COMMON_NAMES | {"target", "ingress-hostname-source"})
     if len(ingress.hostnames) > MAX_LIST_ITEMS:
         annotations = annotations.blocked_by(f"The Ingress must have at most {MAX_LIST_ITEMS} hosts")
@@ -65,14 +64,15 @@ def plan_ingress(classes: Collection[str], ingress: Ingress, published: Publishe
     is_solver = SOLVER_LABEL in ingress.meta.labels
     hostname = DesiredHostname(targets, annotations.options, standby=is_solver)
     class_name = ingress.class_name[:MAX_CLASS_CHARS] or None
-    origin = build_origin(SourceKind.INGRESS, ingress.meta, inferred=not annotations.targets, ingress_class=class_name)
-    desired = DesiredEndpoint(dict.fromkeys(hostnames, hostname)).with_origin(origin)
+    origin = build_origin(SourceKind.INGRESS, inferred=not annotations.targets, ingress_class=class_name)
+    tls_only = ingress.tls_only.difference(annotations.select_hostnames(()))
+    desired = DesiredEndpoint(dict.fromkeys(hostnames, hostname), tls_only=tls_only).with_origin(origin)
     return annotations.apply(desired, published)
 
 
 def _attach(context: SourceContext) -> AttachedApp:
-    ingresses = Informer(context.app.client, INGRESSES, partial(parse_ingress, source_filter=context.filter))
-    return Source(INGRESSES, ingresses, partial(plan_ingress, context.ingress_classes)).attach(context, required=True)
+    ingresses = Informer(context.app.client, INGRESSES, parse_ingress)
+    return Source(INGRESSES, ingresses, plan_ingress).attach(context, required=True)
 
 
 INGRESS_SOURCE: Final = SourceRegistration("ingress", "Publish the hostnames of Ingresses.", (INGRESSES,), _attach)

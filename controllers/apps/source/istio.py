@@ -15,7 +15,6 @@ from controllers.api.endpoint import MAX_TARGETS
 from controllers.api.group import SERVICES
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
-from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.source.annotations import (
     COMMON_NAMES,
     MAX_LIST_ITEMS,
@@ -26,6 +25,7 @@ from controllers.apps.source.annotations import (
 from controllers.apps.source.controller import MapFunc, Source, attach_sources, keep_while_unknown
 from controllers.apps.source.ingress import INGRESSES
 from controllers.apps.source.plan import (
+    AllAnnotations,
     DesiredEndpoint,
     DesiredHostname,
     Published,
@@ -35,6 +35,7 @@ from controllers.apps.source.plan import (
     load_balancer_targets,
     merge_targets,
     parse_targets,
+    read_all_annotations,
     skip_without_targets,
 )
 from controllers.apps.source.writer import ISTIO_GROUP
@@ -76,7 +77,7 @@ class IstioGateway:
     selector: Selector
     hosts: frozenset[tuple[str, str]]
     annotated_targets: Targets
-    ignored: bool = False
+    all_annotations: AllAnnotations = None
 
     @property
     def ingress(self) -> ObjectKey | None:
@@ -93,7 +94,7 @@ class VirtualService:
     hosts: tuple[str, ...]
     gateways: tuple[ObjectKey, ...]
     exported_to: frozenset[str]
-    ignored: bool = False
+    all_annotations: AllAnnotations = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +106,7 @@ class Balancer:
     addresses: Targets
 
 
-def parse_istio_gateway(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTER) -> IstioGateway:
+def parse_istio_gateway(obj: Mapping[str, Any]) -> IstioGateway:
     """Parse a Gateway. Raises ValueError if it is too large."""
     meta, spec = ObjectMeta.parse(obj), obj.get("spec") or {}
     listed = [host for server in spec.get("servers") or () for host in server.get("hosts") or ()]
@@ -115,10 +116,10 @@ def parse_istio_gateway(obj: Mapping[str, Any], source_filter: SourceFilter = NO
         hosts.add((_resolve_namespace(namespace or _ANY, meta), normalize_hostname(host)))
     annotations = parse_annotations(meta.annotations, COMMON_NAMES | {"target", "ingress"})
     targets = classify_targets(annotations.targets)
-    return IstioGateway(meta, annotations, _parse_selector(spec), frozenset(hosts), targets, source_filter.ignores(obj))
+    return IstioGateway(meta, annotations, _parse_selector(spec), frozenset(hosts), targets, read_all_annotations(obj))
 
 
-def parse_virtual_service(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTER) -> VirtualService:
+def parse_virtual_service(obj: Mapping[str, Any]) -> VirtualService:
     """Parse a VirtualService. Raises ValueError if it is too large."""
     meta, spec = ObjectMeta.parse(obj), obj.get("spec") or {}
     hosts = _bounded(spec.get("hosts"), "spec.hosts")
@@ -131,7 +132,7 @@ def parse_virtual_service(obj: Mapping[str, Any], source_filter: SourceFilter = 
         hosts=tuple(normalize_hostname(each) for each in hosts if "." in each),
         gateways=tuple(_resolve_key(each, meta) for each in gateways if each != _MESH),
         exported_to=frozenset(_resolve_namespace(each, meta) for each in exported_to),
-        ignored=source_filter.ignores(obj),
+        all_annotations=read_all_annotations(obj),
     )
 
 
@@ -221,12 +222,10 @@ class IstioPlanner:
     def __init__(self, context: SourceContext) -> None:
         client = context.app.client
         self._trusted_namespaces = context.istio_namespaces
-        parse_gateway = partial(parse_istio_gateway, source_filter=context.filter)
-        self._gateways = Informer(client, ISTIO_GATEWAYS, parse_gateway, other_versions=_OLDER_VERSIONS)
+        self._gateways = Informer(client, ISTIO_GATEWAYS, parse_istio_gateway, other_versions=_OLDER_VERSIONS)
         self._gateways.add_index(_SELECTOR_INDEX, lambda each: sorted(each.selector)[:1])
         self._gateways.add_index(_INGRESS_INDEX, lambda each: [each.ingress])
-        parse_route = partial(parse_virtual_service, source_filter=context.filter)
-        self._routes = Informer(client, VIRTUAL_SERVICES, parse_route, other_versions=_OLDER_VERSIONS)
+        self._routes = Informer(client, VIRTUAL_SERVICES, parse_virtual_service, other_versions=_OLDER_VERSIONS)
         self._routes.add_index(_GATEWAY_INDEX, lambda each: each.gateways)
         self._balancers = _create_balancer_informer(client)
         self._ingresses = Informer(client, INGRESSES, load_balancer_targets)
@@ -254,7 +253,7 @@ class IstioPlanner:
         targets = self._find_targets(gateway)
         hostnames = dict.fromkeys(names, DesiredHostname(targets, annotations.options))
         skipped = [skip_without_targets(name, _NO_ADDRESS) for name in names if targets == Targets()]
-        origin = build_origin(SourceKind.ISTIO_GATEWAY, gateway.meta, inferred=not annotations.targets)
+        origin = build_origin(SourceKind.ISTIO_GATEWAY, inferred=not annotations.targets)
         return annotations.apply(DesiredEndpoint(hostnames, skipped).with_origin(origin), published)
 
     def plan_virtual_service(self, route: VirtualService, published: Published) -> DesiredEndpoint:
@@ -272,10 +271,13 @@ class IstioPlanner:
             targets = dict.fromkeys(names, declared)
         else:
             targets = self._find_admitted(route, names)
-        hostnames = {name: DesiredHostname(targets.get(name, Targets()), annotations.options) for name in names}
+        hostnames = {
+            name: DesiredHostname(targets.get(name, Targets()), annotations.options, takes_default=name in targets)
+            for name in names
+        }
         skipped = [skip_without_targets(name, _NOT_ADMITTED) for name in names if name not in targets]
         skipped += [skip_without_targets(name, _NO_ADDRESS) for name, each in targets.items() if each == Targets()]
-        origin = build_origin(SourceKind.VIRTUAL_SERVICE, route.meta, inferred=not annotations.targets)
+        origin = build_origin(SourceKind.VIRTUAL_SERVICE, inferred=not annotations.targets)
         return annotations.apply(DesiredEndpoint(hostnames, skipped).with_origin(origin), published)
 
     def _find_admitted(self, route: VirtualService, names: Sequence[str]) -> dict[str, Targets]:

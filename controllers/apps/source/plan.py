@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 
 from controllers.api.endpoint import (
+    MAX_LABEL_CHARS,
     MAX_STATE_MESSAGE_CHARS,
     MAX_TARGETS,
     NO_OPTIONS,
@@ -22,7 +23,7 @@ from controllers.api.endpoint import (
 )
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, Hostnames, SkippedHostname, partition_hostnames
-from kube.objects import ObjectMeta, ObjectReference
+from kube.objects import MAX_METADATA_ENTRIES, ObjectReference
 from zonemodel.name import validate_domain_name
 from zonemodel.records.address import format_address
 
@@ -97,6 +98,20 @@ def load_balancer_targets(obj: Mapping[str, Any]) -> Targets:
     )
 
 
+AllAnnotations = Mapping[str, str] | None
+Selectable = Mapping[str, Mapping[str, str] | None]
+"""The labels or annotations for each subject of a selector. None means that they are too many to keep."""
+
+
+def read_all_annotations(obj: Mapping[str, Any]) -> AllAnnotations:
+    """Return an object's annotations as far as selectors can tell them apart, or None if there are too many."""
+    annotations = obj["metadata"].get("annotations") or {}
+    if len(annotations) > MAX_METADATA_ENTRIES:
+        return None
+    # Selectors contain only label values, so they match neither a longer value nor its replacement.
+    return {key: value if len(value) <= MAX_LABEL_CHARS else "*" for key, value in annotations.items()}
+
+
 Published = Mapping[str, HostnameSpec]
 """The contents of an object's current EndpointRecordSet."""
 
@@ -109,6 +124,7 @@ class DesiredHostname:
     because a restarting load balancer controller may briefly clear the status. With `standby`, another object's
     targets replace the kept ones instead of being merged with them. An `incomplete` hostname lacks some of its
     published targets, and keeps its published state for the same time before it gets the remaining ones.
+    `takes_default` is false if the hostname lacks more than an address, so that a Zone's default targets do not help.
     """
 
     targets: Targets = field(default_factory=Targets)
@@ -119,13 +135,17 @@ class DesiredHostname:
     incomplete: bool = False
     sources: tuple[str, ...] | None = None
     origins: tuple[Origin, ...] | None = None
+    takes_default: bool = True
+
+    @property
+    def lacks_only_address(self) -> bool:
+        is_empty = not (self.targets.valid or self.targets.errors or self.records)
+        return is_empty and self.takes_default and bool(self.origins)
 
 
-def build_origin(kind: SourceKind, meta: ObjectMeta, *, inferred: bool, **fields: str | None) -> Origin:
+def build_origin(kind: SourceKind, *, inferred: bool, **fields: str | None) -> Origin:
     """Describe a source object. Its targets are `inferred` unless the user has written them down for DNS."""
-    return Origin.model_validate(
-        {"kind": kind, "labels": dict(meta.labels) or None, "inferred": inferred or None, **fields}
-    )
+    return Origin.model_validate({"kind": kind, "inferred": inferred or None, **fields})
 
 
 KEEP: Final = DesiredHostname(keep_s=math.inf)
@@ -147,20 +167,24 @@ def skip_without_targets(hostname: str, message: str = "The source has no addres
 class DesiredEndpoint:
     """The hostnames that an object requests, before validation.
 
-    `skipped` is in order of importance, and also explains the hostnames that are only kept.
+    `skipped` is in order of importance, and also explains the hostnames that are only kept. `origins` describe the
+    object for the skipped ones. `tls_only` holds those that an Ingress lists only in `spec.tls`.
     """
 
     hostnames: Mapping[str, DesiredHostname] = field(default_factory=dict)
     skipped: Sequence[SkippedHostname] = ()
     warnings: Sequence[SourceWarning] = ()
     requeue_after_s: float | None = None
+    origins: tuple[Origin, ...] = ()
+    tls_only: Container[str] = ()
+    selectable: Selectable = field(default_factory=dict)
 
     def with_origin(self, origin: Origin) -> DesiredEndpoint:
         """Return the endpoint with `origin` as the object that requests all its hostnames."""
         hostnames = {
             name: each if each == KEEP else replace(each, origins=(origin,)) for name, each in self.hostnames.items()
         }
-        return replace(self, hostnames=hostnames)
+        return replace(self, hostnames=hostnames, origins=(origin,))
 
     def partition(self, published: Container[str]) -> Hostnames:
         """Split the hostnames into those to publish and those to report as skipped."""

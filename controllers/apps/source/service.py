@@ -5,20 +5,19 @@ from __future__ import annotations
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
-from functools import partial
 from itertools import chain, islice, product
 from typing import Any, Final
 
 from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason, HostnameSpec
 from controllers.api.group import ENDPOINT_SLICES, SERVICES
-from controllers.api.zone_sources import SourceKind
+from controllers.api.zone_sources import ServiceType, SourceKind
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
-from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.source.annotations import COMMON_NAMES, MAX_LIST_ITEMS, Annotations, parse_annotations
 from controllers.apps.source.controller import MapFunc, Source, keep_while_unknown
 from controllers.apps.source.plan import (
     KEEP,
+    AllAnnotations,
     DesiredEndpoint,
     DesiredHostname,
     Published,
@@ -28,6 +27,7 @@ from controllers.apps.source.plan import (
     load_balancer_targets,
     merge_targets,
     parse_targets,
+    read_all_annotations,
     skip_without_targets,
 )
 from controllers.runtime.controller import old_and_new
@@ -42,7 +42,14 @@ MAX_CANDIDATES: Final = 20 * MAX_HOSTNAMES
 NAMESPACE_INDEX: Final = "namespace"
 SOURCE_INDEX: Final = "source"
 SERVICE_INDEX: Final = "service"
-_WITHOUT_PODS: Final = DesiredHostname(keep_s=0)
+_WITHOUT_PODS: Final = DesiredHostname(keep_s=0, takes_default=False)
+_TYPES_BY_SOURCE: Final = {
+    "service": ServiceType.LOAD_BALANCER,
+    "externalname": ServiceType.EXTERNAL_NAME,
+    "clusterip": ServiceType.CLUSTER_IP,
+    "nodeport": ServiceType.NODE_PORT,
+    "headless": ServiceType.HEADLESS,
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +64,7 @@ class Service:
     selector: Mapping[str, str]
     local_traffic: bool
     publish_not_ready: bool
-    ignored: bool = False
+    all_annotations: AllAnnotations = None
 
     @property
     def has_hostnames(self) -> bool:
@@ -99,7 +106,7 @@ class Backend:
     ready: bool
 
 
-def parse_service(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTER) -> Service:
+def parse_service(obj: Mapping[str, Any]) -> Service:
     meta, spec = ObjectMeta.parse(obj), obj.get("spec") or {}
     cluster_ip = parse_targets({spec.get("clusterIP", "")} - {"", "None"}, ())
     external_ips = spec.get("externalIPs")
@@ -127,7 +134,7 @@ def parse_service(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTE
         selector=selector,
         local_traffic=spec.get("externalTrafficPolicy") == "Local",
         publish_not_ready=bool(spec.get("publishNotReadyAddresses")),
-        ignored=source_filter.ignores(obj),
+        all_annotations=read_all_annotations(obj),
     )
 
 
@@ -190,7 +197,7 @@ class ServicePlanner:
     def __init__(self, context: SourceContext) -> None:
         client = context.app.client
         self._enabled = context.enabled
-        self._services = Informer(client, SERVICES, partial(parse_service, source_filter=context.filter))
+        self._services = Informer(client, SERVICES, parse_service)
         self._services.add_index(SOURCE_INDEX, lambda each: [each.source] if each.has_hostnames else [])
         self._services.add_index(NAMESPACE_INDEX, lambda each: [each.meta.namespace] if each.has_hostnames else [])
         self._nodes = Informer(client, NODES, _parse_node)
@@ -220,7 +227,9 @@ class ServicePlanner:
             targets = [each.targets for each in (hostnames.get(name), desired) if each is not None]
             hostnames[name] = replace(desired, targets=merge_targets(targets))
         desired_endpoint = DesiredEndpoint(hostnames, [*public.skipped, *internal.skipped])
-        origin = build_origin(SourceKind.SERVICE, service.meta, inferred=not annotations.targets)
+        origin = build_origin(
+            SourceKind.SERVICE, inferred=not annotations.targets, service_type=_TYPES_BY_SOURCE[service.source]
+        )
         return annotations.apply(desired_endpoint.with_origin(origin), published)
 
     def _plan_names(

@@ -1,6 +1,6 @@
 """The source for Traefik's IngressRoute, IngressRouteTCP and IngressRouteUDP.
 
-These kinds have no status, so their targets come only from the `target` annotation, as they do in external-dns.
+These kinds have no status, so their targets come from the `target` annotation, or else from a Zone's default.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from typing import Any, Final
 
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
-from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.source.annotations import (
     COMMON_NAMES,
     MAX_LIST_ITEMS,
@@ -23,11 +22,13 @@ from controllers.apps.source.annotations import (
 )
 from controllers.apps.source.controller import Source, attach_sources
 from controllers.apps.source.plan import (
+    AllAnnotations,
     DesiredEndpoint,
     DesiredHostname,
     Published,
     build_origin,
     classify_targets,
+    read_all_annotations,
     skip_without_targets,
 )
 from kube.informer import Informer
@@ -51,7 +52,7 @@ class IngressRoute:
     meta: ObjectMeta
     annotations: Annotations
     hostnames: tuple[str, ...]
-    ignored: bool = False
+    all_annotations: AllAnnotations = None
 
 
 def rule_hosts(rule: str) -> Iterator[str]:
@@ -74,17 +75,17 @@ def rule_hosts(rule: str) -> Iterator[str]:
             yield normalize_hostname(token.strip('`"'))
 
 
-def parse_ingress_route(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTER) -> IngressRoute:
-    meta, ignored = ObjectMeta.parse(obj), source_filter.ignores(obj)
+def parse_ingress_route(obj: Mapping[str, Any]) -> IngressRoute:
+    meta, all_annotations = ObjectMeta.parse(obj), read_all_annotations(obj)
     annotations = parse_annotations(meta.annotations, COMMON_NAMES | {"target"})
     rules = [each["match"] for each in (obj.get("spec") or {}).get("routes") or () if each.get("match")]
     if sum(map(len, rules)) > MAX_RULE_CHARS:
         blocked = annotations.blocked_by(f"The rules must have at most {MAX_RULE_CHARS} characters")
-        return IngressRoute(meta, blocked, (), ignored)
+        return IngressRoute(meta, blocked, (), all_annotations)
     hosts = sorted({host for rule in rules for host in rule_hosts(rule)} - {"", "*"})
     if len(hosts) > MAX_LIST_ITEMS:
         annotations = annotations.blocked_by(f"The rules must have at most {MAX_LIST_ITEMS} hosts")
-    return IngressRoute(meta, annotations, tuple(hosts[:MAX_LIST_ITEMS]), ignored)
+    return IngressRoute(meta, annotations, tuple(hosts[:MAX_LIST_ITEMS]), all_annotations)
 
 
 def plan_ingress_route(kind: SourceKind, route: IngressRoute, published: Published) -> DesiredEndpoint:
@@ -94,13 +95,16 @@ def plan_ingress_route(kind: SourceKind, route: IngressRoute, published: Publish
     hostname = DesiredHostname(classify_targets(annotations.targets), annotations.options)
     skipped = [] if annotations.targets else [skip_without_targets(each, _NO_TARGET) for each in names]
     desired = DesiredEndpoint(dict.fromkeys(names, hostname), skipped)
-    return annotations.apply(desired.with_origin(build_origin(kind, route.meta, inferred=False)), published)
+    return annotations.apply(desired.with_origin(build_origin(kind, inferred=False)), published)
 
 
 def _attach(context: SourceContext) -> AttachedApp:
-    parse = partial(parse_ingress_route, source_filter=context.filter)
     sources = [
-        Source(ref, Informer(context.app.client, ref, parse), partial(plan_ingress_route, SourceKind(ref.kind)))
+        Source(
+            ref,
+            Informer(context.app.client, ref, parse_ingress_route),
+            partial(plan_ingress_route, SourceKind(ref.kind)),
+        )
         for ref in INGRESS_ROUTES
     ]
     return attach_sources(sources, context)

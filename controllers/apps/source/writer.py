@@ -5,11 +5,18 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Final, TypeVar
 
 import structlog
 
-from controllers.api.endpoint import MAX_LABEL_CHARS, EndpointRecordSet, EndpointRecordSetSpec, HostnameSpec
+from controllers.api.endpoint import (
+    MAX_LABEL_CHARS,
+    EndpointReason,
+    EndpointRecordSet,
+    EndpointRecordSetSpec,
+    HostnameSpec,
+)
 from controllers.api.endpoint_group import (
     ENDPOINT_GROUP,
     ENDPOINT_RECORD_SETS,
@@ -26,6 +33,7 @@ from controllers.apps.shared.hostnames import Hostnames, encode_skipped
 from controllers.apps.shared.names import hashed_name
 from controllers.apps.source.events import HostnameEvents
 from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published, SourceWarning, freeze_unreadable
+from controllers.apps.source.zones import SourceZones
 from controllers.generated.writes import write_generated
 from controllers.runtime.controller import Requeue
 from controllers.runtime.recorder import EventType
@@ -107,6 +115,7 @@ class EndpointWriter:
         self._context = context.app
         self._grace_s = context.no_targets_grace_s
         self._ref = ref
+        self._zones = SourceZones(context.app)
         self._events = HostnameEvents(context.app)
         self._awaiting_targets = context.deletion_delay.awaiting_targets
         self._kept_since: dict[ObjectKey, dict[str, float]] = {}
@@ -124,17 +133,19 @@ class EndpointWriter:
             self._warn(owner, SourceWarning("EndpointNotOwned", message))
             return Requeue(REJECTED_RETRY_S)
         published = self._read_published(owner, existing) if existing is not None else {}
-        hostnames = desired.partition(published)
-        valid = {name: desired.hostnames[name] for name in hostnames.published}
-        errors = dict.fromkeys(error for each in valid.values() for error in each.targets.errors[:MAX_WARNING_EVENTS])
-        self._warn(owner, *desired.warnings, *(SourceWarning("EndpointTargetUnusable", f"{each}.") for each in errors))
-        self._warn(owner, *_status_warnings(existing))
-        specs, delay_s = self._resolve(owner.key, valid, published)
-        if not specs and not hostnames.skipped:
+        spec, hostnames, delay_s = self._build(owner.key, desired, published, existing)
+        key = endpoint_key(self._ref, owner.key)
+        warnings = [*desired.warnings, *_target_warnings(desired, hostnames), *_status_warnings(existing)]
+        if (warnings or key in self._awaiting_targets) and self._zones.leave_out(key, spec, hostnames.requested):
+            # The object is someone else's business. It will not take over the records of another one either.
+            self._awaiting_targets.pop(key, None)
+        else:
+            self._warn(owner, *warnings)
+        if not spec.hostnames and not hostnames.skipped:
             await self._delete(owner.key, existing)
-        elif not await self._apply(owner, _build_spec(specs), hostnames, existing):
+        elif not await self._apply(owner, spec, hostnames, existing):
             delay_s = min(delay_s, REJECTED_RETRY_S)
-        elif existing is not None:
+        elif existing is not None and existing.spec == spec:
             regarding = ObjectReference.from_meta(self._ref, owner)
             delay_s = min(delay_s, self._events.record(regarding, existing))
         delay_s = min(delay_s, desired.requeue_after_s or math.inf)
@@ -145,6 +156,7 @@ class EndpointWriter:
         requeue = None
         if existing is not None and not existing.deleting and _is_owned(self._ref, owner, existing.meta):
             desired = freeze_unreadable(existing.spec.by_hostname, message)
+            desired = replace(desired, tls_only=existing.spec.tls_only_hostnames or ())
             requeue = await self.sync(recorded_source(owner, existing), desired, existing)
         # If the object returns with another UID, it has been restored.
         self._seen_uids.pop(owner, None)
@@ -164,12 +176,42 @@ class EndpointWriter:
             return published
         return {name: each.model_copy(update={"restored": True}) for name, each in published.items()}
 
-    def preview(self, owner: ObjectMeta, desired: DesiredEndpoint, published: Published) -> dict[str, Any]:
+    def preview(
+        self, owner: ObjectMeta, desired: DesiredEndpoint, existing: EndpointRecordSet | None
+    ) -> dict[str, Any]:
         """Return the manifest that `sync` would apply."""
+        published = existing.spec.by_hostname if existing is not None else {}
+        spec, hostnames, _ = self._build(owner.key, desired, published, existing)
+        return _build_manifest(self._ref, owner.key, spec, _build_annotations(self._ref, owner, hostnames))
+
+    def _build(
+        self, owner: ObjectKey, desired: DesiredEndpoint, published: Published, existing: EndpointRecordSet | None
+    ) -> tuple[EndpointRecordSetSpec, Hostnames, float]:
+        """Return the spec, the valid and skipped hostnames, and the seconds until the next grace period ends."""
         hostnames = desired.partition(published)
-        specs, _ = self._resolve(owner.key, {name: desired.hostnames[name] for name in hostnames.published}, published)
-        annotations = _build_annotations(self._ref, owner, hostnames)
-        return _build_manifest(self._ref, owner.key, _build_spec(specs), annotations)
+        specs, delay_s = self._resolve(
+            owner, {name: desired.hostnames[name] for name in hostnames.published}, published
+        )
+        # It is up to each Zone whether these lack targets.
+        defaulted = {each.hostname for each in specs if _is_empty(each) and desired.hostnames[each.hostname].origins}
+        skipped = tuple(
+            each
+            for each in hostnames.skipped
+            if each.hostname not in defaulted or each.reason is not EndpointReason.NO_TARGETS
+        )
+        hostnames = replace(hostnames, skipped=skipped)
+
+        skipped_origins = desired.origins if skipped else ()
+        origins = [*skipped_origins, *(origin for each in specs for origin in each.origins or ())]
+        gateways = {each.gateway for each in origins if each.gateway}
+        previous = existing.spec.selector_results if existing is not None else None
+        results = self._zones.evaluate_selectors(hostnames.requested, gateways, desired.selectable, previous or {})
+        for_selectors = {
+            "skipped_origins": skipped_origins or None,
+            "tls_only_hostnames": tuple(each for each in hostnames.requested if each in desired.tls_only) or None,
+            "selector_results": results or None,
+        }
+        return _build_spec(specs).model_copy(update=for_selectors), hostnames, delay_s
 
     def _resolve(
         self, owner: ObjectKey, hostnames: Mapping[str, DesiredHostname], published: Published
@@ -195,13 +237,15 @@ class EndpointWriter:
                 since = previous.get(name, now)
                 self._kept_since.setdefault(owner, {})[name] = since
                 remaining_s -= now - since
-            if remaining_s <= 0:
-                if has_content:
-                    specs.append(_build_hostname(name, desired))
-            elif name in published:
+            # A default target waits for the grace period too, so that a restarting load balancer moves no traffic.
+            has_nothing_to_keep = name not in published or (desired.lacks_only_address and _is_empty(published[name]))
+            if remaining_s > 0 and not has_nothing_to_keep:
                 specs.append(published[name].model_copy(update={"standby": desired.standby or None}))
                 delay_s = min(delay_s, remaining_s)
-            elif has_deadline:
+                continue
+            if has_content or (desired.lacks_only_address and self._zones.has_default_targets(name)):
+                specs.append(_build_hostname(name, desired))
+            if has_deadline and remaining_s > 0:
                 # The object may be replacing another one, whose records stay until this one has targets.
                 self._awaiting_targets.setdefault(key, {})[name] = now + remaining_s
         return specs, delay_s
@@ -282,6 +326,16 @@ def _build_manifest(
     }
 
 
+def _is_empty(hostname: HostnameSpec) -> bool:
+    return not hostname.targets and not hostname.records
+
+
+def _target_warnings(desired: DesiredEndpoint, hostnames: Hostnames) -> list[SourceWarning]:
+    targets = (desired.hostnames[name].targets for name in hostnames.published)
+    errors = dict.fromkeys(error for each in targets for error in each.errors[:MAX_WARNING_EVENTS])
+    return [SourceWarning("EndpointTargetUnusable", f"{each}.") for each in errors]
+
+
 def _status_warnings(endpoint: EndpointRecordSet | None) -> list[SourceWarning]:
     """Return the warnings about private addresses, which users look for on the source."""
     if endpoint is None or endpoint.status.observed_generation != endpoint.meta.generation:
@@ -321,6 +375,4 @@ def _build_spec(hostnames: list[HostnameSpec]) -> EndpointRecordSetSpec:
 
 
 def _most_common(groups: Sequence[tuple[M, ...]]) -> tuple[M, ...]:
-    # Labels make a model unhashable, so the text is counted.
-    texts = [repr(each) for each in groups]
-    return groups[texts.index(Counter(texts).most_common(1)[0][0])]
+    return Counter(groups).most_common(1)[0][0]

@@ -37,20 +37,8 @@
 - --{{ trimSuffix "Source" $key | lower }}-source-enabled={{ $source.enabled }}
 {{- end }}
 {{- end }}
-{{- range (.Values.endpoint.ingressSource).classes }}
-- --ingress-class={{ . }}
-{{- end }}
-{{- if (.Values.endpoint.ingressSource).ignoreTLSSpec }}
-- --ignore-ingress-tls-spec
-{{- end }}
 {{- range .Values.endpoint.istioNamespaces }}
 - --istio-namespace={{ . }}
-{{- end }}
-{{- with .Values.endpoint.labelFilter }}
-- {{ printf "--label-filter=%s" . | quote }}
-{{- end }}
-{{- with .Values.endpoint.annotationFilter }}
-- {{ printf "--annotation-filter=%s" . | quote }}
 {{- end }}
 {{- with (.Values.audit).resolver }}
 - {{ printf "--audit-resolver=%s" . | quote }}

@@ -9,10 +9,11 @@ from dataclasses import replace
 from controllers.api.endpoint import EndpointRecordSet, EndpointRecordSetSpec, parse_endpoint_record_set
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.switches import source_switch
+from controllers.api.zone_sources import ALL_SOURCES, ZoneSources
+from controllers.apps.endpoint.defaults import defaults_of
 from controllers.apps.endpoint.resources import validate_endpoint
 from controllers.apps.endpoint.selection import domain_suffixes
 from controllers.apps.registry import SOURCES, AppsConfig
-from controllers.apps.shared.filters import SourceFilter, parse_selector
 from controllers.apps.shared.hostnames import read_skipped_hostnames, split_list
 from controllers.core.preview.dry_run import ClusterState
 from kube.client import Client
@@ -42,7 +43,9 @@ async def predict_source_changes(
             manifests[document.location] = await _as_applied(client, replace(ref, version=version), document, namespace)
 
     old = await _list_endpoints(client)
-    edited = await _predict_edited(client, config, after, old, list(manifests.values())) if manifests else {}
+    edited: Endpoints = {}
+    if manifests or _settings_for_sources(before) != _settings_for_sources(after):
+        edited = await _predict_edited(client, config, before, after, old, list(manifests.values()))
     new = {**old, **edited}
     keys = _find_affected(before, after, old, edited)
     due = await predict_record_sets(client, before, old, keys, config.record_set_namespace)
@@ -55,17 +58,25 @@ async def predict_source_changes(
     return found, set(manifests)
 
 
+def _settings_for_sources(state: ClusterState) -> dict[ObjectKey, ZoneSources]:
+    """Return the settings that EndpointRecordSets depend on. Other changes can be predicted without listing sources."""
+    found = {}
+    for key, zone in state.zones.items():
+        sources = zone.spec.sources or ALL_SOURCES
+        reads_metadata = any(each.labels or each.annotations or each.gateway_labels for each in sources.selectors)
+        if reads_metadata or defaults_of(zone).targets:
+            found[key] = sources
+    return found
+
+
 async def _read_config(client: Client) -> AppsConfig:
-    """Return the manager's settings. If they cannot be read, every source counts as enabled and unfiltered."""
+    """Return the manager's settings. If they cannot be read, every source counts as enabled."""
     switches = await read_switches(client)
     values = switches.values
-    labels, annotations = (parse_selector(values.get(f"{each}-filter", "")) for each in ("label", "annotation"))
     return AppsConfig(
         record_set_namespace=values.get("endpoint-recordset-namespace") or None,
         sources=frozenset(each.name for each in SOURCES if source_switch(each.name).key not in switches.off),
-        ingress_classes=frozenset(split_list(values.get("ingress-class", ""))),
         istio_namespaces=frozenset(split_list(values.get("istio-namespace", ""))),
-        filter=SourceFilter(labels, annotations, values.get("ignore-ingress-tls-spec", "false") != "false"),
     )
 
 
@@ -91,11 +102,16 @@ async def _list_endpoints(client: Client) -> Endpoints:
 
 
 async def _predict_edited(
-    client: Client, config: AppsConfig, state: ClusterState, existing: Endpoints, manifests: Sequence[Manifest]
+    client: Client,
+    config: AppsConfig,
+    before: ClusterState,
+    after: ClusterState,
+    existing: Endpoints,
+    manifests: Sequence[Manifest],
 ) -> Endpoints:
     """Return the EndpointRecordSets that the manifests change. One that they remove has no hostnames."""
-    old = await predict_endpoints(client, config, state, existing)
-    new = await predict_endpoints(client, config, state, existing, manifests)
+    old = await predict_endpoints(client, config, replace(after, zones=before.zones), existing)
+    new = await predict_endpoints(client, config, after, existing, manifests)
     edited = {key: each for key, each in new.items() if each != old.get(key)}
     for key in old.keys() - new.keys():
         edited[key] = replace(old[key], spec=EndpointRecordSetSpec(hostnames=()))

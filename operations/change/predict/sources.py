@@ -22,12 +22,11 @@ from controllers.apps.endpoint.plan import (
     find_orphans,
     plan_hostname,
 )
-from controllers.apps.endpoint.state import is_outside_zones
+from controllers.apps.endpoint.state import find_skipped, is_outside_zones
 from controllers.apps.endpoint.weights import add_other_members
 from controllers.apps.registry import AppsConfig, attach_enabled_sources
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
-from controllers.apps.shared.hostnames import read_skipped_hostnames
 from controllers.core.preview.dry_run import ClusterState
 from controllers.core.state.inputs import CoreInformers
 from controllers.core.state.withdrawal_informers import WithdrawalInformers
@@ -163,7 +162,7 @@ def _add_plans(
     for each in written:
         prediction.record_sets[each.key] = each
         prediction.sources[each.key] = source
-    for skipped in read_skipped_hostnames(endpoint):
+    for skipped in find_skipped(endpoint, inputs):
         if not is_outside_zones(skipped, inputs):
             _add_failure(prediction, skipped.hostname, source, EndpointFailure(skipped.reason, skipped.message))
 

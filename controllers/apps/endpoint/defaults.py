@@ -1,0 +1,88 @@
+"""The application of a Zone's `spec.sources.defaults` to what its sources request."""
+
+from __future__ import annotations
+
+from ipaddress import ip_address
+from typing import Any, TypeVar
+
+from controllers.api.endpoint import EndpointOptions, EndpointTarget, HostnameSpec, RoutingSet, TargetType
+from controllers.api.zone import Zone
+from controllers.api.zone_sources import (
+    ALL_SOURCES,
+    NO_DEFAULTS,
+    PRIVATE_NETWORKS,
+    AddressFamily,
+    SourceDefaults,
+    is_in_networks,
+)
+from controllers.apps.endpoint.routing import has_own_options
+
+Settings = TypeVar("Settings", EndpointOptions, RoutingSet)
+
+
+def defaults_of(zone: Zone) -> SourceDefaults:
+    return (zone.spec.sources or ALL_SOURCES).defaults or NO_DEFAULTS
+
+
+def default_targets(zone: Zone) -> tuple[EndpointTarget, ...]:
+    return tuple(map(_parse_target, sorted(set(defaults_of(zone).targets or ()))))
+
+
+def _parse_target(value: str) -> EndpointTarget:
+    try:
+        ip_address(value)
+    except ValueError:
+        return EndpointTarget(type=TargetType.HOSTNAME, value=value)
+    return EndpointTarget(type=TargetType.IP_ADDRESS, value=value)
+
+
+def apply_defaults(spec: HostnameSpec, zone: Zone) -> HostnameSpec:
+    """Return a hostname with the Zone's settings wherever none of its sources has one."""
+    defaults = defaults_of(zone)
+    if defaults is NO_DEFAULTS:
+        return spec
+    # The apex cannot have a CNAME, so there the provider's choice stays.
+    takes_alias = spec.hostname != zone.spec.domain_name and not (defaults.alias and spec.options.ignore_default_alias)
+    options = fill_options(
+        spec.options, ttl=defaults.ttl, alias=defaults.alias if takes_alias else None, alias_type=_alias_type(defaults)
+    )
+    if defaults.proxied and _can_be_proxied(spec):
+        options = _fill(options, {"proxied": True})
+    if options.routing is not None and options.routing.backup:
+        backup = tuple(each for each in options.routing.backup if is_of_allowed_family(each, defaults))
+        options = options.model_copy(update={"routing": options.routing.model_copy(update={"backup": backup or None})})
+    return spec.model_copy(update={"options": options})
+
+
+def is_of_allowed_family(target: EndpointTarget, defaults: SourceDefaults) -> bool:
+    return target.type is TargetType.HOSTNAME or defaults.allows_family_of(target.value)
+
+
+def fill_options(options: EndpointOptions, **values: Any) -> EndpointOptions:
+    """Set the fields that have no value, in the options and in their routing sets."""
+    routing = options.routing
+    # Sets without any settings of their own inherit the endpoint's.
+    if routing is not None and routing.sets and has_own_options(routing.sets):
+        routing = routing.model_copy(update={"sets": tuple(_fill(each, values) for each in routing.sets)})
+    return _fill(options, values).model_copy(update={"routing": routing})
+
+
+def _fill(settings: Settings, values: dict[str, Any]) -> Settings:
+    return settings.model_copy(update={name: each for name, each in values.items() if getattr(settings, name) is None})
+
+
+def _alias_type(defaults: SourceDefaults) -> str | None:
+    families = set(defaults.address_families or ())
+    if len(families) != 1:
+        return None
+    return "A" if AddressFamily.IPV4 in families else "AAAA"
+
+
+def _can_be_proxied(spec: HostnameSpec) -> bool:
+    if any(label.startswith("_") for label in spec.hostname.split(".")):
+        return False  # Clients look for other types behind such a CNAME, for example a DKIM key.
+    # One public target is enough. It is better that Cloudflare refuses a mix than that we expose the origin.
+    return any(
+        each.type is TargetType.HOSTNAME or not is_in_networks(each.value, PRIVATE_NETWORKS)
+        for each in spec.targets or ()
+    )

@@ -1,0 +1,71 @@
+"""What a source needs to know about the Zones that contain its hostnames."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import islice
+
+from controllers.api.endpoint import MAX_SELECTOR_RESULTS, EndpointRecordSetSpec
+from controllers.api.meta import selector_matches
+from controllers.api.zone import Zone
+from controllers.api.zone_sources import ALL_SOURCES
+from controllers.apps.endpoint.defaults import defaults_of
+from controllers.apps.endpoint.inputs import DOMAIN_INDEX
+from controllers.apps.endpoint.matching import label_selectors, result_key
+from controllers.apps.endpoint.selection import (
+    MAX_ZONES_PER_DOMAIN,
+    Claim,
+    candidate_zones,
+    domain_suffixes,
+    explain_left_out,
+)
+from controllers.apps.shared.context import AppContext
+from controllers.apps.source.plan import Selectable
+from kube.objects import ObjectKey
+
+
+class SourceZones:
+    """Lookups in the cache of Zones."""
+
+    def __init__(self, context: AppContext) -> None:
+        self._context = context
+
+    def has_default_targets(self, hostname: str) -> bool:
+        return any(defaults_of(zone).targets for zone in self._containing([hostname]))
+
+    def evaluate_selectors(
+        self, hostnames: Iterable[str], gateways: Iterable[str], selectable: Selectable, previous: Mapping[str, bool]
+    ) -> dict[str, bool]:
+        """Return a source's `spec.selectorResults`. Those for an object that is missing keep their `previous` value."""
+        gateways = sorted(gateways)
+        requested = (
+            each
+            for zone in self._containing(hostnames)
+            for selector in (zone.spec.sources or ALL_SOURCES).selectors
+            for each in label_selectors(selector, gateways)
+        )
+        results = {}
+        for subject, selector in islice(requested, MAX_SELECTOR_RESULTS):
+            key = result_key(subject, selector)
+            if (values := selectable.get(subject)) is not None:
+                results[key] = selector_matches(selector, values)
+            elif subject not in selectable and key in previous:
+                results[key] = previous[key]
+        return results
+
+    def leave_out(self, endpoint: ObjectKey, spec: EndpointRecordSetSpec, hostnames: Iterable[str]) -> bool:
+        """Return whether Zones contain some of a source's hostnames, and deliberately publish none of them."""
+        inside = [each for each in hostnames if candidate_zones(each, self._of_domain)]
+        claims = (Claim.from_spec(endpoint, spec, each) for each in inside)
+        return bool(inside) and all(explain_left_out(each, self._of_domain) for each in claims)
+
+    def _containing(self, hostnames: Iterable[str]) -> Iterator[Zone]:
+        """Yield the Zones at and above the hostnames, nearest first. A parent keeps a name until its child serves it."""
+        domains = {domain for each in hostnames for domain in domain_suffixes(each)}
+        for domain in sorted(domains, key=lambda each: (-len(each), each)):
+            yield from sorted(self._of_domain(domain), key=lambda zone: zone.key)[:MAX_ZONES_PER_DOMAIN]
+
+    def _of_domain(self, domain: str) -> list[Zone]:
+        return [
+            each for each in self._context.zones.by_index(DOMAIN_INDEX, domain) if not self._context.is_denied(each)
+        ]
