@@ -12,15 +12,10 @@ from operations.change.steps import PatchZone
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
+from operations.read.source_settings import SOURCE_FIELDS, build_sources_patch, format_sources
 from operations.read.store import find_owner
 from operations.read.switches import read_switches
-from operations.read.views import (
-    SOURCE_FIELDS,
-    build_include_patch,
-    build_sources_patch,
-    format_sources,
-    list_other_views,
-)
+from operations.read.views import build_include_patch, list_other_views
 from operations.zones.reverse import FIELD as REVERSE_FIELD
 from operations.zones.reverse import build_reverse_patch, format_forward_zones
 from zonemodel.reverse import is_reverse_domain

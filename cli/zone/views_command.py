@@ -20,17 +20,19 @@ from operations.output.table import TableWriter
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
+from operations.read.source_settings import SOURCE_FIELDS, build_sources_patch, format_sources
 from operations.read.store import get_zone
-from operations.read.views import (
-    NONE,
-    SOURCE_FIELDS,
-    build_include_patch,
-    build_sources_patch,
-    format_sources,
-    wait_for_included_records,
-)
+from operations.read.views import NONE, build_include_patch, wait_for_included_records
 
-_LABELS: Final = {"select": "Select:", "fallback": "Fallback:", "excludeNetworks": "Exclude networks:"}
+_LABELS: Final = {
+    "select": "Select:",
+    "fallback": "Fallback:",
+    "excludeNetworks": "Exclude networks:",
+    "includeHostnames": "Include hostnames:",
+    "excludeHostnames": "Exclude hostnames:",
+    "defaults": "Default:",
+    "options": "Option:",
+}
 
 
 def _list_option(metavar: str, help_text: str) -> Any:
@@ -46,18 +48,29 @@ def sources_command(
     exclude_network: Annotated[
         list[str] | None, _list_option("NETWORK|private", "Addresses that sources cannot publish.")
     ] = None,
-    force: ForceOption = False,
     *,
+    include_hostname: Annotated[list[str] | None, _list_option("PATTERN", "RE2 pattern of names to publish.")] = None,
+    exclude_hostname: Annotated[list[str] | None, _list_option("PATTERN", "RE2 pattern of names to leave out.")] = None,
+    default: Annotated[
+        list[str] | None,
+        _list_option("NAME=VALUE", "Default for proxied, targets, override-addresses, ttl, address-families or alias."),
+    ] = None,
+    option: Annotated[
+        list[str] | None, _list_option("NAME", "Turn on ignore-ingress-tls or cover-child-zones.")
+    ] = None,
+    force: ForceOption = False,
     flags: WriteFlags,
 ) -> None:
     """Show or change which Services, Ingresses and routes a zone publishes.
 
-    A selector is `all`, or terms that must all match: ingress-class=NAME, gateway=[NAMESPACE/]NAME, kind=KIND and,
-    last, labels=SELECTOR. Each option replaces its whole list. The records follow within a few seconds.
+    A selector is `all`, or terms that must all match: kind=, namespace=, ingress-class=, service-type=, parent-kind=,
+    gateway=[NAMESPACE/]NAME and, last, labels=, annotations= and gateway-labels=, each with a label selector.
+    Each option replaces its whole list. The records follow within a few seconds.
 
     Example: `dns-api zone sources internal --select ingress-class=internal --fallback all`
     """
-    given = zip(SOURCE_FIELDS, (select, fallback, exclude_network), strict=True)
+    lists = (select, fallback, exclude_network, include_hostname, exclude_hostname, default, option)
+    given = zip(SOURCE_FIELDS, lists, strict=True)
     edits = {field: texts for field, texts in given if texts}
 
     def report(zone: StoredZone) -> None:

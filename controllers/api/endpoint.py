@@ -23,7 +23,7 @@ from controllers.api.endpoint_group import (
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBERS, MAX_WEIGHT
 from controllers.api.ttl import DEFAULT_TTL_S
-from controllers.api.zone_sources import ParentKind, SourceKind
+from controllers.api.zone_sources import ParentKind, ServiceType, SourceKind
 from kube.objects import ResourceRef
 from zonemodel.model import Model
 from zonemodel.records import MAX_TTL_S, RecordType, decode_rrset

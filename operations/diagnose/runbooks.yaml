@@ -107,6 +107,9 @@ HealthUnknown:
 Healthy:
   meaning: Every value of the RecordSet passes its health check.
   action: None.
+TunnelNotProxied:
+  meaning: A CNAME leads to a Cloudflare Tunnel but is not proxied, so clients cannot reach it.
+  action: Set options.proxied in the RecordSet, the cloudflare-proxied annotation on its source, or spec.sources.defaults.proxied in the Zone.
 HiddenByDelegation:
   meaning: The records are published, but they are below a delegation, so queries get a referral.
   action: Create the records in the child zone, or delete the delegation named in the message.

@@ -33,10 +33,15 @@ class RequestedHostname:
         return self.state == HostnameState.LIVE
 
     @property
+    def is_left_out(self) -> bool:
+        """Whether the Zones filter the hostname out."""
+        return self.reason in LEFT_OUT_BY_CHOICE
+
+    @property
     def needs_action(self) -> bool:
         """Whether the hostname stays as it is until someone acts, and no Zone's selection of sources intends that."""
         is_stuck = self.state in (HostnameState.REFUSED, HostnameState.FROZEN)
-        return is_stuck and self.reason not in LEFT_OUT_BY_CHOICE
+        return is_stuck and not self.is_left_out
 
     @property
     def summary(self) -> str:

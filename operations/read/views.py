@@ -1,22 +1,17 @@
-"""What makes a Zone one view of its domain: its sources and the Zone that it includes."""
+"""What makes a Zone one view of its domain: its server group and the Zone that it includes."""
 
 from __future__ import annotations
 
 import asyncio
-import re
-from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Final
+from typing import Final
 
 from controllers.api.derived import INCLUDED, WILDCARD
 from controllers.api.group import NAMESPACES, ZONES
-from controllers.api.meta import LabelSelector
 from controllers.api.record_set import parse_record_set
 from controllers.api.server_group import group_in
 from controllers.api.zone import Zone, parse_zone
-from controllers.api.zone_sources import SourceKind
 from controllers.api.zone_unit import parse_zone_unit
-from controllers.apps.shared.filters import format_selector, parse_selector
 from kube.client import Client
 from kube.errors import Forbidden
 from kube.objects import ObjectKey, ObjectMeta
@@ -28,85 +23,13 @@ from operations.read.selection import with_domain
 from operations.read.store import LIVE, derivation_in, list_units, summarize_status
 from operations.read.values import InputError
 
-ALL: Final = "all"
 NONE: Final = "none"
-SELECTOR_SYNTAX: Final = "ingress-class=NAME, gateway=[NAMESPACE/]NAME, kind=KIND, labels=SELECTOR or all"
-SOURCE_FIELDS: Final = ("select", "fallback", "excludeNetworks")
 POLL_INTERVAL_S: Final = 0.2
-_LABELS_TERM: Final = re.compile(r"(?:^|\s)labels=")
-_KINDS: Final = {kind.lower(): kind.value for kind in SourceKind}
 
 
 def server_group_of(zone: StoredZone) -> str:
     """Return the server group in a Zone's status, which is empty for the default group."""
     return group_in(zone.provider_data)
-
-
-def parse_source_selector(text: str) -> dict[str, Any]:
-    """Parse terms such as `kind=HTTPRoute gateway=edge labels=dns=public`. Raises ValueError.
-
-    A term can list alternatives with commas. `labels=` must come last, because its value can contain spaces.
-    """
-    if text.strip() == ALL:
-        return {}
-    terms, *labels = _LABELS_TERM.split(text, maxsplit=1)
-    selector: dict[str, Any] = {}
-    for term in terms.split():
-        name, _, listed = term.partition("=")
-        values = listed.split(",")
-        if name == "ingress-class":
-            selector.setdefault("ingressClasses", []).extend(values)
-        elif name == "gateway":
-            selector.setdefault("gateways", []).extend(map(_parse_gateway, values))
-        elif name == "kind":
-            selector.setdefault("kinds", []).extend(_KINDS.get(each.lower(), each) for each in values)
-        else:
-            raise ValueError(f"{term!r} must be one of {SELECTOR_SYNTAX}")
-    if labels:
-        parsed = parse_selector(labels[0])
-        if parsed is None:
-            raise ValueError("labels= needs a selector, such as labels=dns=public")
-        selector["labels"] = parsed.model_dump(mode="json", by_alias=True, include={"match_expressions"})
-    if not selector:
-        raise ValueError(f"a selector must be one of {SELECTOR_SYNTAX}")
-    return selector
-
-
-def _parse_gateway(text: str) -> dict[str, str]:
-    namespace, _, name = text.rpartition("/")
-    return {"namespace": namespace, "name": name} if namespace else {"name": name}
-
-
-def format_source_selector(selector: Mapping[str, Any]) -> str:
-    """Return the text that `parse_source_selector` accepts for a selector."""
-    gateways = ["/".join(filter(None, (each.get("namespace"), each["name"]))) for each in selector.get("gateways", ())]
-    lists = {"kind": selector.get("kinds"), "ingress-class": selector.get("ingressClasses"), "gateway": gateways}
-    terms = [f"{name}={','.join(values)}" for name, values in lists.items() if values]
-    if "labels" in selector:
-        terms.append(f"labels={format_selector(LabelSelector.model_validate(selector['labels']))}")
-    return " ".join(terms) or ALL
-
-
-def format_sources(zone: StoredZone) -> dict[str, list[str]]:
-    """Return the entries of each of SOURCE_FIELDS as text."""
-    sources = zone.manifest["spec"].get("sources") or {}
-    texts = {name: list(map(format_source_selector, sources.get(name, ()))) for name in ("select", "fallback")}
-    return texts | {"excludeNetworks": list(sources.get("excludeNetworks", ()))}
-
-
-def build_sources_patch(zone: StoredZone, edits: Mapping[str, Sequence[str]]) -> Manifest:
-    """Return the spec patch that replaces the given SOURCE_FIELDS. Raises InputError."""
-    patch: dict[str, Any] = {}
-    for name, texts in edits.items():
-        entries = [] if list(texts) == [NONE] else list(texts)
-        if entries == format_sources(zone)[name]:
-            continue  # Keep the form that the author chose.
-        try:
-            patch[name] = (entries if name == "excludeNetworks" else list(map(parse_source_selector, entries))) or None
-        except ValueError as error:
-            raise InputError(name, str(error)) from error
-    remaining = (zone.manifest["spec"].get("sources") or {}) | patch
-    return {"sources": patch if any(remaining.values()) else None}
 
 
 async def build_include_patch(client: Client, zone: StoredZone, name: str | None) -> Manifest:

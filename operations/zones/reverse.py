@@ -14,9 +14,10 @@ from kube.errors import Forbidden
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import fetch_zones
+from operations.read.source_settings import ALL
 from operations.read.store import require_writable
 from operations.read.values import InputError
-from operations.read.views import ALL, NONE
+from operations.read.views import NONE
 from zonemodel.reverse import is_reverse_domain
 
 FIELD: Final = "reverse-from"

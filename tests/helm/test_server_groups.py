@@ -54,15 +54,3 @@ def test_group_has_its_own_objects_and_is_not_exposed_like_the_default_group() -
 )
 def test_invalid_group_is_rejected(setting: str, problem: str) -> None:
     assert problem in render_error(*BASE, setting)
-
-
-def test_source_filters_reach_the_manager() -> None:
-    settings = (
-        "endpoint.labelFilter=a in (b)",
-        "endpoint.annotationFilter=!c",
-        "endpoint.ingressSource.ignoreTLSSpec=true",
-    )
-    (manager,) = find_object(render(*settings), "Deployment", "dns-api-manager")["spec"]["template"]["spec"][
-        "containers"
-    ]
-    assert {"--label-filter=a in (b)", "--annotation-filter=!c", "--ignore-ingress-tls-spec"} <= set(manager["args"])

@@ -6,7 +6,7 @@ import pytest
 import typer
 
 from cli.run.up_dns import _parse_server_groups
-from operations.read.views import build_sources_patch, format_source_selector, parse_source_selector
+from operations.read.source_settings import build_sources_patch, format_source_selector, parse_source_selector
 from server.config import Address
 from tests.operations.zone.objects import parsed_zone
 
@@ -18,6 +18,8 @@ from tests.operations.zone.objects import parsed_zone
         "ingress-class=a,b",
         "kind=HTTPRoute gateway=edge/a,b labels=x=y,z notin (1,2),!q,r,s!=t",
         "labels=a in (b,c)",
+        "namespace=a service-type=NodePort",
+        "gateway=*/a labels=a in (b,c) annotations=!x.io/y gateway-labels=d=e",
     ],
 )
 def test_selector_text_survives_a_round_trip(text: str) -> None:

@@ -16,7 +16,7 @@ from typing import Final
 from controllers.api.endpoint import Origin
 from controllers.api.meta import LabelSelector, NamespacedRef, selector_matches
 from controllers.api.pattern import Pattern
-from controllers.api.zone_sources import ANY, HostnameFilter, ParentKind, SourceSelector
+from controllers.api.zone_sources import ANY, HostnameFilter, SourceSelector
 
 LABELS: Final = "labels"
 ANNOTATIONS: Final = "annotations"
@@ -69,13 +69,12 @@ def label_selectors(selector: SourceSelector, gateways: Iterable[str]) -> Iterat
 
 def match_origin(selector: SourceSelector, zone_namespace: str, origin: Origin, metadata: SourceMetadata) -> Match:
     """Evaluate one selector for a source, or for one Gateway of a route."""
-    parent_kind = (origin.parent_kind or ParentKind.GATEWAY) if origin.gateway else None
     listed = (
         (selector.kinds, origin.kind),
         (selector.namespaces, metadata.namespace),
         (selector.ingress_classes, origin.ingress_class),
         (selector.service_types, origin.service_type),
-        (selector.parent_kinds, parent_kind),
+        (selector.parent_kinds, origin.parent_kind),
     )
     if any(allowed and value not in allowed for allowed, value in listed):
         return Match.NO

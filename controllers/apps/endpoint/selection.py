@@ -26,9 +26,9 @@ from controllers.api.endpoint import (
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.pattern import PatternError
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import ALL_SOURCES, SourceKind, SourceSelector, ZoneSources
+from controllers.api.zone_sources import ALL_SOURCES, SourceKind, SourceSelector, ZoneSources, unsupported_defaults
 from controllers.apps.endpoint.defaults import apply_defaults, default_targets, defaults_of, is_of_allowed_family
-from controllers.apps.endpoint.matching import Match, SourceMetadata, allows_hostname, match_origin
+from controllers.apps.endpoint.matching import Match, SourceMetadata, allows_hostname
 from kube.objects import ObjectKey
 from kube.text import format_list
 
@@ -306,22 +306,10 @@ def _match(selectors: Sequence[SourceSelector], zone: Zone, claim: Claim) -> Mat
     if _MATCH_ALL in selectors:
         return Match.YES
     if selectors and not claim.origins:
-        return _Match.UNKNOWN
-    is_match = any(_matches_origin(each, zone, origin) for each in selectors for origin in claim.origins)
-    return _Match.YES if is_match else _Match.NO
-
-
-def _matches_origin(selector: SourceSelector, zone: Zone, origin: Origin) -> bool:
-    if selector.kinds and origin.kind not in selector.kinds:
-        return False
-    if selector.parent_kinds and origin.parent_kind not in selector.parent_kinds:
-        return False
-    if selector.ingress_classes and origin.ingress_class not in selector.ingress_classes:
-        return False
-    gateways = [str(each.resolve_key(zone.meta.namespace)) for each in selector.gateways or ()]
-    if gateways and origin.gateway not in gateways:
-        return False
-    return selector.labels is None or selector_matches(selector.labels, origin.labels or {})
+        return Match.UNKNOWN
+    namespace = zone.meta.namespace
+    matches = (match_origin(each, namespace, origin, claim.metadata) for each in selectors for origin in claim.origins)
+    return max(matches, default=Match.NO)
 
 
 def _describe(claim: Claim) -> str:
@@ -339,7 +327,9 @@ def _add_targets(zone: Zone, claim: Claim, verdict: Verdict) -> Verdict:
     """Add the claim's targets, or else the Zone's, to a verdict, without the addresses that the Zone excludes."""
     sources, defaults = _sources_of(zone), defaults_of(zone)
     targets = claim.spec.targets or ()
-    notes = []
+    # Admission rejects these, unless the Zone has moved.
+    unsupported = [each for each in unsupported_defaults(zone.spec.provider.name) if getattr(defaults, each)]
+    notes = [f"The provider ignores spec.sources.defaults.{each}." for each in unsupported]
     is_overridden = defaults.override_addresses and claim.is_inferred
     if defaults.targets and (claim.is_empty or is_overridden):
         targets = default_targets(zone)

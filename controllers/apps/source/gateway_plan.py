@@ -20,6 +20,7 @@ from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.source.annotations import COMMON_NAMES, MAX_LIST_ITEMS, Annotations, parse_annotations
 from controllers.apps.source.plan import (
     KEEP,
+    AllAnnotations,
     DesiredEndpoint,
     DesiredHostname,
     Published,
@@ -59,9 +60,6 @@ PROTOCOLS: Final = {
 }
 MAX_HOSTNAME_CHARS: Final = 253
 MAX_LISTED_GATEWAYS: Final = 3
-MAX_ORIGINS_CHARS: Final = 1_000_000
-"""With several Gateways, each hostname can need its own copy of the route's labels and of the Gateways' targets."""
-_ORIGIN_OVERHEAD_CHARS: Final = 100
 MAX_LISTENERS: Final = 64
 _PARENT_UNSUPPORTED: Final = "EndpointParentUnsupported"
 _PARENT_ANNOTATIONS: Final = frozenset({"target", "controller"})
@@ -449,11 +447,13 @@ def plan_route(
                 annotations = annotations.blocked_by(f"{label} has an annotation that cannot be used")
 
     if _is_too_large(route, by_hostname):
-        annotations = annotations.blocked_by("The route has too many hostnames and labels for its number of Gateways")
+        annotations = annotations.blocked_by("The route has too many hostnames for its number of Gateways")
     if annotations.blockers:
         desired = DesiredEndpoint(dict.fromkeys(by_hostname, DesiredHostname()))
     else:
         desired = _RoutePlan(route, gateways, published, evaluation).build(by_hostname)
+    gateway_labels = {str(each.meta.key): each.meta.labels for each in gateways}
+    desired = replace(desired, origins=_describe_parents(route, gateways), selectable=gateway_labels)
     desired = annotations.apply(desired, published)
     return desired if annotations.excluded else replace(desired, warnings=[*desired.warnings, *warnings])
 
@@ -473,10 +473,19 @@ def _is_too_large(route: Route, by_hostname: Mapping[str, Sequence[_Attachment]]
     if len(route.supported_parents) == 1:
         return False
     origins = [each.gateway for attachments in by_hostname.values() for each in attachments]
-    if sum(len(each.addresses.valid) + len(each.addresses.errors) for each in origins) > MAX_LIST_ITEMS:
-        return True
-    label_chars = sum(len(key) + len(value) for key, value in route.meta.labels.items())
-    return len(origins) * (label_chars + _ORIGIN_OVERHEAD_CHARS) > MAX_ORIGINS_CHARS
+    return sum(max(1, len(each.addresses.valid) + len(each.addresses.errors)) for each in origins) > MAX_LIST_ITEMS
+
+
+def _describe_parents(route: Route, gateways: Sequence[Gateway]) -> tuple[Origin, ...]:
+    """Return an origin for each parent, whether or not it accepts the route, or none if a Gateway is not known."""
+    origins = {each.parent: _build_route_origin(route, each) for each in gateways}
+    for parent in route.supported_parents:
+        if str(parent) in origins:
+            continue
+        if parent.kind == LISTENER_SETS.kind:
+            return ()
+        origins[str(parent)] = build_origin(SourceKind(route.ref.kind), inferred=True, gateway=str(parent.key))
+    return tuple(origins.values())
 
 
 class _RoutePlan:
@@ -532,7 +541,8 @@ class _RoutePlan:
             return DesiredHostname(standby=True)
 
         serving = [each for each in gateways if each.addresses.valid]
-        unaddressed = [each.parent for each in gateways if not each.addresses.valid]
+        addressed_before = _addressed_parents(self._published.get(name))
+        unaddressed = [each.parent for each in gateways if not each.addresses.valid and each.parent in addressed_before]
         # The others may belong in another Zone, so they cannot stand in for a Gateway that has lost its address.
         lost = [each for each in (*map(str, self._missing), *unaddressed) if each in before]
         is_incomplete = bool(serving and lost)
@@ -542,7 +552,8 @@ class _RoutePlan:
             _combine_targets(gateways),
             self._route.annotations.options,
             incomplete=is_incomplete,
-            origins=self._select_origins(serving),
+            # A Gateway without an address can get a Zone's default targets.
+            origins=self._select_origins([each for each in gateways if not each.addresses.unknown]),
         )
 
     def _select_origins(self, gateways: Sequence[Gateway]) -> tuple[Origin, ...]:
@@ -573,7 +584,6 @@ def _skip_unaccepted(hostname: str, evaluation: RouteEvaluation) -> SkippedHostn
 def _build_route_origin(route: Route, gateway: Gateway) -> Origin:
     return build_origin(
         SourceKind(route.ref.kind),
-        route.meta,
         inferred=not any(each.targets for _, each in gateway.annotated_objects()),
         gateway=str(gateway.meta.key),
         listenerSet=str(gateway.listener_set.meta.key) if gateway.listener_set else None,
@@ -583,11 +593,17 @@ def _build_route_origin(route: Route, gateway: Gateway) -> Origin:
 def _published_parents(published: HostnameSpec | None) -> dict[str, str | None]:
     """Return the parents through which a hostname is published, each with the key of its Gateway."""
     origins = published.origins if published is not None else None
-    parents = {}
-    for each in origins or ():
-        parent = f"ListenerSet {each.listener_set}" if each.listener_set else f"Gateway {each.gateway}"
-        parents[parent] = each.gateway
-    return parents
+    return {_parent_of(each): each.gateway for each in origins or ()}
+
+
+def _addressed_parents(published: HostnameSpec | None) -> set[str]:
+    if published is None or not published.targets:
+        return set()
+    return {_parent_of(each) for each in published.origins or () if each.targets != ()}
+
+
+def _parent_of(origin: Origin) -> str:
+    return f"ListenerSet {origin.listener_set}" if origin.listener_set else f"Gateway {origin.gateway}"
 
 
 def report_disabled_listener_sets(route: Route, desired: DesiredEndpoint, published: Published) -> DesiredEndpoint:
@@ -606,6 +622,7 @@ def report_disabled_listener_sets(route: Route, desired: DesiredEndpoint, publis
         desired,
         hostnames={**desired.hostnames, **dict.fromkeys(kept, KEEP)},
         skipped=[*skipped, *desired.skipped],
+        origins=(),
         warnings=[*desired.warnings, SourceWarning(_PARENT_UNSUPPORTED, message)],
     )
 

@@ -37,7 +37,12 @@ from controllers.core.providercontract.field import (
 )
 from controllers.core.state.name_servers import find_name_server, name_server_names
 from controllers.core.webhook.secondary import validate_zone_kind
-from controllers.core.webhook.zone_sources import validate_include, validate_reverse, validate_sources
+from controllers.core.webhook.zone_sources import (
+    validate_include,
+    validate_provider_defaults,
+    validate_reverse,
+    validate_sources,
+)
 from zonemodel.field import (
     Field,
     FieldError,
@@ -469,6 +474,7 @@ def validate_zone(new: Manifest, old: Manifest | None, resolution: Resolution) -
     errors += validate_host(spec.child("domainName"))
     errors += validate_grants(spec.child("allowedRecordSets"))
     errors += validate_sources(spec.child("sources"), require_selector)
+    errors += validate_provider_defaults(spec)
     errors += validate_include(spec.child("include"), Field("", new).at("metadata.name").text)
     errors += validate_reverse(spec)
     errors += _validate_evictions(spec.child("evictions"), Field("", new).at("metadata.namespace").text)

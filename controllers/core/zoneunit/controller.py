@@ -633,7 +633,15 @@ def _changed_record_sets(
         result = combine_results(item, result, cache.standby)
         blocked = key in composition.blocked
         projected = project_record_set(
-            claim, inputs.key, acceptance, item, result, now, blocked=blocked, hidden_by=hidden.get(key)
+            claim,
+            inputs.key,
+            acceptance,
+            item,
+            result,
+            now,
+            blocked=blocked,
+            hidden_by=hidden.get(key),
+            provider=inputs.zone.spec.provider if inputs.zone is not None else None,
         )
         projected = with_reporter(projected, claim.spec.provider, inputs.zone)
         if projected.status != claim.status:

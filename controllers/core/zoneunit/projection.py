@@ -32,6 +32,7 @@ from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZone
 from controllers.api.record_withdrawal import RecordWithdrawalStatus
 from controllers.api.ttl import read_ttl_adjustment
 from controllers.api.zone import BlockedChange, ProviderData, Zone, ZoneStatus
+from controllers.api.zone_sources import CLOUDFLARE
 from controllers.api.zone_unit import PrivateProviderData, UnitRecordSet, UnitRecordSetStatus, ZoneUnit
 from controllers.core.state.parts import item_matches_claim
 from controllers.core.state.projected_status import ProjectedStatus
@@ -57,6 +58,7 @@ def project_record_set(
     *,
     blocked: bool = False,
     hidden_by: UnitRecordSet | None = None,
+    provider: ProviderRef | None = None,
 ) -> ProjectedStatus:
     """Return the desired status of the RecordSet `claim`.
 
@@ -68,6 +70,7 @@ def project_record_set(
         blocked: Whether the change guard, which holds back mass changes until a user confirms them (see `guard`),
             blocks an update. Programmed then keeps describing the generation in `item`.
         hidden_by: The delegation that hides the records, if any.
+        provider: The Zone's provider, which differs from the RecordSet's after a move.
     """
     generation = claim.meta.generation
     in_unit = _StoredRecords.match(item, result) if item is not None else None
@@ -84,7 +87,11 @@ def project_record_set(
     ttl_change = _find_ttl_change(claim, in_unit) if in_unit is not None else None
     ignores_adoption = acceptance.accepted and _ignores_adoption(claim, zone_key, item)
     warning = _find_warning(
-        acceptance, hidden_by if is_published else None, ttl_change, ignores_adoption=ignores_adoption
+        acceptance,
+        hidden_by if is_published else None,
+        ttl_change,
+        ignores_adoption=ignores_adoption,
+        lacks_proxy=_is_unproxied_tunnel(claim, provider or claim.spec.provider),
     )
     merged = _with_warning(merged, warning, generation, now)
     status = RecordSetStatus(
@@ -223,12 +230,22 @@ def _ignores_adoption(claim: RecordSet, zone_key: ObjectKey, item: UnitRecordSet
     return item is not None and item.adoption is None and item_matches_claim(claim, item)
 
 
+def _is_unproxied_tunnel(claim: RecordSet, provider: ProviderRef) -> bool:
+    """Return whether a CNAME leads to a Cloudflare Tunnel, which has no public address, without the proxy."""
+    spec = claim.spec
+    if provider.name != CLOUDFLARE or spec.cname is None:
+        return False
+    is_tunnel = spec.cname.target.removesuffix(".").endswith(".cfargotunnel.com")
+    return is_tunnel and not (spec.options or {}).get("proxied")
+
+
 def _find_warning(
     acceptance: ConditionResult | None,
     hidden_by: UnitRecordSet | None = None,
     ttl_change: _TtlChange | None = None,
     *,
     ignores_adoption: bool = False,
+    lacks_proxy: bool = False,
 ) -> ConditionResult | None:
     """Return the core controller's warning. It has a condition of its own, because the provider's messages stay unchanged.
 
@@ -239,6 +256,10 @@ def _find_warning(
         remarks[Reason.HIDDEN_BY_DELEGATION] = (
             f"The records are published but hidden: {hidden_by.title} delegates {hidden_by.name}, "
             "so queries get a referral. Create the records in the child zone."
+        )
+    if lacks_proxy:
+        remarks[Reason.TUNNEL_NOT_PROXIED] = (
+            "The CNAME leads to a Cloudflare Tunnel, which works only if it is proxied."
         )
     if acceptance is not None and acceptance.accepted and acceptance.message:
         remarks[Reason.SHARED_HOSTNAME] = acceptance.message

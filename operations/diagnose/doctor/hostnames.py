@@ -22,13 +22,15 @@ _PAGE_ITEMS: Final = 25
 
 
 async def check_hostnames(reader: Reader) -> AsyncIterator[Finding]:
-    """Report each hostname inside a Zone that is waiting, refused or frozen."""
+    """Report each hostname that a Zone selects and that is waiting, refused or frozen."""
     total = 0
     reported = Counter[str]()
     omitted, omitted_needs_action = 0, False
     async for endpoint in scan(reader, ENDPOINT_RECORD_SETS, _PAGE_ITEMS):
         namespace = endpoint["metadata"]["namespace"]
         for each in requested_hostnames(endpoint):
+            if each.is_left_out:
+                continue
             total += 1
             if each.is_live:
                 continue

@@ -242,7 +242,7 @@ def _conclude(walk: Walk, requests: Sequence[RequestedHostname], *, may_be_absen
         return [Finding(Status.NOTE, absence.message)]
     if not pending:
         return [absence]
-    request = pending[0]
+    request = min(pending, key=lambda each: each.is_left_out)
     message = f"{absence.message}, and the request of {request.source} for it is {request.summary}"
     return [replace(absence, message=message, owner=request.source, fix=_advise(request))]
 

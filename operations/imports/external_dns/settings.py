@@ -10,7 +10,7 @@ from typing import Final
 
 from controllers.api.pattern import Pattern, PatternError
 from controllers.apps.registry import AppsConfig
-from controllers.apps.shared.filters import SourceFilter, parse_selector
+from controllers.apps.shared.filters import parse_selector
 from controllers.providers.shared.account import AccountZone, ExternalDnsFlags, SettingError
 from controllers.providers.shared.lifecycle.registry import HOST_TYPES, Affix
 from controllers.providers.webhook.codec import DomainFilter
@@ -268,13 +268,11 @@ def _parse_apps(flags: ExternalDnsFlags) -> AppsConfig:
         if flags.is_on("publish-internal-services") and "ClusterIP" in types:
             sources.add("clusterip")
     try:
-        labels, annotations = (parse_selector(flags.get(f"{each}-filter")) for each in ("label", "annotation"))
+        _labels, _annotations = (parse_selector(flags.get(f"{each}-filter")) for each in ("label", "annotation"))
     except ValueError as error:
         raise SettingError(f"--label-filter or --annotation-filter is not supported: {error}") from error
     return AppsConfig(
         sources=frozenset(sources),
-        ingress_classes=frozenset(flags.get_all("ingress-class")),
-        filter=SourceFilter(labels, annotations, flags.is_on("ignore-ingress-tls-spec")),
     )
 
 

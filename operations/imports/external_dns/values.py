@@ -14,7 +14,6 @@ from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.pattern import MAX_PATTERN_CHARS
 from controllers.api.switches import source_switch
 from controllers.apps.registry import SOURCES, AppsConfig
-from controllers.apps.shared.filters import format_selector
 from controllers.core.webhook.claims import validate_grants
 from controllers.providers.shared.account import Account, AccountZone
 from controllers.providers.shared.api import DeletionPolicy
@@ -122,15 +121,8 @@ def _source_values(apps: AppsConfig) -> Manifest:
         if is_enabled != source.enabled:
             _, key, _ = source_switch(source.name).chart_value.split(".")
             values[key] = {"enabled": is_enabled}
-    if apps.ingress_classes:
-        values.setdefault("ingressSource", {})["classes"] = sorted(apps.ingress_classes)
     if apps.istio_namespaces:
         values["istioNamespaces"] = sorted(apps.istio_namespaces)
-    if apps.filter.ignore_ingress_tls:
-        values.setdefault("ingressSource", {})["ignoreTLSSpec"] = True
-    for key, selector in (("labelFilter", apps.filter.labels), ("annotationFilter", apps.filter.annotations)):
-        if selector is not None:
-            values[key] = format_selector(selector)
     return values
 
 

@@ -9,6 +9,7 @@ import pytest
 
 from controllers.api.endpoint import EndpointOptions, EndpointReason, Origin, merge_options
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
+from controllers.api.meta import selector_matches
 from controllers.api.zone_sources import SourceKind, ZoneSources
 from controllers.apps.endpoint.controller import EndpointController
 from controllers.apps.endpoint.plan import (
@@ -23,11 +24,12 @@ from controllers.apps.endpoint.routing import convert_endpoint
 from controllers.apps.endpoint.selection import MAX_ZONES_PER_DOMAIN
 from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, build_status, find_private_addresses
 from controllers.apps.shared.deletion_delay import DeletionDelay
-from controllers.apps.shared.filters import SourceFilter, parse_selector
-from controllers.apps.source.gateway_plan import parse_route
+from controllers.apps.shared.filters import parse_selector
+from controllers.apps.source.annotations import COMMON_NAMES, parse_annotations
 from controllers.apps.source.ingress import SOLVER_LABEL, parse_ingress, plan_ingress
 from controllers.core.webhook.claims import require_selector
-from controllers.core.webhook.zone_sources import validate_sources
+from controllers.core.webhook.zone_sources import validate_provider_defaults, validate_sources
+from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
@@ -121,15 +123,21 @@ def test_each_zone_merges_the_sources_that_it_selects(views: Views, outside: Any
         ({"gateways": [{"name": "edge", "namespace": "gateways"}]}, [PUBLIC]),
         ({"gateways": [{"name": "other"}]}, []),
         ({"gateways": [{"name": "edge"}]}, []),
-        ({"kinds": ["HTTPRoute"], "labels": {"matchLabels": {"dns": "yes"}}}, [PUBLIC]),
+        ({"gateways": [{"name": "edge", "namespace": "*"}]}, [PUBLIC]),
+        ({"gateways": [{"name": "*", "namespace": "gateways"}]}, [PUBLIC]),
+        ({"gateways": [{"name": "*"}]}, []),
+        ({"namespaces": [NAMESPACE]}, [PUBLIC]),
+        ({"namespaces": ["gateways"]}, []),
+        ({"serviceTypes": ["LoadBalancer"]}, []),
+        ({"kinds": ["HTTPRoute"], "labels": {"matchLabels": {"dns": "yes"}}}, "SourceUnknown"),
         ({"kinds": ["GRPCRoute"], "labels": {"matchLabels": {"dns": "yes"}}}, []),
-        ({"labels": {"matchLabels": {"dns": "no"}}}, []),
+        ({"annotations": {"matchExpressions": [{"key": "a", "operator": "DoesNotExist"}]}}, "SourceUnknown"),
         ({"ingressClasses": ["edge"]}, []),
     ],
 )
 def test_one_route_must_match_all_fields_of_a_selector(selector: Any, expected: Any) -> None:
     views = Views()
-    origins = [{"kind": "HTTPRoute", "gateway": "gateways/edge", "labels": {"dns": "yes"}}]
+    origins = [{"kind": "HTTPRoute", "gateway": "gateways/edge"}]
     views.endpoint("edge", PUBLIC, {"origins": origins})
     views.view("zone", select=[selector])
     assert views.targets("edge") == {"zone": expected}
@@ -141,6 +149,12 @@ def test_one_route_must_match_all_fields_of_a_selector(selector: Any, expected: 
         (PUBLIC, "10.0.0.9", {"gateways": [{"name": "first"}]}, {"selecting": [PUBLIC], "default": ["10.0.0.9"]}),
         ("a.test", "b.test", {"gateways": [{"name": "second"}]}, {"selecting": ["b.test"], "default": ["a.test"]}),
         (PUBLIC, "10.0.0.9", {"kinds": ["HTTPRoute"]}, {"selecting": ["10.0.0.9", PUBLIC], "default": []}),
+        (
+            PUBLIC,
+            "10.0.0.9",
+            {"gateways": [{"name": "first"}], "labels": {"matchLabels": {"not": "evaluated"}}},
+            {"selecting": "SourceUnknown", "default": "SourceUnknown"},
+        ),
         (PUBLIC, "b.test", {"kinds": ["HTTPRoute"]}, {"selecting": [PUBLIC], "default": []}),
         ("b.test", PUBLIC, {"kinds": ["HTTPRoute"]}, {"selecting": ["b.test"], "default": []}),
     ],
@@ -316,17 +330,11 @@ def ingress(**metadata: Any) -> dict[str, Any]:
     ],
 )
 def test_ingress_describes_itself(metadata: Any, inferred: bool | None, standby: bool) -> None:
-    desired = plan_ingress((), parse_ingress(ingress(**metadata)), {}).hostnames[HOSTNAME]
-    origin = Origin(kind=SourceKind.INGRESS, ingress_class="public", labels=metadata.get("labels"), inferred=inferred)
+    desired = plan_ingress(parse_ingress(ingress(**metadata)), {}).hostnames[HOSTNAME]
+    origin = Origin(kind=SourceKind.INGRESS, ingress_class="public", inferred=inferred)
     assert (desired.origins, desired.standby) == ((origin,), standby)
 
 
-def test_hosts_in_the_tls_spec_can_be_ignored() -> None:
-    assert parse_ingress(ingress()).hostnames == (HOSTNAME, "*.w.example.test")
-    assert parse_ingress(ingress(), SourceFilter(ignore_ingress_tls=True)).hostnames == (HOSTNAME,)
-
-
-@pytest.mark.parametrize("field", ["labels", "annotations"])
 @pytest.mark.parametrize(
     ("selector", "matches"),
     [
@@ -337,11 +345,9 @@ def test_hosts_in_the_tls_spec_can_be_ignored() -> None:
         *((each, False) for each in ("a.io/k!=v", "x", "!a.io/k", "a.io/k notin (u,v)", "a.io/k=v,x=y", "a.io/k=")),
     ],
 )
-def test_filters_use_the_syntax_of_kubectl(field: str, selector: str, matches: bool) -> None:
-    source_filter: Any = {field: parse_selector(selector)}
-    obj = ingress(**{field: {"a.io/k": "v"}})
-    assert parse_ingress(obj, SourceFilter(**source_filter)).ignored is not matches
-    assert parse_route(obj, source_filter=SourceFilter(**source_filter)).ignored is not matches
+def test_filters_use_the_syntax_of_kubectl(selector: str, matches: bool) -> None:
+    parsed = parse_selector(selector)
+    assert (parsed is None or selector_matches(parsed, {"a.io/k": "v"})) is matches
 
 
 @pytest.mark.parametrize("text", ["a=b=c", "a in b", "a,", "=b", "a > 1"])
@@ -362,7 +368,16 @@ def test_invalid_filter_is_rejected(text: str) -> None:
             None,
         ),
         ({"select": []}, "select"),
-        ({"select": [{}] * 9}, "select"),
+        ({"select": [{"gateways": [{"namespace": "*", "name": "*"}]}], "defaults": {"targets": ["::1", PUBLIC]}}, None),
+        ({"select": [{"annotations": {"matchLabels": {"a": "*"}}}]}, "select[0].annotations.matchLabels[a]"),
+        ({"select": [{"serviceTypes": ["NodePort"], "gatewayLabels": {"matchLabels": {"a": "b"}}}]}, "select[0]"),
+        ({"hostnames": {"exclude": ["*.example.test"]}}, "hostnames.exclude[0]"),
+        ({"hostnames": {"include": ["a{500}"] * 20}}, "hostnames.include"),
+        ({"defaults": {"targets": [PUBLIC, "lb.test"]}}, "defaults.targets[1]"),
+        ({"defaults": {"targets": ["10.0.0.256"]}}, "defaults.targets[0]"),
+        ({"defaults": {"overrideAddresses": True}}, "defaults.targets"),
+        ({"defaults": {"addressFamilies": []}}, "defaults.addressFamilies"),
+        ({"select": [{}] * 17}, "select"),
         ({"select": [{"kinds": ["Pod"]}]}, "select[0].kinds[0]"),
         ({"select": [{"ingressClasses": []}]}, "select[0].ingressClasses"),
         ({"fallback": [{"gateways": [{"name": "a", "namespace": "A"}]}]}, "fallback[0].gateways[0].namespace"),
@@ -450,3 +465,77 @@ def test_addresses_that_are_not_excluded_are_published() -> None:
     views.ingress("one", PUBLIC, {"targets": [{"type": "IPAddress", "value": each} for each in (PRIVATE, PUBLIC)]})
     views.view("outside", excludeNetworks=["private"])
     assert views.targets("one") == {"outside": [PUBLIC]}
+
+
+BALANCER = "one-1.us-east-1.elb.amazonaws.com"
+
+
+@pytest.mark.parametrize(
+    ("provider", "defaults", "annotation", "value", "expected"),
+    [
+        (ROUTE53, {"addressFamilies": ["IPv4"]}, "", BALANCER, ["A alias"]),
+        (ROUTE53, {"addressFamilies": ["IPv4"]}, "alias=AAAA", BALANCER, ["AAAA alias"]),
+        (ROUTE53, {"addressFamilies": ["IPv6"]}, "", PUBLIC, []),
+        (ROUTE53, {"alias": False, "ttl": 60}, "", BALANCER, ["CNAME 60"]),
+        (ROUTE53, {"alias": False}, "alias=false", BALANCER, ["CNAME 300"]),
+        (ROUTE53, {"alias": False}, "alias=true", BALANCER, ["A alias", "AAAA alias"]),
+        (HOSTED, {"alias": True, "ttl": 300}, "", BALANCER, ["A 300 alias", "AAAA 300 alias"]),
+        (HOSTED, {"alias": True}, "alias=false", BALANCER, ["CNAME 300"]),
+        (HOSTED, {"targets": ["lb.test"]}, "", PUBLIC, ["A 300"]),
+        (HOSTED, {"targets": ["lb.test"], "overrideAddresses": True}, "", PUBLIC, ["CNAME 300"]),
+        (HOSTED, {"targets": ["lb.test"], "overrideAddresses": True}, f"target={PUBLIC}", PUBLIC, ["A 300"]),
+        (CLOUDFLARE, {"ttl": 1}, "", PUBLIC, ["A ttl"]),
+        (CLOUDFLARE, {"ttl": 1}, "ttl=90", PUBLIC, ["A 90"]),
+        (CLOUDFLARE, {"proxied": True}, "", PUBLIC, ["A ttl proxied"]),
+        (CLOUDFLARE, {"proxied": True}, "", PRIVATE, ["A 300"]),
+        (CLOUDFLARE, {"proxied": True}, "cloudflare-proxied=false", PUBLIC, ["A 300"]),
+    ],
+)
+def test_annotations_override_defaults(
+    provider: Any, defaults: Any, annotation: str, value: str, expected: Any
+) -> None:
+    views = Views()
+    store(views.informers.capabilities, "route53", ROUTE53.capability(), namespace="")
+    store(views.informers.capabilities, "cloudflare", CLOUDFLARE.capability(), namespace="")
+    views.zone(spec={"provider": provider.provider.dump(), "sources": {"defaults": defaults}})
+    name, _, text = annotation.partition("=")
+    parsed = parse_annotations({f"external-dns.kubernetes.io/{name}": text} if name else {}, COMMON_NAMES | {"target"})
+    views.ingress("one", value, {"options": parsed.options.dump()}, inferred=not parsed.targets)
+    (request,) = build_requests(HOSTNAME, views.inputs())
+    fragments = provider.convert(request.input) if isinstance(request, HostnameRequest) else ()
+    parts = ([each.type, each.ttl, *(each.options or ())] for each in fragments)
+    assert [" ".join(map(str, filter(None, each))) for each in parts] == expected
+
+
+def test_default_target_gives_way_to_the_address_of_another_source() -> None:
+    views = Views()
+    views.view("zone", defaults={"targets": ["lb.test"]})
+    views.ingress("empty", PRIVATE, {"targets": []}, inferred=None)
+    assert views.targets("empty") == {"zone": ["lb.test"]}
+    views.ingress("other", PUBLIC)
+    assert views.targets("empty") == {"zone": [PUBLIC]}
+
+
+def test_hostname_patterns_tell_views_apart_and_an_invalid_one_keeps_the_records(views: Views) -> None:
+    views.view("outside", hostnames={"include": ["app"]})
+    views.view("inside", hostnames={"include": [r"app\..*"]})
+    assert views.targets("public") == {"outside": [], "inside": [PRIVATE, PUBLIC]}
+    views.view("inside", hostnames={"include": ["("]})
+    assert views.targets("public") == {"outside": [], "inside": "Ambiguous"}
+
+
+@pytest.mark.parametrize(("child_class", "expected"), [("class", ["child"]), ("other", ["child", "parent"])])
+def test_zone_covers_only_the_children_of_other_classes(views: Views, child_class: str, expected: Any) -> None:
+    views.view("parent", coverChildZones=True)
+    views.zone("child", spec={"domainName": HOSTNAME, "zoneClassRef": {"name": child_class}})
+    assert list(views.targets("public")) == expected
+
+
+@pytest.mark.parametrize(
+    ("providers", "rejected"),
+    [([HOSTED], ["proxied"]), ([CLOUDFLARE], ["alias", "ttl"]), ([ROUTE53, CLOUDFLARE], [])],
+)
+def test_admission_rejects_defaults_that_the_provider_lacks(providers: Any, rejected: list[str]) -> None:
+    first, *moves = ({"provider": each.provider.dump()} for each in providers)
+    spec = first | {"moves": moves, "sources": {"defaults": {"proxied": True, "alias": True, "ttl": 5}}}
+    assert [each.field.rpartition(".")[2] for each in validate_provider_defaults(Field("spec", spec))] == rejected

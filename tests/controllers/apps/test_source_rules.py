@@ -37,14 +37,14 @@ def source_context(caches: Caches, *enabled: str) -> SourceContext:
 def test_oversized_annotation_freezes_the_records(annotation: str) -> None:
     obj = manifest({}, BALANCED)
     obj["metadata"]["annotations"] = {annotation: ",".join(TOO_MANY_NAMES)}
-    desired = plan_ingress((), parse_ingress(obj), PUBLISHED)
+    desired = plan_ingress(parse_ingress(obj), PUBLISHED)
     assert desired.hostnames == {HOSTNAME: KEEP}
     assert f"at most {MAX_LIST_ITEMS} items" in desired.warnings[0].message
 
 
 def test_oversized_ingress_freezes_the_records() -> None:
     ingress = parse_ingress(manifest({"tls": [{"hosts": TOO_MANY_NAMES * 2}]}, BALANCED))
-    assert plan_ingress((), ingress, PUBLISHED).hostnames == {HOSTNAME: KEEP}
+    assert plan_ingress(ingress, PUBLISHED).hostnames == {HOSTNAME: KEEP}
 
 
 @pytest.mark.parametrize(

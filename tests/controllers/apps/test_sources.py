@@ -14,7 +14,6 @@ from controllers.api.endpoint import HostnameSpec
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import CRDS, RECORD_SETS, SERVICES
 from controllers.apps.registry import AppsConfig
-from controllers.apps.shared.filters import SourceFilter, parse_selector
 from controllers.apps.source.annotations import COMMON_NAMES, PREFIXES, parse_annotations
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS, parse_dns_endpoint, plan_dns_endpoint
 from controllers.apps.source.gateway_plan import (
@@ -304,18 +303,13 @@ async def test_admission_rejects_invalid_overrides(harness: Harness) -> None:
             )
 
 
-async def test_filters_and_unsupported_parents(tmp_path: Path) -> None:
+async def test_unsupported_parent_gets_a_warning(tmp_path: Path) -> None:
     apps = AppsConfig(
         sources=frozenset({"service", "gateway"}),
-        filter=SourceFilter(annotations=parse_selector("!skip")),
         deletion_delay_s=0,
     )
     async with Harness(tmp_path, apps) as harness:
         await harness.zone("zone", "example.test")
-        await harness.service("x", "a.example.test", "192.0.2.1")
-        await harness.until_records(("a", "A", "192.0.2.1"))
-        await harness.annotate(SERVICES, "x", {"skip": "yes"})
-        await harness.until_records()
         await harness.create(HTTP_ROUTES, "x", {"parentRefs": [{"kind": "ListenerSet", "name": "set"}]})
 
         async def has_warning() -> bool:

@@ -23,7 +23,7 @@ from operations.imports.importer import import_zone
 from operations.imports.sources import FoundZones, read_zones
 from operations.read.registrar import Delegation
 from operations.read.setting import _canonical_address
-from operations.read.views import build_sources_patch
+from operations.read.source_settings import build_sources_patch
 from ownership.naming import MARKER_LABEL
 from tests.cli.command import Cli
 from tests.operations.zone.objects import (
