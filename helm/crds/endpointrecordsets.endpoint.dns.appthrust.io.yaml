@@ -51,7 +51,8 @@ spec:
                   type: string
               targets:
                 type: array
-                description: 'Targets of the hostnames: IP addresses or a single hostname. May be empty only with overrides.'
+                description: 'Targets of the hostnames: IP addresses or a single hostname. May be empty with overrides or
+                  origins.'
                 maxItems: 100
                 x-kubernetes-list-type: atomic
                 items:
@@ -101,6 +102,9 @@ spec:
                         alias:
                           type: boolean
                           description: Whether to prefer an alias to a CNAME, on Route 53 and in hosted zones.
+                        ignoreDefaultAlias:
+                          type: boolean
+                          description: Whether the provider chooses the type even if the Zone prefers aliases.
                         aliasType:
                           type: string
                           description: A or AAAA, to create an alias of only that type. Defaults to both.
@@ -283,11 +287,9 @@ spec:
                             x-kubernetes-list-type: atomic
                             items:
                               type: string
-                          labels:
-                            type: object
-                            description: Labels of the object.
-                            additionalProperties:
-                              type: string
+                          serviceType:
+                            type: string
+                            description: Type of the Service.
                           inferred:
                             type: boolean
                             description: Whether the targets were discovered, so that they give way to declared ones.
@@ -320,14 +322,58 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: string
-                    labels:
-                      type: object
-                      description: Labels of the object.
-                      additionalProperties:
-                        type: string
+                    serviceType:
+                      type: string
+                      description: Type of the Service.
                     inferred:
                       type: boolean
                       description: Whether the targets were discovered, so that they give way to declared ones.
+              skippedOrigins:
+                type: array
+                description: Like origins, for the hostnames that the source has skipped.
+                maxItems: 32
+                x-kubernetes-list-type: atomic
+                items:
+                  type: object
+                  description: The properties by which Zones select the object that requested a hostname.
+                  properties:
+                    kind:
+                      type: string
+                      description: Kind of the object.
+                    ingressClass:
+                      type: string
+                      description: Class of the Ingress.
+                    gateway:
+                      type: string
+                      description: Namespace and name of the route's Gateway, such as edge/public.
+                    listenerSet:
+                      type: string
+                      description: Namespace and name of the ListenerSet between the route and its Gateway.
+                    targets:
+                      type: array
+                      description: Values of the hostname's targets that belong to this Gateway. Defaults to all of them.
+                      maxItems: 100
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                    serviceType:
+                      type: string
+                      description: Type of the Service.
+                    inferred:
+                      type: boolean
+                      description: Whether the targets were discovered, so that they give way to declared ones.
+              tlsOnlyHostnames:
+                type: array
+                description: Hostnames that the Ingress lists only in spec.tls.
+                maxItems: 1000
+                x-kubernetes-list-type: atomic
+                items:
+                  type: string
+              selectorResults:
+                type: object
+                description: Whether the source matches the label and annotation selectors of its Zones, by their digests.
+                additionalProperties:
+                  type: boolean
           status:
             type: object
             description: Observed state of the EndpointRecordSet. Written by controllers.
@@ -456,6 +502,7 @@ spec:
                             - Overridden
                             - NotSelected
                             - AddressesExcluded
+                            - NoTargets
                             - Ambiguous
                             - SourceUnknown
                           message:

@@ -297,7 +297,7 @@ AmbiguousZone:
   action: Set spec.sources.select in the Zones, for example with `dns-api zone sources`.
 NotSelected:
   meaning: No Zone of the hostname's domain selects the source.
-  action: Change the class, Gateway or labels of the source, or spec.sources in a Zone.
+  action: Change the class, Gateway, labels or annotations of the source, or spec.sources in a Zone.
 AddressesExcluded:
   meaning: Every address of the source is in a network that the Zone excludes.
   action: Give the source a public address or a target annotation, or publish it in an internal Zone.
@@ -305,8 +305,8 @@ SourceDisabled:
   meaning: The source for this type of Service is not enabled.
   action: Enable the source that the message names, or set a target annotation on the Service.
 SourceUnknown:
-  meaning: A Zone has selectors, but the EndpointRecordSet does not record the class or labels that they need.
-  action: Enable the source that generated it, or update the CRDs.
+  meaning: A Zone has selectors, but the source of an EndpointRecordSet has not been compared with them.
+  action: Enable that source, update the CRDs, or reduce the object to 512 annotations.
 SourceUnreadable:
   meaning: The manager cannot list the source's kind or one that it depends on, or the source was deleted together with its CRD.
   action: Restore the CRD, its objects or the manager's permission to list them. To delete the records instead, delete the EndpointRecordSet.

@@ -104,9 +104,11 @@ def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views)
     assert answer(views.outside, "app") == answer(views.inside, "app") == []
 
     form = {"select": "ingress-class=internal", "fallback": "", "excludeNetworks": "", "include": ""}
+    form |= {"defaults": "ttl=60\nalias=false", "excludeHostnames": "test-.*"}
     assert views.browse("/zones/default/internal/sources", form | {"select": "class=x"})[0] == 422
     status, page = views.browse("/zones/default/internal/sources", form)
     assert (status, ">ingress-class=internal</textarea>" in page) == (200, True)
+    assert ">ttl=60\nalias=false</textarea>" in page
     poll_until(lambda: answer(views.inside, "app") == ["10.0.0.7"], "the internal address")
     poll_until(lambda: answer(views.outside, "app") == ["203.0.113.7"], "the public address")
     views.cli.ok("wait", "endpointrecordsets", "--for=condition=Resolved")

@@ -17,6 +17,7 @@ from controllers.api.routing import MAX_MEMBER_VALUES
 from controllers.apps.endpoint.writer import RecordSetWriter
 from controllers.apps.source.routing import HEALTH_CHECK_ANNOTATION
 from controllers.runtime.recorder import EVENTS
+from kube.objects import MAX_METADATA_ENTRIES
 from tests.product.harness import condition
 from tests.simulation import faults
 from tests.simulation.cluster import Object
@@ -271,6 +272,17 @@ def test_granted_namespaces_share_a_weighted_name_until_the_holder_leaves(site: 
         site.cluster.world.sleep(SETTLE_S)
     assert (seen, weights(site)) == ({frozenset({"A"})}, {RIVAL: (200, GREEN)})
     assert (states(site, RIVAL), refusals(site, RIVAL)) == ([LIVE], 0)
+
+
+def test_member_stays_while_it_cannot_be_compared_with_a_selector(site: Site) -> None:
+    grant(site, SHOP, RIVAL)
+    member(site, SHOP, BLUE)
+    green = member(site, RIVAL, GREEN)
+    site.cluster.patch(green, {"metadata": {"annotations": {f"a{each}": "" for each in range(MAX_METADATA_ENTRIES)}}})
+    selector = {"annotations": {"matchExpressions": [{"key": "hide", "operator": "DoesNotExist"}]}}
+    site.cluster.patch(site.public.zone(), {"spec": {"sources": {"select": [selector]}}})
+    site.cluster.world.sleep(SETTLE_S)
+    assert weights(site) == {SHOP: (50, BLUE), RIVAL: (50, GREEN)}
 
 
 def test_hosted_zone_has_the_members_of_both_namespaces() -> None:

@@ -28,7 +28,7 @@ from controllers.api.pattern import PatternError
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import ALL_SOURCES, SourceKind, SourceSelector, ZoneSources, unsupported_defaults
 from controllers.apps.endpoint.defaults import apply_defaults, default_targets, defaults_of, is_of_allowed_family
-from controllers.apps.endpoint.matching import Match, SourceMetadata, allows_hostname
+from controllers.apps.endpoint.matching import Match, SourceMetadata, allows_hostname, match_origin
 from kube.objects import ObjectKey
 from kube.text import format_list
 

@@ -597,7 +597,7 @@ def _published_parents(published: HostnameSpec | None) -> dict[str, str | None]:
 
 
 def _addressed_parents(published: HostnameSpec | None) -> set[str]:
-    if published is None or not published.targets:
+    if published is None or published.targets == ():
         return set()
     return {_parent_of(each) for each in published.origins or () if each.targets != ()}
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from string import ascii_lowercase
 from typing import Any
 
 import pytest
@@ -145,11 +146,10 @@ def test_route_is_frozen_while_its_gateway_is_unknown() -> None:
     assert (desired.hostnames, desired.skipped[0].reason) == ({WWW: KEEP}, EndpointReason.SOURCE_UNREADABLE)
 
 
-@pytest.mark.parametrize(("addresses", "label_chars"), [(50, 0), (1, 10_000)])
-def test_route_with_too_much_to_repeat_for_its_gateways_is_frozen(addresses: int, label_chars: int) -> None:
-    gateways = [gateway(name, *(f"10.0.0.{each}" for each in range(addresses))) for name in "ab"]
-    obj = route("a", "b", hostnames=[f"h{each}.test" for each in range(100)])
-    obj["metadata"]["labels"] = {"large": "x" * label_chars}
+@pytest.mark.parametrize(("addresses", "names"), [(50, "ab"), (0, ascii_lowercase)])
+def test_route_with_too_much_to_repeat_for_its_gateways_is_frozen(addresses: int, names: str) -> None:
+    gateways = [gateway(name, *(f"10.0.0.{each}" for each in range(addresses))) for name in names]
+    obj = route(*names, hostnames=[f"h{each}.test" for each in range(100)])
     assert plan(obj, *gateways, published=published_on("a")).hostnames == {WWW: KEEP}
 
 

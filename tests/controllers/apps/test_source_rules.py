@@ -28,9 +28,7 @@ SERVICE = ObjectKey(NAMESPACE, "web")
 
 
 def source_context(caches: Caches, *enabled: str) -> SourceContext:
-    return SourceContext(
-        caches.context, caches.informers.endpoints, 300, 300, frozenset(enabled), frozenset(), DeletionDelay(0)
-    )
+    return SourceContext(caches.context, caches.informers.endpoints, 300, 300, frozenset(enabled), DeletionDelay(0))
 
 
 @pytest.mark.parametrize("annotation", [HOSTNAMES_ANNOTATION, f"{PREFIXES[0]}hostname", f"{PREFIXES[0]}target"])

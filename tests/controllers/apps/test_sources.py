@@ -78,19 +78,18 @@ def test_unsupported_annotation_warns(annotations: dict[str, str], blocks: bool)
 
 
 @pytest.mark.parametrize(
-    ("classes", "annotations", "expected"),
+    ("annotations", "expected"),
     [
-        ([], {}, {"rule", "tls", "extra"}),
-        (["edge"], {"ingress_hostname_source": "Annotation-Only"}, {"extra"}),
-        ([], {"ingress_hostname_source": "defined-hosts-only"}, {"rule", "tls"}),
-        (["other"], {}, set()),
-        ([], {"controller": "none"}, set()),
+        ({}, {"rule", "tls", "extra"}),
+        ({"ingress_hostname_source": "Annotation-Only"}, {"extra"}),
+        ({"ingress_hostname_source": "defined-hosts-only"}, {"rule", "tls"}),
+        ({"controller": "none"}, set()),
     ],
 )
-def test_ingress_hostnames(classes: list[str], annotations: dict[str, str], expected: set[str]) -> None:
+def test_ingress_hostnames(annotations: dict[str, str], expected: set[str]) -> None:
     spec = {"ingressClassName": "edge", "rules": [{"host": "rule"}, {}], "tls": [{"hosts": ["tls"]}]}
     ingress = parse_ingress(manifest(spec, BALANCED, hostname="Extra.", **annotations))
-    assert targets(plan_ingress(classes, ingress, {})) == dict.fromkeys(expected, "192.0.2.1")
+    assert targets(plan_ingress(ingress, {})) == dict.fromkeys(expected, "192.0.2.1")
 
 
 async def list_cluster(ref: ResourceRef, **_: object) -> AsyncIterator[MagicMock]:

@@ -16,7 +16,7 @@ from tests.simulation.web_servers import BACKUP, CHECK
 TEAM_LABEL: Final = "team"
 """Grants select a namespace by this label."""
 _CHECK: Final = CHECK | {"intervalSeconds": 8, "failureThreshold": 2, "successThreshold": 2}
-_TTL_ANNOTATION: Final = "external-dns.alpha.kubernetes.io/ttl"
+TTL_ANNOTATION: Final = "external-dns.alpha.kubernetes.io/ttl"
 
 
 def view_of(cluster: Cluster, zone: Zone) -> View:
@@ -133,7 +133,7 @@ def source_objects(cluster: Cluster, main: Zone, name: str, source: Source) -> l
     elif source.type == "CNAME":
         first["status"] = {"addresses": [{"type": "Hostname", "value": source.target}]}
     if source.ttl_s is not None:
-        last["metadata"]["annotations"][_TTL_ANNOTATION] = str(source.ttl_s)
+        last["metadata"]["annotations"][TTL_ANNOTATION] = str(source.ttl_s)
     if source.is_internal:
         assert first["kind"] == INGRESSES.kind
         first["spec"]["ingressClassName"] = "internal"

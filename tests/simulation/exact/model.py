@@ -36,6 +36,8 @@ class Zone:
     tenancy: Tenancy = field(default_factory=Tenancy)
     default_ttl_s: int = 66
     excluded_network: str | None = None
+    filtered_ttl_s: int | None = None
+    source_ttl_s: int | None = None
     at_provider: dict[Key, RRset | None] = field(default_factory=dict)
     alias_addresses: dict[Key, frozenset[str]] = field(default_factory=dict)
     content: Content = field(default_factory=dict)
@@ -297,7 +299,7 @@ def _merge(zone: Zone, sources: list[Source]) -> dict[str, Spec]:
         used = [each for each in sharing if each.target == sharing[0].target]
     else:
         used = [each for each in sharing if each.type != "CNAME"]
-    ttl_s = min((each.ttl_s for each in used if each.ttl_s), default=zone.default_ttl_s)
+    ttl_s = min((each.ttl_s for each in used if each.ttl_s), default=zone.source_ttl_s or zone.default_ttl_s)
     specs = {}
     for rdtype in sorted({each.type for each in used}):
         suffix = "." if rdtype == "CNAME" else ""
@@ -315,6 +317,8 @@ def _awaits_evicted_replacement(tenancy: Tenancy, old: Claim, requested: list[Cl
 
 
 def _is_excluded(zone: Zone, source: Source) -> bool:
+    if zone.filtered_ttl_s is not None and source.ttl_s == zone.filtered_ttl_s:
+        return True
     if zone.excluded_network is None or source.type != "A":
         return False
     return ip_address(source.target) in ip_network(zone.excluded_network)

@@ -115,5 +115,19 @@ def lose_load_balancer(run: Run, dice: Dice) -> None:
 def exclude_addresses(run: Run, _dice: Dice) -> None:
     main = run.main
     main.excluded_network = None if main.excluded_network else "198.18.0.0/30"
-    run.set_zone(main, sources=main.excluded_network and {"excludeNetworks": [main.excluded_network]})
+    run.set_zone(main, sources={"excludeNetworks": main.excluded_network and [main.excluded_network]})
+    _check(run)
+
+
+@step(1)
+def filter_sources(run: Run, dice: Dice) -> None:
+    """The Zone gets a default TTL, and leaves out the sources with a certain annotation."""
+    main = run.main
+    main.source_ttl_s = dice.pick("default TTL", (None, 90))
+    selectors = None
+    if run.model.view is None:  # With a selector, the Zone would take the view's sources too.
+        main.filtered_ttl_s = dice.pick("filtered TTL", (60, 70, 80))
+        requirement = {"key": manifests.TTL_ANNOTATION, "operator": "NotIn", "values": [str(main.filtered_ttl_s)]}
+        selectors = [{"annotations": {"matchExpressions": [requirement]}}]
+    run.set_zone(main, sources={"select": selectors, "defaults": {"ttl": main.source_ttl_s}})
     _check(run)
