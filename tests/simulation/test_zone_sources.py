@@ -149,7 +149,7 @@ def test_edited_selector_never_applies_an_old_result(site: Site, tmp_path: Path)
 
     sources = {"select": [{"annotations": {"matchLabels": {"a": "secret"}}}]}
     (tmp_path / "zone.yaml").write_text(json.dumps(site.public.zone(allowedRecordSets=EVERYONE, sources=sources)))
-    plan = site.cluster.cli.run("plan", "-f", str(tmp_path / "zone.yaml")).stdout
+    plan = site.cluster.cli.run("plan", "--force", "-f", str(tmp_path / "zone.yaml")).stdout
     assert (plan.count(PUBLIC), "SourceUnknown" in plan) == (2, False), plan
 
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import MAX_PROPERTIES, EndpointRecordSet, HostnameSpec
+from controllers.api.endpoint import MAX_PROPERTIES, EndpointRecordSet, EndpointRecordSetSpec, HostnameSpec
 from controllers.api.group import SERVICES
 from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
@@ -105,7 +105,9 @@ def test_headless_service_without_pods_keeps_its_names_only_after_a_restore(rest
     published = {
         name: HostnameSpec(hostname=name, sources=("headless",), restored=restored) for name in (*names, "removed.test")
     }
-    endpoint = EndpointWriter(context, SERVICES).preview(service.meta, planner.plan(service, published), published)
+    spec = EndpointRecordSetSpec(hostnames=tuple(published), overrides=tuple(published.values()))
+    existing = store(context.endpoints, "existing", {"spec": spec.dump()})
+    endpoint = EndpointWriter(context, SERVICES).preview(service.meta, planner.plan(service, published), existing)
     assert set(endpoint["spec"]["hostnames"]) == (set(names) if restored else set())
 
 
