@@ -43,7 +43,7 @@ TIMEOUT_S: Final = 120.0
 HOST: Final = "127.0.0.1"
 API_KEY: Final = "bench"
 SCHEMA: Final = Path("/usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql")
-HOSTNAME_ANNOTATION: Final = "external-dns.alpha.kubernetes.io/hostname"
+HOSTNAME_ANNOTATION: Final = "external-dns.kubernetes.io/hostname"
 
 
 class PowerDns:

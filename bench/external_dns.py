@@ -10,7 +10,7 @@ from typing import Final
 from tools.process import ROOT
 
 MODULE: Final = "sigs.k8s.io/external-dns"
-DEFAULT_VERSION: Final = "v0.21.0"
+DEFAULT_VERSION: Final = "v0.24.0"
 
 
 def binary_path(version: str = DEFAULT_VERSION) -> Path:
@@ -23,7 +23,7 @@ def find_binary(version: str = DEFAULT_VERSION) -> Path:
     """Return the binary, and build it first if it is missing."""
     binary = binary_path(version)
     if not binary.exists() and not os.environ.get("DNS_API_EXTERNAL_DNS"):
-        environment = os.environ | {"GOBIN": str(binary.parent), "CGO_ENABLED": "0"}
+        environment = os.environ | {"GOBIN": str(binary.parent), "CGO_ENABLED": "0", "GOTOOLCHAIN": "auto"}
         # An unoptimized build takes less time and memory. Timers, not CPU time, decide how soon external-dns acts.
         command = ["go", "install", "-gcflags=all=-N -l -dwarf=false", f"{MODULE}@{version}"]
         subprocess.run(command, env=environment, check=True)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-from dataclasses import replace
 from enum import StrEnum
 from typing import Annotated, Final
 
@@ -16,10 +15,11 @@ from controllers.providers.shared.account import SettingError
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from kube.client import Client
 from kube.objects import ObjectKey
+from operations.imports.external_dns.instances import read_instances
 from operations.imports.external_dns.report import TrialReport
-from operations.imports.external_dns.settings import read_flags
-from operations.imports.external_dns.trial import run_trial
+from operations.imports.external_dns.trial import Trial
 from operations.imports.external_dns.values import declared_objects
+from operations.imports.external_dns.zones import Adoption
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.output.table import TableWriter
@@ -47,15 +47,23 @@ def register(app: typer.Typer) -> None:
 def external_dns_command(
     arguments: Annotated[
         list[str] | None,
-        typer.Argument(metavar="[-- FLAGS]", help="Flags of external-dns. They replace those of its Deployment."),
+        typer.Argument(
+            metavar="[-- FLAGS]",
+            help="Flags of external-dns. They replace those of every Deployment or, after NAMESPACE/NAME, of that one.",
+        ),
     ] = None,
     deployment: Annotated[
-        str | None, typer.Option(metavar="NAMESPACE/NAME", help="Deployment of external-dns. Default: the only one.")
+        list[str] | None,
+        typer.Option(metavar="NAMESPACE/NAME", help="Deployment of external-dns. Repeatable. Default: all."),
+    ] = None,
+    waive: Annotated[
+        list[str] | None,
+        typer.Option(metavar="FLAG", help="Print values although this flag is not carried over. Repeatable."),
     ] = None,
     adopt: Annotated[
         list[str] | None,
         typer.Option(
-            metavar="NAME",
+            metavar="[NAMESPACE/]NAME",
             help="Also take over A, AAAA and CNAME records here that have no registry entry. * is a wildcard. Repeatable.",
         ),
     ] = None,
@@ -73,28 +81,33 @@ def external_dns_command(
 ) -> None:
     """Show what dns-api would do with each record in the place of external-dns.
 
-    The command reads the settings of external-dns, the cluster's sources and, with your own credentials, the provider's
+    The command reads the settings of every instance, the cluster's sources and, with your own credentials, the provider's
     zones. It writes nothing, and dns-api need not be installed. `-o values` prints the Helm values for the switch.
 
-    Exit codes: 0 success; 1 the trial cannot run; 2 usage error; 3 some records or settings would not be carried over.
+    Exit codes: 0 success; 1 the trial cannot run, or withholds the values; 2 usage error; 3 some records or settings need review.
     """
-    key = _parse_deployment(deployment) if deployment is not None else None
-    patterns = [each.lower().removesuffix(".") for each in adopt or ()]
+    keys = list(map(_parse_deployment, deployment or ()))
+    adoptions = list(map(_parse_adoption, adopt or ()))
+    waived = [each.removeprefix("--").removeprefix("no-") for each in waive or ()]
     parse_object_name(namespace, "--namespace")
 
     async def work(client: Client) -> int:
         try:
-            flags, warnings = await read_flags(client, key, arguments or (), os.environ)
-            report = await run_trial(client, flags, namespace, patterns)
+            instances = await read_instances(client, keys, arguments or (), os.environ)
+            report = await Trial(client, namespace, adoptions, waived).run(instances)
         except SettingError as error:
             raise CommandError(escape_line(str(error))) from error
         except ProviderError as error:
             raise CommandError(f"cannot read the zones with your credentials: {error.message}") from error
-        report = replace(report, warnings=[*warnings, *report.warnings])
         _print_report(report, output, namespace)
         return EXIT_NEEDS_REVIEW if report.needs_review else 0
 
     run_with_client(connect(kubeconfig, context), work)
+
+
+def _parse_adoption(text: str) -> Adoption:
+    namespace, _, pattern = text.lower().rpartition("/")
+    return Adoption(namespace, pattern.removesuffix("."))
 
 
 def _parse_deployment(text: str) -> ObjectKey:
@@ -114,10 +127,14 @@ def _print_report(report: TrialReport, output: TrialFormat, namespace: str) -> N
     ]
     for line in (*TableWriter().format_rows([HEADER, *rows]), escape_line(report.summary)):
         typer.echo(line, err=output is not TrialFormat.TABLE)
-    for label, texts in (("warning", report.warnings), ("note", report.notes)):
+    for label, texts in (("note", report.notes), ("warning", report.warnings), ("error", report.errors)):
         for text in texts:
             typer.echo(f"{label}: {escape_line(text)}", err=True)
+    if output is TrialFormat.TABLE:
+        return
+    if report.values is None:
+        raise CommandError(f"the {output} are withheld", "remove or waive each setting that is not supported")
     if output is TrialFormat.VALUES:
         typer.echo(dump_yaml([report.values]), nl=False)
-    elif output is TrialFormat.MANIFESTS:
-        typer.echo(dump_yaml(list(declared_objects(report.values, namespace))), nl=False)
+    else:
+        typer.echo(dump_yaml(declared_objects(report.values, namespace)), nl=False)

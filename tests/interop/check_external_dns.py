@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -15,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from bench.external_dns import DEFAULT_VERSION, MODULE, find_binary
+from operations.imports.external_dns.flags import CURRENT_FLAGS
 from tests.interop.go_modules import newest_buildable_version
 from tools.process import ROOT
 
@@ -22,7 +24,7 @@ VERSION = os.environ.get("DNS_API_EXTERNAL_DNS_VERSION") or DEFAULT_VERSION
 if VERSION == "newest":
     VERSION = newest_buildable_version(MODULE)
 EXTERNAL_DNS = f"{MODULE}@{VERSION}"
-GATEWAY_API = "sigs.k8s.io/gateway-api@v1.5.1"
+GATEWAY_API = "sigs.k8s.io/gateway-api@v1.6.3"
 ISTIO = "istio.io/api@v1.29.1"
 TRAEFIK = "github.com/traefik/traefik/v3@v3.5.0"
 
@@ -32,14 +34,20 @@ def crd_directory(module: str, path: str = "config/crd") -> Path:
 
 
 @pytest.mark.timeout(5400)
-@pytest.mark.parametrize("module", ["scenario", "switch"])
+def test_every_flag_is_classified() -> None:
+    usage = subprocess.check_output([find_binary(VERSION), "--help"], stderr=subprocess.STDOUT, text=True)
+    assert set(re.findall(r"^ {2,6}--(?:\[no-\])?([\w-]+)", usage, re.MULTILINE)) == set(CURRENT_FLAGS)
+
+
+@pytest.mark.timeout(5400)
+@pytest.mark.parametrize("module", ["scenario", "switch", "installations"])
 def test_dns_api_replaces_external_dns(module: str) -> None:
     print(f"Comparing with {EXTERNAL_DNS}")
-    # external-dns reads TLSRoute v1alpha2, which only the experimental channel serves.
+    # Only the experimental channel also serves the versions that older releases read.
     channel = crd_directory(GATEWAY_API) / "experimental"
     crds = [
         channel / f"gateway.networking.k8s.io_{each}.yaml"
-        for each in ("gateways", "httproutes", "grpcroutes", "tlsroutes")
+        for each in ("gateways", "httproutes", "grpcroutes", "tlsroutes", "tcproutes", "udproutes", "listenersets")
     ]
     crds.append(crd_directory(EXTERNAL_DNS) / "standard")
     crds.append(crd_directory(ISTIO, "kubernetes") / "customresourcedefinitions.gen.yaml")

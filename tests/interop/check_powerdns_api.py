@@ -132,7 +132,7 @@ def test_octodns_cannot_damage_the_rest_of_the_zone(shell: Shell, name: str, opt
 
 
 def ingress(name: str, target: str) -> str:
-    metadata = {"name": name, "annotations": {"external-dns.alpha.kubernetes.io/target": target}}
+    metadata = {"name": name, "annotations": {"external-dns.kubernetes.io/target": target}}
     spec = {"rules": [{"host": f"{name}.apps.example.org"}]}
     return json.dumps({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec})
 

@@ -191,7 +191,13 @@ def test_public_zone_equals_that_of_external_dns(tmp_path: Path, sent: list[str]
                 patch(product, INGRESSES, each["metadata"]["name"], {"status": each["status"]}, subresource="status")
 
         flags = ["--once", "--provider=aws", "--source=ingress", "--ingress-class=public", f"--zone-id-filter={theirs}"]
-        run(find_binary(), *flags, f"--kubeconfig={product.kubeconfig}")
+        run(
+            find_binary(),
+            *flags,
+            "--policy=sync",
+            "--enable-legacy-annotation-prefix",
+            f"--kubeconfig={product.kubeconfig}",
+        )
         expected = address_records(aws, theirs)
         assert len(expected) == 4
         for _ in range(2):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -10,30 +11,24 @@ from unittest.mock import AsyncMock, MagicMock
 import pytest
 import yaml
 
+from controllers.api.pattern import Pattern
+from controllers.api.zone_sources import ZoneSources
+from controllers.apps.registry import AppsConfig
 from controllers.providers.route53.codec import Route53Record, parse_record
 from controllers.providers.route53.records import Route53Records
-from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, SettingError
+from controllers.providers.shared.account import Account, AccountZone, SettingError
 from controllers.providers.shared.lifecycle.registry import Affix, Registry, parse_txt_name, parse_txt_value
 from kube.errors import Forbidden, ResourceNotServed
-from operations.imports.external_dns.settings import (
-    Settings,
-    container_flags,
-    describe_unread,
-    parse_settings,
-    read_flags,
-)
-from operations.imports.external_dns.trial import describe_legacy_routes
-from operations.imports.external_dns.values import (
-    GrantedName,
-    build_domain,
-    build_grants,
-    build_values,
-    declared_objects,
-)
-from operations.output.errors import CommandError
+from operations.imports.external_dns.instances import Instance, read_instances
+from operations.imports.external_dns.settings import Settings
+from operations.imports.external_dns.sidecars import Sidecars
+from operations.imports.external_dns.values import Release, declared_objects
+from operations.imports.external_dns.workloads import describe_legacy_routes
+from operations.imports.external_dns.zones import GrantedName, MigratedZone, group_zones
 from operations.read.manifests import dump_yaml
 from operations.read.tracking import derive_owner_id
-from ownership.naming import OwnerID, parse_writer_id
+from ownership.naming import parse_writer_id
+from tests.interop.external_dns.workloads import deployment
 from tools.chart import CHART, NAMESPACE, helm
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
@@ -43,62 +38,171 @@ REQUIRED = ("--provider=aws", "--source=ingress")
 ZONE = AccountZone(Fqdn("example.com"), "Z0123456789", AsyncMock())
 
 
-def settings_of(*arguments: str) -> Settings:
-    return parse_settings(ExternalDnsFlags(container_flags({"args": [*REQUIRED, *arguments]})))
+def controller(*arguments: str, version: str = "v0.24.0", **fields: Any) -> dict[str, Any]:
+    return {"name": "main", "image": f"mirror.test/external-dns:{version}", "args": list(arguments), **fields}
 
 
-def cluster_with(*containers: dict[str, Any]) -> Any:
-    items = [
-        {"metadata": {"namespace": "dns", "name": f"d{number}"}, "spec": {"template": {"spec": {"containers": [each]}}}}
-        for number, each in enumerate(containers)
+def cluster_with(*deployments: dict[str, Any], secret: dict[str, str] | None = None) -> Any:
+    data = {key: base64.b64encode(text.encode()).decode() for key, text in (secret or {}).items()}
+    get = AsyncMock(return_value={"data": data}, side_effect=None if secret else Forbidden("no"))
+    return MagicMock(list=AsyncMock(return_value=MagicMock(items=deployments)), get=get)
+
+
+async def instance_of(*containers: dict[str, Any], **pod: Any) -> Instance:
+    (instance,) = await read_instances(cluster_with(deployment("dns/main", *containers, **pod)), (), (), {})
+    return instance
+
+
+async def settings_of(*arguments: str, **fields: Any) -> Settings:
+    return Settings("main", await instance_of(controller(*REQUIRED, *arguments, **fields)))
+
+
+async def test_every_deployment_is_read_and_can_get_its_own_flags() -> None:
+    client = cluster_with(
+        deployment(
+            "dns/a", controller("--txt-owner-id", "$(CLUSTER)$$(X)", env=[{"name": "CLUSTER", "value": "blue"}])
+        ),
+        deployment("dns/b", controller("--txt-prefix=$(HIDDEN)", "--txt-owner-id=old")),
+        deployment("dns/manager", controller("--webhook-server"), {"image": "example.com/external-dns-webhook:1"}),
+    )
+    arguments = ["--source=crd", "dns/b", "--txt-owner-id=green"]
+    instances = await read_instances(client, (), arguments, {"EXTERNAL_DNS_TXT_PREFIX": "x."})
+    assert [each.flags.values for each in instances] == [
+        {"source": ["crd"], "txt-owner-id": ["blue$(X)"]},
+        {"source": ["crd"], "txt-owner-id": ["green"], "txt-prefix": ["x."]},
     ]
-    return MagicMock(list=AsyncMock(return_value=MagicMock(items=items)))
 
 
-async def test_settings_come_from_the_only_deployment() -> None:
-    container = {
-        "image": "registry.k8s.io/external-dns/external-dns:v0.21.0",
-        "args": [*REQUIRED, "--txt-owner-id", "$(CLUSTER)", "--log-level=info", "--no-aws-evaluate-target-health"],
-        "env": [{"name": "CLUSTER", "value": "blue"}, {"name": "EXTERNAL_DNS_TXT_PREFIX", "valueFrom": {}}],
-    }
-    client = cluster_with(container, {"image": "example.com/external-dns-webhook:1"})
-    with pytest.raises(SettingError, match="set EXTERNAL_DNS_TXT_PREFIX"):
-        parse_settings((await read_flags(client, None, (), {}))[0])
-
-    flags, _ = await read_flags(client, None, ["--source=crd", "--source=node"], {"EXTERNAL_DNS_TXT_PREFIX": "x."})
-    settings = parse_settings(flags)
-    assert (settings.owner_id, settings.affix.prefix) == ("blue", "x.")
-    assert settings.apps.sources == {"dnsendpoint"}
-    warned = [each.split()[0] for each in (*settings.warnings, *describe_unread(flags))]
-    assert warned == ["--source=node", "--aws-evaluate-target-health"]
-    with pytest.raises(SettingError, match="dns/d0, dns/d1"):
-        await read_flags(cluster_with(container, container), None, (), {})
+async def test_variables_come_from_secrets_but_never_from_the_user() -> None:
+    env = [{"name": each, "valueFrom": {"secretKeyRef": {"name": "dns", "key": "id"}}} for each in ("ZONE", "TOKEN")]
+    obj = deployment("dns/a", controller("--zone-id-filter=$(ZONE)", env=env))
+    (readable,) = await read_instances(client := cluster_with(obj, secret={"id": "Z1"}), (), (), {})
+    assert (readable.flags.get("zone-id-filter"), client.get.call_count) == ("Z1", 1)
+    (hidden,) = await read_instances(cluster_with(obj), (), (), {"ZONE": "the user's secret"})
+    with pytest.raises(SettingError, match="set EXTERNAL_DNS_ZONE_ID_FILTER"):
+        hidden.flags.get("zone-id-filter")
 
 
 @pytest.mark.parametrize(
-    ("flag", "is_selected", "is_open"),
+    ("flags", "gaps"),
     [
-        ("--domain-filter=com", True, True),
-        ("--domain-filter=apps.example.com", True, False),
-        ("--domain-filter=ample.com", False, False),
-        ("--exclude-domains=corp.example.com", True, False),
-        ("--regex-domain-filter=com$", True, False),
-        ("--zone-id-filter=/hostedzone/Z0123456789", True, True),
-        (r"--regex-domain-filter=org\z", False, False),
-        ("--regex-domain-exclusion=^[[:alpha:]]+.com", False, False),
-        ("--exclude-domains= example.com", False, False),
-        ("--zone-id-filter=Z1", False, True),
+        ("--no-dry-run --fqdn-template= --aws-evaluate-target-health --crd-source-kind=DNSEndpoint --events", []),
+        ("--cloudflare-custom-hostnames --txt-new-format-only --exclude-record-types=AAAA --registry=noop", []),
+        ("--no-aws-evaluate-target-health --fqdn-template={{.Name}}", ["aws-evaluate-target-health", "fqdn-template"]),
+        ("--no-invented --source=skipper-routegroup", ["invented", "source=skipper-routegroup"]),
+        ("--managed-record-types=A --annotation-prefix=lan/", ["managed-record-types", "annotation-prefix"]),
+        ("--policy=create-only --registry=dynamodb", ["policy=create-only", "registry"]),
+        ("--provider=rfc2136 --rfc2136-host=a --rfc2136-host=b", ["rfc2136-host"]),
     ],
 )
-def test_filters_select_zones(flag: str, is_selected: bool, is_open: bool) -> None:
-    settings = settings_of(flag)
-    assert (settings.selects(ZONE), settings.is_open(ZONE.domain)) == (is_selected, is_open)
+async def test_only_flags_with_an_untranslated_effect_are_gaps(flags: str, gaps: list[str]) -> None:
+    assert [each.name for each in (await settings_of(*flags.split())).find_gaps()] == gaps
 
 
-def test_parent_zone_is_left_out_if_the_filter_names_its_child() -> None:
-    settings = settings_of("--domain-filter=apps.example.com")
-    assert settings.is_only_parent("example.com", {"example.com", "apps.example.com"})
-    assert not settings.is_only_parent("example.com", {"example.com"})
+async def test_variables_are_classified_like_flags() -> None:
+    env = [{"name": "EXTERNAL_DNS_DRY_RUN", "value": "0"}, {"name": "EXTERNAL_DNS_FQDN_TEMPLATE", "valueFrom": {}}]
+    assert [each.name for each in (await settings_of(env=env)).find_gaps()] == ["fqdn-template"]
+
+
+@pytest.mark.parametrize(
+    ("flag", "is_selected"),
+    [
+        ("--domain-filter=com", True),
+        ("--domain-filter=apps.example.com", True),
+        ("--domain-filter=ample.com", False),
+        ("--zone-id-filter=/hostedzone/Z0123456789", True),
+        (r"--regex-domain-filter=org\z", False),
+        ("--regex-domain-exclusion=^[[:alpha:]]+.com", False),
+        ("--exclude-domains= example.com", False),
+        ("--zone-id-filter=Z1", False),
+    ],
+)
+async def test_filters_select_zones(flag: str, is_selected: bool) -> None:
+    assert bool((await settings_of(flag)).select_zones([ZONE])) == is_selected
+
+
+async def test_parent_zone_is_left_out_if_the_filter_names_its_child() -> None:
+    child = replace(ZONE, domain=Fqdn("apps.example.com"))
+    assert (await settings_of("--domain-filter=apps.example.com")).select_zones([ZONE, child]) == [child]
+
+
+@pytest.mark.parametrize(
+    "flags",
+    [
+        "--domain-filter=.example.com --exclude-domains=apps.example.com",
+        "--domain-filter=Apps.example.com. --domain-filter=example.org --exclude-domains=.apps.example.com",
+        "--regex-domain-filter=^a|com$ --regex-domain-exclusion=^www",
+    ],
+)
+async def test_hostname_patterns_match_what_the_domain_filters_do(flags: str) -> None:
+    settings = await settings_of(*flags.split())
+    patterns = settings.build_zone_settings(ZONE.domain)["hostnames"]
+    for name in (f"{each}example.com" for each in ("", "apps.", "myapps.", "www.apps.", "*.apps.", "a.www.")):
+        included, excluded = (
+            any(Pattern(each).fullmatch(name) for each in patterns[key]) for key in ("include", "exclude")
+        )
+        assert (included and not excluded) == settings.domains.matches(name), name
+
+
+@pytest.mark.parametrize(
+    ("flags", "version", "defaults"),
+    [
+        ("--aws-prefer-cname --cloudflare-proxied --min-ttl=2m", "v0.24.0", {"alias": False, "ttl": 120}),
+        ("--provider=cloudflare --cloudflare-proxied --min-ttl=0s", "v0.24.0", {"proxied": True, "ttl": 1}),
+        ("--exclude-record-types=AAAA", "latest", {"addressFamilies": ["IPv4"]}),
+        ("--default-targets=lb.test", "v0.18.0", {"targets": ["lb.test"]}),
+        ("--default-targets=lb.test", "0.17.0-debian-12@sha256:1", {"targets": ["lb.test"], "overrideAddresses": True}),
+    ],
+)
+async def test_flags_become_defaults(flags: str, version: str, defaults: dict[str, Any]) -> None:
+    assert (await settings_of(*flags.split(), version=version)).build_zone_settings(ZONE.domain) == {
+        "defaults": defaults
+    }
+
+
+async def test_target_filter_excludes_all_other_networks() -> None:
+    settings = await settings_of("--target-net-filter=10.1.0.0/16", "--target-net-filter=10.0.0.0/8")
+    sources = ZoneSources.model_validate(settings.build_zone_settings(ZONE.domain))
+    assert list(map(sources.excludes, ("10.1.0.1", "10.2.0.1", "11.0.0.1", "fd00::1"))) == [False, False, True, True]
+
+
+async def test_selectors_leave_out_the_sources_of_other_instances() -> None:
+    settings = await settings_of("--source=service", "--source=gateway-httproute", "--gateway-name=public")
+    assert settings.build_selectors(settings.sources | {"clusterip", "listenerset", "dnsendpoint"}) == [
+        {"kinds": ["Service"], "serviceTypes": ["LoadBalancer", "ExternalName", "NodePort", "Headless"]},
+        {"kinds": ["HTTPRoute"], "gateways": [{"namespace": "*", "name": "public"}], "parentKinds": ["Gateway"]},
+        {"kinds": ["Ingress"]},
+    ]
+
+
+async def webhook_instances() -> dict[str, Instance]:
+    volumes = [{"name": each, "secret": {"secretName": each}} for each in ("config", "unused")]
+    mounts = [{"name": "config", "mountPath": "/etc/dns"}]
+    literals = {"HOST": "router.test", "API_KEY": "hunter2", "DSN": "https://me:hunter2@db", "KEY_FILE": "/etc/dns/key"}
+    env = [{"name": name, "value": text} for name, text in literals.items()]
+    webhook = {"name": "webhook", "image": "unifi:1", "args": ["-token", "hunter2"], "env": env, "volumeMounts": mounts}
+    pdns = controller("--provider=pdns", "--source=crd", "--pdns-api-key", "hunter2", "--events", volumeMounts=mounts)
+    return {
+        "lan": await instance_of(controller("--provider=webhook", "--source=crd"), webhook, volumes=volumes),
+        "pdns": await instance_of(pdns, volumes=volumes),
+    }
+
+
+async def test_sidecars_keep_their_settings_but_no_secret_and_share_no_port_or_volume() -> None:
+    instances = await webhook_instances()
+    sidecars = Sidecars.build(instances, NAMESPACE)
+    assert "hunter2" not in repr(sidecars)
+    assert [each["url"] for each in sidecars.endpoints.values()] == ["http://127.0.0.1:8888", "http://localhost:8889"]
+    pdns, lan = (each["sidecar"] for each in sidecars.endpoints.values())
+    assert pdns["args"][-2:] == ["--provider=pdns", f"--pdns-api-key=$({pdns['env'][0]['name']})"]
+    assert {each.get("value") for each in lan["env"]} == {None, "router.test", "/etc/dns/key", "8889"}
+    manager = sidecars.chart_values["manager"]
+    assert [each["name"] for each in manager["extraVolumes"]] == [
+        each["volumeMounts"][0]["name"] for each in (pdns, lan)
+    ]
+    assert (pdns["volumeMounts"] != lan["volumeMounts"], manager["httpPort"]) == (True, 8081)
+    assert not sidecars.gaps
+    assert Sidecars.build(instances | {"second": instances["pdns"]}, NAMESPACE).gaps
 
 
 def test_owner_id_is_valid_and_differs_by_name_and_cluster() -> None:
@@ -107,38 +211,32 @@ def test_owner_id_is_valid_and_differs_by_name_and_cluster() -> None:
     assert len(owners) == 2 * len(names)
 
 
-@pytest.mark.parametrize("owner", [OwnerID("prod"), None])
-def test_chart_creates_the_objects_that_the_trial_assumes(tmp_path: Path, owner: OwnerID | None) -> None:
-    settings = settings_of(
-        *("--policy=upsert-only", "--exclude-target-net=10.0.0.0/8"),
-        *("--source=service", "--source=istio-gateway", "--ingress-class=public", "--label-filter=dns in (a,b)"),
-    )
-    settings = replace(settings, apps=replace(settings.apps, istio_namespaces=frozenset({"istio"})))
+@pytest.mark.slow
+async def test_chart_creates_the_objects_that_the_trial_assumes(tmp_path: Path) -> None:
+    aws = await settings_of("--policy=sync", "--exclude-domains=corp.example.com", "--label-filter=dns in (a,b),!c")
     identity = {"accountID": "012345678901", "region": "eu-west-1", "credentials": {"runtime": {}}}
-    grants = build_grants(ZONE.domain, [GrantedName("shop", "*.apps", ("A",))], is_open=True)
-    values = build_values(
-        settings, Account(MagicMock(), [], "", identity), [build_domain(settings, ZONE, grants)], owner
+    found = [ZONE, replace(ZONE, id="Z2", domain=Fqdn("apps.example.com")), replace(ZONE, id="Z3", is_private=True)]
+    zones = [MigratedZone(each, MagicMock(), Account(MagicMock(), [], "", identity), [aws]) for each in found]
+    zones[0].granted.append(GrantedName("shop", "@", ("A",)))
+    zones[0].unregistered[ZONE.domain] = "shop"
+    webhooks = await webhook_instances()
+    account = Account(MagicMock(), [], "", endpoint={"namespaces": [NAMESPACE], "types": ["A"]})
+    zones += [MigratedZone(replace(ZONE, id=""), MagicMock(), account, [Settings(*each)]) for each in webhooks.items()]
+    apps = AppsConfig(
+        sources=frozenset({"ingress", "dnsendpoint", "istiogateway"}), istio_namespaces=frozenset({"istio"})
     )
+    values = Release(NAMESPACE, "uid", group_zones(zones, ()), apps, Sidecars.build(webhooks, NAMESPACE)).build_values()
+    assert [each["name"] for each in values["zones"]] == ["main", "main-private", "lan", "pdns"]
+
     (file := tmp_path / "values.yaml").write_text(dump_yaml([values]))
     done = helm("template", "dns-api", str(CHART), "-n", NAMESPACE, "-f", str(file))
     assert done.returncode == 0, done.stderr
-    rendered = {each["kind"]: each for each in yaml.load_all(done.stdout, yaml.CSafeLoader) if each}
+    objects = filter(None, yaml.load_all(done.stdout, yaml.CSafeLoader))
+    rendered = {(each["kind"], each["metadata"]["name"]): each for each in objects}
     for each in declared_objects(values, NAMESPACE):
-        assert each["spec"] == rendered[each["kind"]]["spec"]
-        assert (
-            each["metadata"].get("annotations", {}).items() <= rendered[each["kind"]]["metadata"]["annotations"].items()
-        )
-    assert rendered["ZoneClass"]["spec"]["parameters"]["recordDeletionPolicy"] == "Retain"
-    for flag in ("--istiogateway-source-enabled=true", "--ingress-class=public", "--label-filter=dns in (a,b)"):
-        assert flag in done.stdout
-    assert "--istio-namespace=istio" in done.stdout
-
-
-def test_namespaces_share_a_grant_only_beyond_the_limit() -> None:
-    names = [GrantedName(f"team-{number}", f"{number}-application", ("A",)) for number in range(5000)]
-    assert [len(build_grants("example.com", names[:count], is_open=False)) for count in (0, 64, 65)] == [0, 64, 17]
-    with pytest.raises(CommandError, match="too many names"):
-        build_grants("example.com", names, is_open=False)
+        assert each["spec"] == rendered[each["kind"], each["metadata"]["name"]]["spec"]
+    for text in ("--istiogateway-source-enabled=true", "--istio-namespace=istio", "image: unifi:1"):
+        assert text in done.stdout
 
 
 def record(label: str, kind: str, value: str) -> Route53Record:
@@ -206,34 +304,26 @@ def test_wildcard_does_not_adopt_what_another_owner_registered_under_its_prefix(
 
 
 @pytest.mark.parametrize("hidden", [{"envFrom": [{}]}, {"command": ["sh", "-c", "external-dns $FLAGS"]}])
-async def test_hidden_owner_id_is_not_guessed(hidden: dict[str, Any]) -> None:
-    client = cluster_with({"image": "external-dns", **hidden})
+async def test_hidden_flags_are_not_guessed(hidden: dict[str, Any]) -> None:
+    client = cluster_with(deployment("dns/main", controller(**hidden)))
     with pytest.raises(SettingError, match="--txt-owner-id=ID"):
-        await read_flags(client, None, REQUIRED, {})
-    flags, warnings = await read_flags(client, None, [*REQUIRED, "--txt-owner-id=blue"], {})
-    assert (parse_settings(flags).owner_id, len(warnings)) == ("blue", 1)
+        await read_instances(client, (), REQUIRED, {})
+    (instance,) = await read_instances(client, (), [*REQUIRED, "--txt-owner-id=blue"], {})
+    assert len(list(Settings("main", instance).find_gaps())) == 1
 
 
 @pytest.mark.parametrize("flag", ["--regex-domain-filter=(", "--exclude-domains=ü.test", "--pdns-api-key hunter2"])
-def test_unusable_flag_is_refused_without_printing_secrets(flag: str) -> None:
+async def test_unusable_flag_is_refused_without_printing_secrets(flag: str) -> None:
     with pytest.raises(SettingError) as caught:
-        settings_of(flag)
+        (await settings_of(flag)).build_zone_settings(ZONE.domain)
     assert "hunter2" not in str(caught.value)
 
 
-@pytest.mark.parametrize(
-    "flags",
-    ["--rfc2136-host=a --rfc2136-host=b", "--exclude-record-types=AAAA", "--domain-filter=a --regex-domain-filter=b"],
-)
-def test_flag_that_has_no_effect_is_reported(flags: str) -> None:
-    (warning,) = settings_of(*flags.split()).warnings
-    assert flags.partition("=")[0] in warning
-
-
-def test_filters_without_a_zone_are_reported() -> None:
-    unmatched = ["--zone-id-filter=Z1", "--domain-filter=example.org"]
-    settings = settings_of(*unmatched, f"--zone-id-filter={ZONE.id}", "--domain-filter=apps.example.com")
-    assert list(settings.find_unmatched([ZONE])) == unmatched
+async def test_filters_without_a_zone_are_reported() -> None:
+    settings = await settings_of(
+        "--zone-id-filter=Z1", "--domain-filter=example.org", "--domain-filter=apps.example.com"
+    )
+    assert list(settings.find_unmatched([ZONE])) == ["a --zone-id-filter", "--domain-filter=example.org"]
 
 
 async def test_routes_of_the_former_traefik_group_are_reported() -> None:

@@ -7,11 +7,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, cast
+from unittest.mock import AsyncMock
 
 import pytest
 import yaml
 
 from controllers.api.group import ZONES
+from kube.objects import ObjectKey
 from operations.read.tracking import derive_owner_id
 from tests.cli.command import Cli, Result
 from tests.controllers.providers.cloudflare import harness as cloudflare
@@ -39,8 +41,8 @@ def ingress(label: str, target: str, namespace: str = SHOP, **settings: str) -> 
     return {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
 
 
-def entry(owner: str) -> str:
-    return f'"heritage=external-dns,external-dns/owner={owner}"'
+def entry(owner: str, label: str) -> str:
+    return f'"heritage=external-dns,external-dns/owner={owner},external-dns/resource=ingress/{SHOP}/{label}"'
 
 
 class Migration:
@@ -60,11 +62,11 @@ class Migration:
     def add(self, label: str, address: str, owner: str = "", **fields: object) -> None:
         self._add_record(f"{label}.{DOMAIN}", "A", address, fields)
         if owner:
-            self._add_record(f"a-{label}.{DOMAIN}", "TXT", entry(owner), fields)
+            self._add_record(f"a-{label}.{DOMAIN}", "TXT", entry(owner, label), fields)
 
     def _add_record(self, name: str, kind: str, value: str, fields: Object) -> None:
         if self.provider == "cloudflare":
-            self.backend._state.add_record(self.zone_id, type=kind, name=name, content=value, ttl=300, **fields)
+            self.backend._state.add_record(self.zone_id, type=kind, name=name, content=value, ttl=1, **fields)
         else:
             record = {"Name": name, "Type": kind, "TTL": 300, "ResourceRecords": [{"Value": value}], **fields}
             request = {"ChangeBatch": {"Changes": [{"Action": "CREATE", "ResourceRecordSet": record}]}}
@@ -89,11 +91,14 @@ class Migration:
         }
 
     def owner_id(self) -> str:
-        return str(yaml.safe_load(self.run("-o", "values").stdout)["zones"]["ownerID"])
+        return str(yaml.safe_load(self.run("-o", "values").stdout)["zones"][0]["ownerID"])
 
     def switch(self, *options: str, flags: tuple[str, ...] = ()) -> None:
-        _, *declared = yaml.safe_load_all(self.run("-o", "manifests", *options, flags=flags).stdout)
-        self.apply(*declared)  # The cluster has the identity already.
+        declared = list(yaml.safe_load_all(self.run("-o", "manifests", *options, flags=flags).stdout))
+        for each in declared:
+            if "identityRef" in each["spec"]:
+                each["spec"]["identityRef"] = {"name": self.provider}  # The cluster has this identity already.
+        self.apply(*(each for each in declared if not each["kind"].endswith("Identity")))
 
     def apply(self, *manifests: Object) -> None:
         self.cluster.apply(*manifests)
@@ -114,24 +119,23 @@ def test_switch_takes_over_only_what_the_trial_found_to_be_ours(provider: str) -
         for label, owner in (owners | {"green": "green", "manual": "", "claimed": ""}).items():
             zone.add(label, OLD, owner)
         zone.apply(
-            *(ingress(each, OLD, ttl="300") for each in ("same", "new", "green", "manual", "claimed", "split")),
+            *(ingress(each, OLD) for each in ("same", "new", "green", "manual", "claimed", "split")),
             *(ingress("ttl", OLD, ttl="60"), ingress("moved", THEIRS), ingress("split", THEIRS, RIVAL)),
         )
         adopt = ("--adopt", f"claimed.{DOMAIN}", "--adopt", "green.*")
         outcomes = zone.outcomes(*adopt)
         assert outcomes == {
-            **dict.fromkeys(("same", "claimed"), "identical"),
+            **dict.fromkeys(("same", "claimed", "split", "orphan"), "identical"),
             "new": "would be created",
-            "ttl": "would change",
+            **dict.fromkeys(("ttl", "moved"), "would change"),
             **dict.fromkeys(("green", "manual"), "someone else's"),
-            **dict.fromkeys(("moved", "split", "orphan"), "unsupported"),
         }
         assert zone.run(*adopt).code == 3
 
         zone.switch(*adopt)
-        assert all(zone.addresses(each) == {OLD} for each in outcomes)
+        assert {each for each in outcomes if zone.addresses(each) != {OLD}} == {"moved"}
         zone.apply(*(ingress(each, NEW) for each in outcomes))
-        assert {each for each in outcomes if zone.addresses(each) != {OLD}} == {"same", "claimed", "new", "ttl"}
+        assert {each for each in outcomes if zone.addresses(each) != {NEW}} == {"green", "manual"}
 
         answers = list(map(zone.addresses, outcomes))
         zone.cluster.cli.ok("zone", "delete", DOMAIN, "--keep-records", "--yes")
@@ -164,34 +168,30 @@ def test_members_are_adopted_even_if_their_sources_are_reconciled_apart() -> Non
             zone.add("api", address, "blue", SetIdentifier=name, Weight=50)
         zone.apply(member("stable", OLD))
         zone.switch()
-        zone.apply(member("canary", NEW))
-        assert zone.addresses("api") == {OLD, canary}, "an adoption must not redirect traffic"
-        zone.apply(member("canary", canary))
+        assert zone.addresses("api") == {OLD, canary}
         zone.apply(member("canary", NEW))
         assert zone.addresses("api") == {OLD, NEW}
 
 
-@pytest.mark.parametrize("flag", [f"--namespace={SHOP}", f"--exclude-domains=hidden.{DOMAIN}"])
+@pytest.mark.parametrize("flag", [f"--namespace={SHOP}", "--regex-domain-exclusion=^hid"])
 def test_names_that_external_dns_filters_out_stay_unpublished(flag: str) -> None:
     with migrating() as zone:
         zone.apply(ingress("shown", OLD), ingress("hidden", OLD, RIVAL))
-        assert zone.outcomes(flags=(flag,)) == {"shown": "would be created", "hidden": "unsupported"}
+        assert zone.outcomes(flags=(flag,)) == {"shown": "would be created"}
         zone.switch(flags=(flag,))
-        assert (zone.addresses("shown"), zone.addresses("hidden")) == ({OLD}, set())
+        zone.apply(ingress("later", NEW))
+        assert list(map(zone.addresses, ("shown", "hidden", "later"))) == [{OLD}, set(), {NEW}]
 
 
 def test_trial_announces_the_later_sources_that_will_be_refused() -> None:
     with migrating() as zone:
-        zone.add("left", OLD, "blue")
-        zone.add("manual", THEIRS)
         zone.apply(ingress("first", OLD, hostname=f"*.first.{DOMAIN}"))
         result = zone.run()
-        assert f"review left.{DOMAIN}." in result.stdout
         assert "only the present wildcards" in result.stderr
 
         zone.switch()
-        zone.apply(ingress("left", NEW), ingress("second", NEW, hostname=f"*.second.{DOMAIN}"))
-        assert list(map(zone.addresses, ("left", "*.first", "second", "*.second"))) == [{OLD}, {OLD}, {NEW}, set()]
+        zone.apply(ingress("second", NEW, hostname=f"*.second.{DOMAIN}"))
+        assert list(map(zone.addresses, ("*.first", "second", "*.second"))) == [{OLD}, {NEW}, set()]
 
 
 def test_new_type_at_the_name_of_another_owner_needs_review() -> None:
@@ -199,7 +199,7 @@ def test_new_type_at_the_name_of_another_owner_needs_review() -> None:
         zone.add("www", THEIRS, "green")
         zone.apply(ingress("www", "2001:db8::1"))
         result = zone.run()
-        assert (result.code, "takes traffic from someone else's" in result.stdout) == (3, True)
+        assert (result.code, "Its request is refused" in result.stdout) == (3, True)
 
 
 def test_type_that_external_dns_ignores_earns_no_grant() -> None:
@@ -266,12 +266,91 @@ def test_proxied_record_is_not_adopted_by_a_source_that_would_expose_it() -> Non
         assert zone.outcomes("--adopt", "*") == {"www": "identical"}
 
 
-def test_private_zone_is_refused_with_the_alternative() -> None:
+def test_private_zone_is_migrated() -> None:
     with migrating() as zone:
         zone.backend._zone(DOMAIN).private = True
-        result = zone.run("-o", "values")
-        assert (result.code, result.stdout) == (1, "")
-        assert "--webhook-server" in result.stderr
+        zone.add("www", OLD, "blue")
+        zone.apply(ingress("www", OLD))
+        zone.switch()
+        zone.apply(ingress("www", NEW))
+        assert zone.addresses("www") == {NEW}
+
+
+def test_default_proxy_is_carried_over() -> None:
+    with migrating("cloudflare") as zone:
+        zone.add("old", OLD, proxied=True)
+        zone._add_record(f"a-old.{DOMAIN}", "TXT", entry("blue", "old"), {})
+        zone.apply(ingress("old", OLD))
+        assert zone.outcomes(flags=("--cloudflare-proxied",)) == {"old": "identical"}
+        zone.switch(flags=("--cloudflare-proxied",))
+        zone.apply(ingress("old", NEW), ingress("new", NEW), ingress("direct", NEW, cloudflare_proxied="false"))
+        records = zone.backend._state.records[zone.zone_id].values()
+        proxied = {each["name"].partition(".")[0]: each["proxied"] for each in records if each["content"] == NEW}
+        assert proxied == {"old": True, "new": True, "direct": False}
+
+
+def test_unsupported_flag_withholds_the_values_until_it_is_waived() -> None:
+    with migrating() as zone:
+        flags = ("--fqdn-template={{.Name}}", "--invented")
+        for output in ("values", "manifests"):
+            result = zone.run("-o", output, "--waive", "invented", flags=flags)
+            assert (result.code, result.stdout, "--waive fqdn-template" in result.stderr) == (1, "", True)
+        assert json.loads(zone.run("-o", "json", flags=flags).stdout)["values"] is None
+        assert zone.run("-o", "values", "--waive", "invented", "--waive", "fqdn-template", flags=flags).code == 0
+
+
+def deploy(monkeypatch: pytest.MonkeyPatch, version: str, **arguments: list[str]) -> None:
+    """Stand in for Deployments, which the simulated cluster does not have."""
+    image = f"external-dns:{version}"
+    found = [(ObjectKey("dns", name), {}, {"image": image, "args": args}) for name, args in arguments.items()]
+    monkeypatch.setattr("operations.imports.external_dns.instances._find_containers", AsyncMock(return_value=found))
+
+
+def test_annotations_that_the_version_ignores_withhold_the_values(monkeypatch: pytest.MonkeyPatch) -> None:
+    with migrating() as zone:
+        zone.apply(ingress("www", OLD))
+        for version, is_withheld in (("v0.21.0", True), ("latest", True), ("v0.22.0", False)):
+            deploy(monkeypatch, version, main=[])
+            assert ("--waive annotation-prefix" in zone.run().stderr) == is_withheld
+
+
+def test_instances_that_share_a_zone_get_one_entry(monkeypatch: pytest.MonkeyPatch) -> None:
+    with migrating() as zone:
+        deploy(monkeypatch, "v0.24.0", a=["--label-filter=absent"], b=[f"--namespace={SHOP}"])
+        zone.add("www", OLD, "green")
+        zone.apply(ingress("www", OLD), ingress("hidden", OLD, RIVAL))
+        assert zone.outcomes(flags=("dns/b", "--txt-owner-id=green")) == {"www": "identical"}
+        assert "--waive shared-zone" in zone.run(flags=("dns/b", "--aws-prefer-cname")).stderr
+
+
+def test_only_the_namespace_in_the_registry_gets_a_name_or_a_grant() -> None:
+    with migrating() as zone:
+        labels = ("pay", "_pay")
+        for label in labels:
+            zone.add(label, OLD, "blue")
+        zone.apply(*(ingress("pay", OLD, each, hostname=f"_pay.{DOMAIN}") for each in (RIVAL, SHOP)))
+        report = json.loads(zone.run("-o", "json").stdout)
+        assert [(each["detail"].split(".")[0], each["needsReview"]) for each in report["results"]] == [
+            (f"Ingress {SHOP}/pay", True)
+        ] * 2
+        assert RIVAL not in str(report["values"])
+        assert RIVAL in zone.run("-o", "values", "--adopt", f"{RIVAL}/pay.{DOMAIN}").stdout
+        zone.switch()
+        zone.apply(
+            ingress("pay", THEIRS, RIVAL, hostname=f"_pay.{DOMAIN}"), ingress("pay", NEW, hostname=f"_pay.{DOMAIN}")
+        )
+        assert list(map(zone.addresses, labels)) == [{NEW}, {NEW}]
+
+
+def test_record_without_a_source_is_a_leftover_only_if_its_object_is_gone() -> None:
+    with migrating() as zone:
+        for label, owner in (("gone", "blue"), ("exists", "blue"), ("shared", "default")):
+            zone.add(label, OLD, owner)
+        zone.apply(ingress("exists", OLD, controller="other"))
+        assert zone.outcomes() == {"gone": "identical", "exists": "unsupported", "shared": "someone else's"}
+        assert zone.outcomes(flags=("--txt-owner-id=default",))["shared"] == "someone else's"
+        assert "delete" not in zone.run().output.lower()
+        assert "recordDeletionPolicy: Retain" in zone.run("-o", "values", flags=("--policy=upsert-only",)).stdout
 
 
 @pytest.mark.parametrize("provider", ["route53", "cloudflare"])

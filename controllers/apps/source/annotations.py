@@ -115,7 +115,7 @@ def _parse_names(text: str) -> tuple[str, ...]:
     return tuple(sorted({normalize_hostname(each) for each in _parse_list(text)}))
 
 
-def _parse_ttl(text: str) -> int:
+def parse_ttl(text: str) -> int:
     duration = f"{text}s" if text.isdecimal() else text
     parts = re.findall(_DURATION, duration) if re.fullmatch(f"(?:{_DURATION})+", duration) else ()
     ttl_s = int(sum(float(number) * _UNITS_S[unit] for number, unit in parts))
@@ -153,7 +153,7 @@ _FIELDS: Final[Mapping[str, tuple[str, Callable[[str], Any]]]] = {
     "controller": ("controller", str),
     "ingress-hostname-source": ("hostname_source", _parse_hostname_source),
     "gateway-hostname-source": ("hostname_source", _parse_hostname_source),
-    "ttl": ("ttl", _parse_ttl),
+    "ttl": ("ttl", parse_ttl),
     "alias": ("alias", _parse_alias),
     "aws-evaluate-target-health": ("evaluate_target_health", _parse_bool),
     "evaluate-target-health": ("evaluate_target_health", _parse_bool),

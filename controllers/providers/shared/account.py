@@ -22,22 +22,19 @@ class SettingError(Exception):
 
 
 class ExternalDnsFlags:
-    """The flags of external-dns, without dashes. A value of None is set, but comes from a Secret or a ConfigMap.
+    """The flags of external-dns, without dashes. A value of None is set, but cannot be read.
 
     The methods raise SettingError for such a value.
     """
 
     def __init__(self, values: Mapping[str, Sequence[str | None]]) -> None:
-        self._values = values
-        self.unread = set(values)
-        """The flags that nothing has asked for, and that therefore have no effect on the migration."""
+        self.values = values
 
     def get_all(self, name: str) -> list[str]:
-        self.unread.discard(name)
-        values = self._values.get(name, ())
+        values = self.values.get(name, ())
         if None in values:
             variable = f"EXTERNAL_DNS_{name.upper().replace('-', '_')}"
-            raise SettingError(f"the value of --{name} is not in the Deployment; set {variable} in your environment")
+            raise SettingError(f"the value of --{name} cannot be read; set {variable} in your environment")
         return [each for each in values if each]
 
     def get(self, name: str, default: str = "") -> str:
@@ -90,8 +87,7 @@ class Account:
 
     Attributes:
         identity: The spec of the identity, if the provider has one.
-        parameters: ZoneClass parameters.
-        chart_values: Further values under `providers.<name>`.
+        endpoint: The settings of a webhook.
         preparation: What the user must provide before the switch, such as a Secret.
     """
 
@@ -99,8 +95,7 @@ class Account:
     zones: Sequence[AccountZone]
     preparation: str
     identity: Mapping[str, Any] = field(default_factory=dict)
-    parameters: Mapping[str, Any] = field(default_factory=dict)
-    chart_values: Mapping[str, Any] = field(default_factory=dict)
+    endpoint: Mapping[str, Any] = field(default_factory=dict)
 
 
 def named_zone(domain: str, connect: Callable[[Fqdn], Backend]) -> AccountZone:

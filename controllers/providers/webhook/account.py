@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
 from typing import Final
 
@@ -16,17 +16,17 @@ from controllers.providers.webhook.config import WebhookConfig, WebhookEndpoint
 from controllers.providers.webhook.zone import Sightings, WebhookZone
 from kube import system
 from kube.timestamp import utc_now
-from zonemodel.name import Fqdn
+from zonemodel.name import Fqdn, is_at_or_below
 
-ENDPOINT_NAME: Final = "main"
+DEFAULT_URL: Final = "http://localhost:8888"
 
 
 @asynccontextmanager
 async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator[Account]:
-    """Describe a zone for each `--domain-filter`, because the protocol has no zones. Raises SettingError."""
-    url = flags.get("webhook-provider-url", "http://localhost:8888")
+    """Describe the zones behind the webhook. Raises ProviderError or SettingError."""
+    url = flags.get("webhook-provider-url", DEFAULT_URL)
     types = sorted({"TXT", *(flags.get_all("managed-record-types") or ("A", "AAAA", "CNAME"))})
-    settings = {"name": ENDPOINT_NAME, "url": url, "namespaces": [namespace], "types": types}
+    settings = {"name": "main", "url": url, "namespaces": [namespace], "types": types}
     endpoint = parse_payload(WebhookEndpoint, settings, "webhook")
     if isinstance(endpoint, str):
         raise SettingError(f"--webhook-provider-url or --managed-record-types is invalid: {endpoint}")
@@ -38,10 +38,20 @@ async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator
             sightings = Sightings(config.intervals.confirm_absence_s, system.monotonic)
             return WebhookBackend(WebhookZone(client, domain, sightings), utc_now)
 
-        yield Account(
-            describe_provider(config, session, system.monotonic, utc_now),
-            [named_zone(each, connect) for each in flags.require("domain-filter")],
-            "add the webhook's container as `sidecar` to providers.webhook.endpoints, or correct its `url` there",
-            parameters={"endpoint": ENDPOINT_NAME},
-            chart_values={"endpoints": [settings]},
-        )
+        zones = [named_zone(each, connect) for each in await _find_domains(client, flags)]
+        yield Account(describe_provider(config, session, system.monotonic, utc_now), zones, "", endpoint=settings)
+
+
+async def _find_domains(client: WebhookClient, flags: ExternalDnsFlags) -> list[str]:
+    """The protocol has no zones, so they follow from the NS records that the webhook lists, or from domain filters."""
+    records, own_filter = await client.list_records(), await client.get_filter()
+    apexes = _outermost({each.name for each in records if each.record_type in ("SOA", "NS")})
+    # With records outside them, they are only delegations.
+    if apexes and all(any(is_at_or_below(each.name, apex) for apex in apexes) for each in records):
+        return apexes
+    filters = flags.get_all("domain-filter") or own_filter.include or flags.require("domain-filter")
+    return list(filter(own_filter.overlaps, _outermost({each.strip(" .").lower() for each in filters})))
+
+
+def _outermost(domains: Collection[str]) -> list[str]:
+    return sorted(each for each in domains if not any(each.endswith(f".{other}") for other in domains))

@@ -52,6 +52,7 @@ class UnpublishedHostname:
     source: str
     reason: str
     message: str
+    zone: ObjectKey | None = field(default=None, compare=False)
 
 
 @dataclass(slots=True)
@@ -156,7 +157,7 @@ def _add_plans(
     written = [_as_deleted(each) for each in find_orphans(inputs, plans)]
     for plan in chain.from_iterable(plans.values()):
         if plan.failure is not None:
-            _add_failure(prediction, plan.hostname, source, plan.failure)
+            _add_failure(prediction, plan.hostname, source, plan.failure, plan.zone.key if plan.zone else None)
         elif inputs.is_writer(plan.hostname):
             written += [_as_written(each) for each in plan.desired if not each.up_to_date]
     for each in written:
@@ -167,14 +168,16 @@ def _add_plans(
             _add_failure(prediction, skipped.hostname, source, EndpointFailure(skipped.reason, skipped.message))
 
 
-def _add_failure(prediction: SourcePrediction, hostname: str, source: str, failure: EndpointFailure) -> None:
+def _add_failure(
+    prediction: SourcePrediction, hostname: str, source: str, failure: EndpointFailure, zone: ObjectKey | None = None
+) -> None:
     if failure.reason is EndpointReason.ZONE_NOT_FOUND:
         prediction.outside.add(hostname)
         return
     message = failure.message
     if failure.reason is EndpointReason.CONVERSION_UNSUPPORTED:
         message = "The records are unknown, because only the conversions of built-in providers can be predicted."
-    prediction.unpublished.append(UnpublishedHostname(hostname, source, failure.reason, message))
+    prediction.unpublished.append(UnpublishedHostname(hostname, source, failure.reason, message, zone))
 
 
 def _as_written(desired: GeneratedRecordSet) -> RecordSet:

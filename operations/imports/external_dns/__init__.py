@@ -2,9 +2,10 @@
 
 | Module | Step |
 |---|---|
-| `settings` | Read the flags from the Deployment, and translate them. |
-| `registry` | Find the owner of each record in the TXT registry. |
-| `values` | Build the chart values, and the objects that they declare. |
+| `instances` | Read the flags of each Deployment. |
+| `flags`, `settings` | Classify and translate them. |
+| `zones` | Find and read the zones of each instance, and decide what must be granted in them. |
+| `values`, `sidecars` | Build the chart values, and the objects that they declare. |
 | `trial` | Run the manager's planners on those objects. |
-| `report` | Say what happens to each record set. |
+| `workloads`, `report` | Say what happens to each record set. |
 """

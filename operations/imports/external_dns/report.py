@@ -3,25 +3,23 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
 
 from controllers.providers.shared.lifecycle.model import RemoteRecord
 from controllers.providers.shared.lifecycle.plan import Plan
-from controllers.providers.shared.lifecycle.registry import HOST_TYPES, Registry
+from controllers.providers.shared.lifecycle.registry import SHARED_OWNER_ID, read_entries
 from kube.text import format_list
+from operations.imports.external_dns.workloads import MAX_LISTED, Workloads
+from operations.imports.external_dns.zones import MigratedZone
 from operations.read.manifests import Manifest
 from operations.read.store import Record
 from ownership.naming import is_ownership_name
 from zonemodel.name import Fqdn
 
-MAX_LISTED_HOSTNAMES: Final = 10
-_NOT_REQUESTED: Final = (
-    "No supported source requests it, and a later one would be refused. "
-    "Delete it at the provider, or manage it with `dns-api zone import`."
-)
+_NOT_REQUESTED: Final = "No source that the Zone selects requests it, so it stays as it is."
 
 
 class Outcome(StrEnum):
@@ -39,8 +37,9 @@ class Result:
     """The outcome for a name, type and set identifier.
 
     Attributes:
+        zone: The name of the Zone.
         type: Empty for a requested hostname that gets no records.
-        needs_review: A record would not follow its source, or the switch would affect someone else's name.
+        needs_review: A record would change or not follow its source, or its name is contested.
     """
 
     zone: str
@@ -51,10 +50,6 @@ class Result:
     detail: str
     needs_review: bool = False
 
-    @property
-    def host_key(self) -> tuple[str, str]:
-        return self.name, self.set_identifier
-
     def to_json(self) -> Manifest:
         key = {"zone": self.zone, "name": self.name, "type": self.type, "setIdentifier": self.set_identifier}
         return key | {"outcome": self.outcome.value, "detail": self.detail, "needsReview": self.needs_review}
@@ -62,16 +57,22 @@ class Result:
 
 @dataclass(frozen=True, slots=True)
 class TrialReport:
-    """The results, and the chart values that lead to them. `warnings` need the user's attention, and `notes` do not."""
+    """The results, and the chart values that lead to them.
+
+    Attributes:
+        values: None if there are `errors`, which are the gaps that the user has not waived.
+        warnings: They need the user's attention, and `notes` do not.
+    """
 
     results: Sequence[Result]
-    values: Manifest
+    values: Manifest | None
+    errors: Sequence[str]
     warnings: Sequence[str]
     notes: Sequence[str]
 
     @property
     def needs_review(self) -> bool:
-        return bool(self.warnings) or any(each.needs_review for each in self.results)
+        return bool(self.errors or self.warnings) or any(each.needs_review for each in self.results)
 
     @property
     def summary(self) -> str:
@@ -79,72 +80,75 @@ class TrialReport:
         summary = f"Trial: {', '.join(f'{counts[each]:,} {each}' for each in Outcome)}. Nothing was written."
         # The counts alone would hide a requested apex among the records that really are someone else's.
         if names := sorted({each.name for each in self.results if each.needs_review}):
-            summary += f" Before the switch, review {format_list(names, MAX_LISTED_HOSTNAMES)}."
+            summary += f" Before the switch, review {format_list(names, MAX_LISTED)}."
         return summary
 
     def to_json(self) -> Manifest:
         results = [each.to_json() for each in self.results]
-        return {"results": results, "warnings": list(self.warnings), "notes": list(self.notes), "values": self.values}
+        messages = {"errors": list(self.errors), "warnings": list(self.warnings), "notes": list(self.notes)}
+        return {"results": results, **messages, "values": self.values}
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneResults:
-    """The classification of one zone's records.
+    """The classification of the records of a zone, whose Zone has this `name`."""
 
-    Attributes:
-        obstacles: By hostname, why a source's request for it is not carried out.
-        unrequested: The explanation for a record of this owner that has neither a plan nor an obstacle.
-    """
+    name: str
+    zone: MigratedZone
+    workloads: Workloads
 
-    domain: Fqdn
-    registry: Registry
-    obstacles: Mapping[str, str] = field(default_factory=dict)
-    unrequested: str = _NOT_REQUESTED
-
-    def classify(self, records: Iterable[RemoteRecord], plans: Sequence[tuple[Plan, str]] = ()) -> list[Result]:
+    def classify(self, plans: Sequence[tuple[Plan, str]]) -> list[Result]:
         """Return the sorted results. `plans` are those that are not blocked, each with the name of its source."""
         results = {each for plan, source in plans for each in self._describe_plan(plan, source)}
         planned = {record_id for plan, _ in plans for record_id in plan.owned_ids}
-        left = [each for each in records if each.id not in planned and not self._is_bookkeeping(each)]
+        left = [each for each in self.zone.records if each.id not in planned and not self._is_bookkeeping(each)]
         results.update(map(self._describe_unplanned, left))
-        for name in self.obstacles.keys() - {each.name for each in left}:
-            results.add(Result(self.domain, name, "", "", Outcome.UNSUPPORTED, self.obstacles[name]))
-        taken = {each.host_key for each in results if each.outcome is Outcome.FOREIGN and each.type in HOST_TYPES}
-        return sorted(_flag_intrusion(each) if each.host_key in taken else each for each in results)
+        for name in self.zone.obstacles.keys() - {each.name for each in results}:
+            results.add(Result(self.name, name, "", "", Outcome.UNSUPPORTED, self.zone.obstacles[name]))
+        return sorted(results)
 
     def _describe_plan(self, plan: Plan, source: str) -> Iterator[Result]:
-        item, codec = plan.item, self.registry.codec
-        new_records = "; ".join(Record({"spec": item.source.dump()}, self.domain).format_lines())
+        item, codec = plan.item, self.zone.codec
+        if item.deleting:
+            for each in plan.owned:
+                detail = "Its source requests another type, which replaces it."
+                yield Result(*self._key(each), Outcome.CHANGED, detail, needs_review=True)
+            return
+        new_records = "; ".join(Record({"spec": item.source.dump()}, self.zone.domain).format_lines())
+        obstacle = self.zone.obstacles.get(item.name)
         for identifier, member in codec.split_by_set_identifier(item).items():
             existing = [each for each in plan.owned if codec.set_identifier(each) == identifier]
             if codec.diff(member, existing) is None:
                 outcome, detail = Outcome.IDENTICAL, source
             else:
                 outcome, detail = Outcome.CHANGED if existing else Outcome.CREATED, f"{source}: {new_records}"
-            # A source in the Zone's own namespace needs no grant, so nothing keeps it from adopting.
-            is_unproven = plan.adopts and not all(map(self.registry.is_ours, existing))
-            if is_unproven:
-                detail += ". It is adopted without proof of ownership; install dns-api in another namespace."
-            yield Result(self.domain, item.name, str(item.source.type), identifier, outcome, detail, is_unproven)
+            if obstacle:
+                detail += f". Also requested by {obstacle}"
+            needs_review = bool(obstacle) or outcome is not Outcome.IDENTICAL
+            yield Result(self.name, item.name, str(item.source.type), identifier, outcome, detail, needs_review)
 
     def _describe_unplanned(self, record: RemoteRecord) -> Result:
-        key = (self.domain, record.name, str(record.type), self.registry.codec.set_identifier(record))
-        obstacle = self.obstacles.get(record.name, "")
-        if self.registry.is_ours(record):
-            return Result(*key, Outcome.UNSUPPORTED, obstacle or self.unrequested, needs_review=True)
-        owners = self.registry.owners(record)
-        detail = f"Owner {', '.join(sorted(owners))}." if owners else "No registry entry."
-        return Result(*key, Outcome.FOREIGN, f"{detail} {obstacle}".strip(), needs_review=bool(obstacle))
+        key, owners = self._key(record), self.zone.owners(record)
+        obstacle = self.zone.obstacles.get(record.name, "")
+        if not self.zone.is_ours(record):
+            detail = f"Owner {', '.join(sorted(owners))}." if owners else "No registry entry."
+            return Result(*key, Outcome.FOREIGN, f"{detail} {obstacle}".strip(), needs_review=bool(obstacle))
+        if obstacle:
+            return Result(*key, Outcome.UNSUPPORTED, obstacle, needs_review=True)
+        resource = max((each for reader in self.zone.readers for each in reader.resources(record)), default="")
+        if not self.workloads.is_deleted(resource):
+            detail = f"{resource}: {_NOT_REQUESTED}" if resource else _NOT_REQUESTED
+            return Result(*key, Outcome.UNSUPPORTED, detail, needs_review=True)
+        if SHARED_OWNER_ID in owners:
+            return Result(
+                *key, Outcome.FOREIGN, f"Clusters share the owner {SHARED_OWNER_ID}, and this one has no {resource}."
+            )
+        return Result(*key, Outcome.IDENTICAL, f"Left by {resource}. A later source in that namespace takes it over.")
+
+    def _key(self, record: RemoteRecord) -> tuple[str, str, str, str]:
+        return self.name, record.name, str(record.type), self.zone.codec.set_identifier(record)
 
     def _is_bookkeeping(self, record: RemoteRecord) -> bool:
-        if record.name == self.domain and record.type in ("SOA", "NS"):
+        if record.name == self.zone.domain and record.type in ("SOA", "NS"):
             return True
-        return self.registry.is_entry(record) or is_ownership_name(Fqdn(record.name), self.domain)
-
-
-def _flag_intrusion(result: Result) -> Result:
-    """Mark a new address beside someone else's, such as AAAA beside A. external-dns would not have created it."""
-    if result.outcome is not Outcome.CREATED or result.type not in HOST_TYPES:
-        return result
-    detail = f"{result.detail}. This takes traffic from someone else's records; remove the hostname from the source."
-    return replace(result, detail=detail, needs_review=True)
+        return bool(read_entries(self.zone.codec, record)) or is_ownership_name(Fqdn(record.name), self.zone.domain)

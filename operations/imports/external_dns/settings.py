@@ -1,246 +1,290 @@
-"""The settings of an external-dns instance, read from its Deployment. The flags are those of version 0.21."""
+"""The flags of an instance of external-dns, in the terms of dns-api."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence, Set
 from dataclasses import dataclass
-from fnmatch import fnmatchcase
-from typing import Final
+from ipaddress import ip_network
+from typing import Any, Final
 
 from controllers.api.pattern import Pattern, PatternError
-from controllers.apps.registry import AppsConfig
+from controllers.api.zone_sources import ROUTE_KINDS
 from controllers.apps.shared.filters import parse_selector
+from controllers.apps.source.annotations import PREFIXES, parse_ttl
 from controllers.providers.shared.account import AccountZone, ExternalDnsFlags, SettingError
-from controllers.providers.shared.lifecycle.registry import HOST_TYPES, Affix
+from controllers.providers.shared.lifecycle.registry import HOST_TYPES, SHARED_OWNER_ID
 from controllers.providers.webhook.codec import DomainFilter
-from kube.client import Client
-from kube.errors import ResourceNotServed
-from kube.objects import ObjectKey, ResourceRef
+from operations.imports.external_dns.flags import Gap, find_unsupported_flags
+from operations.imports.external_dns.instances import Instance
 from operations.read.manifests import Manifest
 from zonemodel.name import is_at_or_below
 
-DEPLOYMENTS: Final = ResourceRef("apps", "v1", "deployments", "Deployment")
-DEFAULT_OWNER_ID: Final = "default"
-_ENV_PREFIX: Final = "EXTERNAL_DNS_"
-_FLAG: Final = re.compile(r"--[\w-]+(=|$)")
-_REFERENCE: Final = re.compile(r"\$\((\w+)\)")
-_PROVIDERS: Final = {"aws": "route53", "cloudflare": "cloudflare", "rfc2136": "rfc2136", "webhook": "webhook"}
+WEBHOOK: Final = "webhook"
+_PROVIDERS: Final = {"aws": "route53", "cloudflare": "cloudflare", "rfc2136": "rfc2136"}
+"""All others are reached through a webhook."""
 _SOURCES: Final = {
-    "ingress": "ingress",
-    "gateway-httproute": "gateway",
-    "gateway-grpcroute": "grpcroute",
-    "gateway-tlsroute": "tlsroute",
-    "crd": "dnsendpoint",
-    "traefik-proxy": "traefik",
-    "istio-gateway": "istiogateway",
-    "istio-virtualservice": "istiovirtualservice",
+    "ingress": ("ingress", ["Ingress"]),
+    "gateway-httproute": ("gateway", ["HTTPRoute"]),
+    "gateway-grpcroute": ("grpcroute", ["GRPCRoute"]),
+    "gateway-tlsroute": ("tlsroute", ["TLSRoute"]),
+    "gateway-tcproute": ("tcproute", ["TCPRoute"]),
+    "gateway-udproute": ("udproute", ["UDPRoute"]),
+    "crd": ("dnsendpoint", ["DNSEndpoint"]),
+    "traefik-proxy": ("traefik", ["IngressRoute", "IngressRouteTCP", "IngressRouteUDP"]),
+    "istio-gateway": ("istiogateway", ["IstioGateway"]),
+    "istio-virtualservice": ("istiovirtualservice", ["VirtualService"]),
+    "service": ("service", ["Service"]),
 }
+"""By value of `--source`, our source and its kinds."""
 _SERVICE_SOURCES: Final = {
     "LoadBalancer": "service",
     "ExternalName": "externalname",
     "NodePort": "nodeport",
-    "ClusterIP": "headless",
+    "Headless": "headless",
+    "ClusterIP": "clusterip",
 }
-_OPERATIONAL_FLAGS: Final = (
-    *("log-*", "metrics-address", "events*", "once", "kubeconfig", "server", "kube-api-*", "*-timeout", "*interval"),
-    *("*batch-change-*", "*-cache-*", "aws-api-retries", "*-per-page", "rfc2136-tsig-axfr", "aws-zone-match-parent"),
-)
-"""Patterns for the flags that do not decide what a record contains."""
+_LISTENER_SETS: Final = "listenerset"
+_FAMILIES: Final = {"A": "IPv4", "AAAA": "IPv6"}
+_AUTOMATIC_TTL: Final = 1
+_NEW_PREFIX, _LEGACY_PREFIX = PREFIXES
+_FIRST_WITH_NEW_PREFIX: Final = (0, 22)
+_FIRST_WITH_UNFORCED_TARGETS: Final = (0, 18)
 
-FlagValues = dict[str, list[str | None]]
+
+def escape_name(name: str) -> str:
+    return re.escape(name).replace(r"\-", "-")
+
+
+def without_empty(fields: Manifest) -> Manifest:
+    return {key: value for key, value in fields.items() if value}
 
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The flags that do not depend on the provider, in the terms of dns-api.
+    """An instance, with a `name` for its objects. The members raise SettingError for a flag that is unusable."""
 
-    Attributes:
-        provider: The name of a provider's registration.
-        namespace: The only namespace whose objects are published, or empty for all.
-        other_types: The types besides A, AAAA and CNAME that external-dns publishes.
-        warnings: The settings that have no equivalent.
-    """
+    name: str
+    instance: Instance
 
-    provider: str
-    owner_id: str
-    affix: Affix
-    apps: AppsConfig
-    domains: DomainFilter
-    zone_ids: Sequence[str]
-    namespace: str
-    excluded_networks: Sequence[str]
-    other_types: Collection[str]
-    retains_records: bool
-    warnings: Sequence[str]
+    @property
+    def flags(self) -> ExternalDnsFlags:
+        return self.instance.flags
 
-    def selects(self, zone: AccountZone) -> bool:
-        """Return whether the filters leave external-dns any name in a zone."""
-        if self.zone_ids and zone.id not in self.zone_ids:
-            return False
-        return self.domains.matches(zone.domain) or _has_name_in(self.domains.include, zone.domain)
+    @property
+    def provider(self) -> str:
+        """The name of a provider's registration."""
+        return _PROVIDERS.get(self.flags.require("provider")[-1], WEBHOOK)
 
-    def is_only_parent(self, domain: str, zones: Collection[str]) -> bool:
-        """Return whether all that the filters leave of a zone is in child zones among `zones`."""
-        if self.domains.matches(domain):
-            return False
-        children = [each for each in zones if each != domain and is_at_or_below(each, domain)]
-        inside = [each for each in self.domains.include if _has_name_in([each], domain)]
-        return all(any(_has_name_in([each], child) for child in children) for each in inside)
+    @property
+    def owner_id(self) -> str:
+        return self.flags.get("txt-owner-id", SHARED_OWNER_ID)
 
-    def is_open(self, domain: str) -> bool:
-        """Return whether external-dns lets every namespace publish every name in a zone."""
-        if self.namespace or self.domains.regex_include or self.domains.regex_exclude:
-            return False
-        return self.domains.matches(domain) and not _has_name_in(self.domains.exclude, domain)
+    @property
+    def registries(self) -> list[Manifest]:
+        """The items of `importRegistries`."""
+        affix = {
+            "txtPrefix": self.flags.get("txt-prefix"),
+            "txtSuffix": self.flags.get("txt-suffix"),
+            "txtWildcardReplacement": self.flags.get("txt-wildcard-replacement"),
+        }
+        owners = dict.fromkeys([self.owner_id, *self.flags.get_all("migrate-from-txt-owner")])
+        return [{"ownerID": each, **without_empty(affix)} for each in owners]
+
+    @property
+    def retains_records(self) -> bool:
+        return self.flags.get("policy", "sync") != "sync"
+
+    @property
+    def managed_types(self) -> set[str]:
+        managed = set(self.flags.get_all("managed-record-types") or HOST_TYPES)
+        return managed.difference(self.flags.get_all("exclude-record-types"))
+
+    @property
+    def annotation_prefixes(self) -> set[str]:
+        """The prefixes that the instance is known to read. The default depends on its version."""
+        prefixes = set(self.flags.get_all("annotation-prefix"))
+        reads_legacy_too = self.flags.is_on("enable-legacy-annotation-prefix")
+        if not prefixes and (self.instance.version or reads_legacy_too):
+            prefixes = {_LEGACY_PREFIX if self.instance.is_older_than(_FIRST_WITH_NEW_PREFIX) else _NEW_PREFIX}
+        return prefixes | {_LEGACY_PREFIX} if reads_legacy_too else prefixes
+
+    @property
+    def sources(self) -> set[str]:
+        """The names of the sources that the release must enable."""
+        sources = {_SOURCES[each][0] for each in self.flags.require("source") if each in _SOURCES}
+        if "service" in sources:
+            sources.update(_SERVICE_SOURCES[each] for each in self._service_types)
+        if not self.flags.is_on("publish-internal-services"):
+            sources.discard("clusterip")
+        if self.flags.is_on("gateway-listener-sets"):
+            sources.add(_LISTENER_SETS)
+        return sources
+
+    @property
+    def _service_types(self) -> list[str]:
+        listed = self.flags.get_all("service-type-filter") or list(_SERVICE_SOURCES)
+        return [each for each in _SERVICE_SOURCES if each.replace("Headless", "ClusterIP") in listed]
+
+    @property
+    def domains(self) -> DomainFilter:
+        return DomainFilter(
+            include=_parse_domains(self.flags, "domain-filter"),
+            exclude=_parse_domains(self.flags, "exclude-domains"),
+            regex_include=_parse_expression(self.flags, "regex-domain-filter"),
+            regex_exclude=_parse_expression(self.flags, "regex-domain-exclusion"),
+        )
+
+    def select_zones(self, zones: Collection[AccountZone]) -> list[AccountZone]:
+        """Return the zones in which the filters leave external-dns any name."""
+        domains, ids = self.domains, self._zone_ids(zones)
+        candidates = [each for each in zones if not ids or each.id in ids]
+        selected = []
+        for zone in candidates:
+            alike = [each.domain for each in candidates if each.is_private == zone.is_private]
+            children = [each for each in alike if each.endswith(f".{zone.domain}")]
+            inside = _filters_in(domains.include, zone.domain)
+            has_own_part = any(not _is_in_any(each, children) for each in inside)
+            # Only the providers that list their zones apply an expression to the names of zones.
+            is_named = not zone.id and bool(domains.regex_include)
+            if domains.matches(zone.domain) or has_own_part or is_named:
+                selected.append(zone)
+        return sorted(selected, key=lambda each: (each.domain, each.id))
+
+    def _zone_ids(self, zones: Collection[AccountZone]) -> set[str]:
+        if not any(each.id for each in zones):
+            return set()  # A sidecar applies the filter itself.
+        return {each.rpartition("/")[2] for each in self.flags.get_all("zone-id-filter")}
 
     def find_unmatched(self, zones: Collection[AccountZone]) -> Iterator[str]:
         """Yield the filters that match none of an account's zones."""
-        for zone_id in sorted(set(self.zone_ids) - {each.id for each in zones}):
-            yield f"--zone-id-filter={zone_id}"
+        if self._zone_ids(zones) - {each.id for each in zones}:
+            yield "a --zone-id-filter"
         for domain in self.domains.include:
             if not any(DomainFilter(include=(domain,)).overlaps(each.domain) for each in zones):
                 yield f"--domain-filter={domain}"
 
-    def allows(self, namespace: str, name: str) -> bool:
-        return self.namespace in ("", namespace) and self.domains.matches(name)
+    def build_selectors(self, enabled: Set[str]) -> list[Manifest]:
+        """Return `sources.select` for a release with the `enabled` sources, which can be more than this instance has."""
+        namespaces = {each.strip() for text in self.flags.get_all("namespace") for each in text.split(",")}
+        common = {
+            "namespaces": sorted(namespaces - {""}),
+            "labels": _parse_selector(self.flags, "label-filter"),
+            "annotations": _parse_selector(self.flags, "annotation-filter"),
+        }
+        own = self.sources
+        remaining = [kind for source, kinds in _SOURCES.values() if source in own for kind in kinds]
+        if not remaining:
+            raise SettingError("none of its sources is supported; choose the other Deployments with --deployment")
+        selectors = []
+        # Each of these fields matches only its own kinds, so it needs a selector of its own.
+        for group, fields in (
+            (["Ingress"], {"ingressClasses": self.flags.get_all("ingress-class")}),
+            (["Service"], self._narrow_services(enabled - own)),
+            (ROUTE_KINDS, self._narrow_routes(enabled - own)),
+        ):
+            kinds = [each for each in remaining if each in group]
+            if kinds and any(fields.values()):
+                selectors.append({"kinds": kinds, **fields})
+                remaining = [each for each in remaining if each not in kinds]
+        if remaining:
+            selectors.append({"kinds": remaining} if selectors or enabled != own else {})
+        return [without_empty(each | common) for each in selectors]
+
+    def _narrow_services(self, foreign_sources: Set[str]) -> Manifest:
+        types = [each for each in self._service_types if _SERVICE_SOURCES[each] not in foreign_sources]
+        return {} if len(types) == len(_SERVICE_SOURCES) else {"serviceTypes": types}
+
+    def _narrow_routes(self, foreign_sources: Set[str]) -> Manifest:
+        gateway = {each: self.flags.get(f"gateway-{each}", "*") for each in ("namespace", "name")}
+        return {
+            "gateways": [gateway] if set(gateway.values()) != {"*"} else [],
+            "gatewayLabels": _parse_selector(self.flags, "gateway-label-filter"),
+            "parentKinds": ["Gateway"] if _LISTENER_SETS in foreign_sources else [],
+        }
+
+    def build_zone_settings(self, domain: str) -> Manifest:
+        """Return a Zone's `sources`, apart from its selectors."""
+        fields = {
+            "hostnames": without_empty(self._build_hostname_filter(domain)),
+            "ignoreIngressTLS": self.flags.is_on("ignore-ingress-tls-spec"),
+            "excludeNetworks": [*self.flags.get_all("exclude-target-net"), *_invert_networks(self.flags)],
+            "defaults": self._build_defaults(),
+        }
+        return without_empty(fields)
+
+    def _build_hostname_filter(self, domain: str) -> Manifest:
+        domains = self.domains
+        if domains.regex_include or domains.regex_exclude:
+            # external-dns searches for an expression, and then ignores the lists of domains.
+            expressions = without_empty({"include": domains.regex_include, "exclude": domains.regex_exclude})
+            return {key: [f".*(?:{text}).*"] for key, text in expressions.items()}
+        is_included = DomainFilter(include=domains.include).matches(domain)
+        included = [] if is_included else _filters_in(domains.include, domain)
+        excluded = [each for each in domains.exclude if DomainFilter(include=(each,)).overlaps(domain)]
+        return {"include": list(map(_to_pattern, included)), "exclude": list(map(_to_pattern, excluded))}
+
+    def _build_defaults(self) -> Manifest:
+        flags, defaults = self.flags, dict[str, Any]()
+        if self.provider == "cloudflare":
+            defaults |= without_empty({"proxied": flags.is_on("cloudflare-proxied"), "ttl": _AUTOMATIC_TTL})
+        if self.provider == "route53" and flags.is_on("aws-prefer-cname"):
+            defaults["alias"] = False
+        floor_s = _parse_seconds(flags, "rfc2136-min-ttl") if self.provider == "rfc2136" else 0
+        if ttl_s := max(_parse_seconds(flags, "min-ttl"), floor_s):
+            defaults["ttl"] = ttl_s
+        if targets := [each.lower().removesuffix(".") for each in flags.get_all("default-targets")]:
+            is_forced = flags.is_on("force-default-targets") or self.instance.is_older_than(
+                _FIRST_WITH_UNFORCED_TARGETS
+            )
+            defaults |= without_empty({"targets": targets, "overrideAddresses": is_forced})
+        families = [family for kind, family in _FAMILIES.items() if kind in self.managed_types]
+        if len(families) == 1:
+            defaults["addressFamilies"] = families
+        return defaults
+
+    def find_gaps(self) -> Iterator[Gap]:
+        """Yield the flags, and the values of translated flags, that the chart cannot express."""
+        flags = self.flags
+        yield from self.instance.gaps
+        yield from find_unsupported_flags(flags)
+        for name in sorted(set(flags.get_all("source")) - {"empty", *_SOURCES}):
+            yield Gap(f"source={name}", "dns-api has no such source, so nothing would update its records")
+        if "CNAME" not in self.managed_types or self.managed_types.isdisjoint(_FAMILIES):
+            name = "exclude-record-types" if flags.get_all("exclude-record-types") else "managed-record-types"
+            yield Gap(name, "dns-api always publishes CNAMEs, and addresses of at least one family")
+        if not self.annotation_prefixes <= set(PREFIXES):
+            yield Gap("annotation-prefix", f"dns-api reads {' and '.join(PREFIXES)} instead")
+        if self.provider == "rfc2136" and len(flags.get_all("rfc2136-host")) > 1:
+            yield Gap("rfc2136-host", "dns-api updates only the first server")
+        if flags.get("policy") == "create-only":
+            yield Gap("policy=create-only", "dns-api updates the records that it owns")
+        if flags.get("registry", "txt") not in ("txt", "noop"):
+            yield Gap("registry", "dns-api reads only the TXT registry, so name your records with --adopt")
+
+    def find_warnings(self) -> Iterator[str]:
+        domains = self.domains
+        if (domains.regex_include or domains.regex_exclude) and (domains.include or domains.exclude):
+            yield "--domain-filter and --exclude-domains do not limit the names beside a --regex-domain-* flag"
+        if self.instance.deployed.values.keys() & {"server", "kubeconfig"}:
+            yield "--server or --kubeconfig may name another cluster, but dns-api publishes the objects of its own"
 
 
-def _has_name_in(filters: Sequence[str], domain: str) -> bool:
-    return any(is_at_or_below(each.lower().strip("."), domain) for each in filters)
+def _filters_in(filters: Sequence[str], domain: str) -> list[str]:
+    return [each for each in filters if _is_in_any(each, [domain])]
 
 
-async def read_flags(
-    client: Client, deployment: ObjectKey | None, arguments: Sequence[str], environment: Mapping[str, str]
-) -> tuple[ExternalDnsFlags, list[str]]:
-    """Return the flags of a Deployment, by default the only one that runs external-dns, and any warnings.
-
-    The user's `arguments` and `EXTERNAL_DNS_*` variables replace flags of the same name, and suffice if there is no
-    Deployment. Raises SettingError or KubeError.
-    """
-    container = await _find_container(client, deployment)
-    if not container and not arguments:
-        raise SettingError("no Deployment runs external-dns; set --deployment, or append `--` and its flags")
-    warnings = []
-    if container.get("envFrom"):
-        warnings.append(f"the Deployment's envFrom is not read; export any {_ENV_PREFIX}* variables that it sets")
-    values = _parse_variables(environment) | _parse_arguments(arguments)
-    try:
-        values = container_flags(container) | values
-    except SettingError as error:
-        if not arguments:
-            raise SettingError("the Deployment's arguments are not plain flags; append `--` and all flags") from error
-        warnings.append("the Deployment's arguments are not plain flags, so only your flags are used")
-    # Guessing the default would take over the records of any other cluster that really has it.
-    if warnings and "txt-owner-id" not in values:
-        raise SettingError(
-            "the owner ID may be in the Deployment's envFrom or script; "
-            f"append `-- --txt-owner-id=ID`, with `{DEFAULT_OWNER_ID}` if it sets none"
-        )
-    return ExternalDnsFlags(values), warnings
+def _is_in_any(domain_filter: str, domains: Sequence[str]) -> bool:
+    return any(is_at_or_below(domain_filter.lstrip("."), each) for each in domains)
 
 
-async def _find_container(client: Client, deployment: ObjectKey | None) -> Manifest:
-    if deployment is not None:
-        containers = _containers(await client.get(DEPLOYMENTS, **deployment._asdict()))
-        return next(filter(_is_external_dns, containers), containers[0])
-    try:
-        deployments = (await client.list(DEPLOYMENTS)).items
-    except ResourceNotServed:
-        return {}
-    found = {ObjectKey.parse(obj): each for obj in deployments for each in _containers(obj) if _is_external_dns(each)}
-    if len(found) > 1:
-        names = ", ".join(map(str, sorted(found)))
-        raise SettingError(f"several Deployments run external-dns; choose one of {names} with --deployment")
-    return next(iter(found.values()), {})
-
-
-def _containers(deployment: Manifest) -> list[Manifest]:
-    return list(deployment["spec"]["template"]["spec"]["containers"])
-
-
-def _is_external_dns(container: Manifest) -> bool:
-    return re.search(r"(^|/)external-dns([:@]|$)", container.get("image", "")) is not None
-
-
-def container_flags(container: Manifest) -> FlagValues:
-    """Return the flags in a container's arguments and environment, with `$(NAME)` expanded as the kubelet does."""
-    variables: dict[str, str | None] = {}
-    for each in container.get("env") or ():
-        variables[each["name"]] = None if "valueFrom" in each else _expand(each.get("value", ""), variables)
-    arguments = [*(container.get("command") or ())[1:], *(container.get("args") or ())]
-    flags = _parse_variables(variables)
-    for name, values in _parse_arguments(arguments).items():
-        flags[name] = [_expand(each or "", variables) for each in values]
-    return flags
-
-
-def _expand(text: str, variables: Mapping[str, str | None]) -> str | None:
-    if any(variables.get(name) is None for name in _REFERENCE.findall(text)):
-        return None
-    return _REFERENCE.sub(lambda found: variables[found[1]] or "", text)
-
-
-def _parse_variables(variables: Mapping[str, str | None]) -> FlagValues:
-    flags: FlagValues = {}
-    for name, text in variables.items():
-        if name.startswith(_ENV_PREFIX):
-            flag = name.removeprefix(_ENV_PREFIX).lower().replace("_", "-")
-            flags[flag] = [None] if text is None else [*text.splitlines()]
-    return flags
-
-
-def _parse_arguments(arguments: Sequence[str]) -> FlagValues:
-    """Parse `--name=value`, `--name value`, `--name` and `--no-name`."""
-    flags: FlagValues = {}
-    awaiting_value = None
-    for position, argument in enumerate(arguments, 1):
-        if _FLAG.match(argument):
-            name, has_value, value = argument.removeprefix("--").partition("=")
-            if not has_value:
-                value = "false" if name.startswith("no-") else "true"
-            values = flags.setdefault(name.removeprefix("no-"), [])
-            values.append(value)
-            awaiting_value = None if has_value else values
-        elif awaiting_value is not None:
-            awaiting_value[-1] = argument
-            awaiting_value = None
-        else:  # The text is left out, because it can be a script with a secret.
-            raise SettingError(f"argument {position} of external-dns is not a flag; write it as --name=value")
-    return flags
-
-
-def parse_settings(flags: ExternalDnsFlags) -> Settings:
-    """Translate the flags. Raises SettingError."""
-    provider = flags.require("provider")[-1]
-    if provider not in _PROVIDERS:
-        raise SettingError(
-            f"dns-api reaches {provider} through a webhook; start `external-dns --provider={provider} --webhook-server`, "
-            "and append `-- --provider=webhook` to this command"
-        )
-    domains = DomainFilter(
-        include=_parse_domains(flags, "domain-filter"),
-        exclude=_parse_domains(flags, "exclude-domains"),
-        regex_include=_parse_expression(flags, "regex-domain-filter"),
-        regex_exclude=_parse_expression(flags, "regex-domain-exclusion"),
-    )
-    return Settings(
-        provider=_PROVIDERS[provider],
-        owner_id=flags.get("txt-owner-id", DEFAULT_OWNER_ID),
-        affix=Affix(*(flags.get(f"txt-{each}").lower() for each in ("prefix", "suffix", "wildcard-replacement"))),
-        apps=_parse_apps(flags),
-        domains=domains,
-        zone_ids=[each.rpartition("/")[2] for each in flags.get_all("zone-id-filter")],
-        namespace=flags.get("namespace"),
-        excluded_networks=flags.get_all("exclude-target-net"),
-        other_types=_managed_types(flags) - HOST_TYPES,
-        retains_records=flags.get("policy", "sync") != "sync",
-        warnings=list(_find_unsupported_values(flags, domains)),
-    )
+def _to_pattern(domain_filter: str) -> str:
+    """A filter with a leading dot covers only the names below it."""
+    return (".*" if domain_filter.startswith(".") else r"(.*\.)?") + escape_name(domain_filter)
 
 
 def _parse_domains(flags: ExternalDnsFlags, name: str) -> tuple[str, ...]:
-    domains = tuple(filter(None, map(str.strip, flags.get_all(name))))
+    domains = tuple(filter(None, (each.strip().lower().removesuffix(".") for each in flags.get_all(name))))
     if not all(map(str.isascii, domains)):
         raise SettingError(f"--{name} is not ASCII; append `--` and the flag with its domains in the xn-- form")
     return domains
@@ -255,45 +299,34 @@ def _parse_expression(flags: ExternalDnsFlags, name: str) -> str:
     return text
 
 
-def _managed_types(flags: ExternalDnsFlags) -> set[str]:
-    return set(flags.get_all("managed-record-types") or HOST_TYPES).difference(flags.get_all("exclude-record-types"))
-
-
-def _parse_apps(flags: ExternalDnsFlags) -> AppsConfig:
-    names = flags.require("source")
-    sources = {ours for theirs, ours in _SOURCES.items() if theirs in names}
-    if "service" in names:
-        types = flags.get_all("service-type-filter") or list(_SERVICE_SOURCES)
-        sources.update(ours for kind, ours in _SERVICE_SOURCES.items() if kind in types)
-        if flags.is_on("publish-internal-services") and "ClusterIP" in types:
-            sources.add("clusterip")
+def _parse_selector(flags: ExternalDnsFlags, name: str) -> Manifest:
     try:
-        _labels, _annotations = (parse_selector(flags.get(f"{each}-filter")) for each in ("label", "annotation"))
+        selector = parse_selector(flags.get(name))
     except ValueError as error:
-        raise SettingError(f"--label-filter or --annotation-filter is not supported: {error}") from error
-    return AppsConfig(
-        sources=frozenset(sources),
-    )
+        raise SettingError(f"--{name} is not supported: {error}") from error
+    if selector is None:
+        return {}
+    return {"matchExpressions": [without_empty(each.dump()) for each in selector.match_expressions]}
 
 
-def _find_unsupported_values(flags: ExternalDnsFlags, domains: DomainFilter) -> Iterator[str]:
-    if (domains.regex_include or domains.regex_exclude) and (domains.include or domains.exclude):
-        yield "--domain-filter and --exclude-domains do not limit the names beside a --regex-domain-* flag; change that instead"
-    for kind in sorted(HOST_TYPES - _managed_types(flags)):
-        yield f"--managed-record-types or --exclude-record-types leaves out {kind}, but dns-api publishes it"
-    if len(flags.get_all("rfc2136-host")) > 1:
-        yield "--rfc2136-host is repeated; dns-api updates only the first server"
-    for name in sorted(set(flags.get_all("source")) - {"service", *_SOURCES}):
-        yield f"--source={name} has no equivalent; keep external-dns for it, under another owner ID"
-    if flags.get("policy") == "create-only":
-        yield "--policy=create-only has no equivalent; dns-api updates the records that it owns"
-    is_encrypted = flags.is_on("txt-encrypt-enabled")
-    if flags.get("registry", "txt") != "txt" or is_encrypted:
-        yield "only an unencrypted TXT registry proves who owns a record; name this cluster's records with --adopt"
+def _parse_seconds(flags: ExternalDnsFlags, name: str) -> int:
+    text = flags.get(name)
+    try:
+        return parse_ttl(text) if text.strip("0hms") else 0
+    except ValueError as error:
+        raise SettingError(f"--{name} {error}") from error
 
 
-def describe_unread(flags: ExternalDnsFlags) -> Iterator[str]:
-    """Yield a warning for each flag that the migration has not used, although it can affect records."""
-    for name in sorted(flags.unread):
-        if not any(fnmatchcase(name, pattern) for pattern in _OPERATIONAL_FLAGS):
-            yield f"--{name} is not carried over; the results show what happens without it"
+def _invert_networks(flags: ExternalDnsFlags) -> list[str]:
+    """Return the networks that `--target-net-filter` leaves out."""
+    try:
+        allowed = [ip_network(each.strip(), strict=False) for each in flags.get_all("target-net-filter")]
+    except ValueError as error:
+        raise SettingError(f"--target-net-filter is invalid: {error}") from error
+    outside: list[Any] = [ip_network("0.0.0.0/0"), ip_network("::/0")] if allowed else []
+    for network in allowed:
+        for each in [each for each in outside if each.overlaps(network)]:
+            outside.remove(each)
+            if each.supernet_of(network):
+                outside += each.address_exclude(network)
+    return list(map(str, outside))

@@ -1,84 +1,67 @@
-"""The chart values that replace an external-dns instance, and the objects that the chart makes of them."""
+"""The chart values that replace the instances of external-dns, and the objects that the chart makes of them."""
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import chain
 from typing import Final
 
-from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.pattern import MAX_PATTERN_CHARS
 from controllers.api.switches import source_switch
 from controllers.apps.registry import SOURCES, AppsConfig
 from controllers.core.webhook.claims import validate_grants
-from controllers.providers.shared.account import Account, AccountZone
 from controllers.providers.shared.api import DeletionPolicy
 from controllers.registry import REGISTRATIONS
 from kube.objects import ResourceRef
-from operations.imports.external_dns.settings import Settings
+from operations.imports.external_dns.settings import WEBHOOK, escape_name, without_empty
+from operations.imports.external_dns.sidecars import Sidecars
+from operations.imports.external_dns.zones import Entry, GrantedName, MigratedZone, build_registries, zone_name
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
 from operations.read.setting import OFF
-from operations.read.tracking import track_ownership
+from operations.read.tracking import derive_owner_id, track_ownership
 from ownership.naming import OwnerID
 from zonemodel.field import Field
 
-_NAMESPACES_PER_GRANT: Final = (1, 4, 16, 64)
 _NAMESPACE_LABEL: Final = "kubernetes.io/metadata.name"
+_INHERITED: Final = ("allowedRecordSets", "sources")
+"""The fields that a domain takes from its entry unless it has its own."""
+
+GrantBuilder = Callable[[MigratedZone], list[Manifest]]
 
 
-@dataclass(frozen=True, slots=True)
-class GrantedName:
-    """The types that a namespace may publish and adopt at a relative name."""
-
-    namespace: str
-    name: str
-    types: tuple[str, ...]
-
-
-def build_grants(domain: str, names: Collection[GrantedName], *, is_open: bool) -> list[Manifest]:
-    """Return `allowedRecordSets`. Raises CommandError if the names exceed the limits of a Zone.
-
-    Only a grant that lists a name lets a source adopt its records. An open zone also gets the grant for unused names.
-    """
+def build_grants(zone: MigratedZone) -> list[Manifest]:
+    """Return `allowedRecordSets`. Raises CommandError if they exceed the limits of a Zone."""
     by_namespace = defaultdict(list)
-    for each in names:
+    for each in zone.granted:
         by_namespace[each.namespace].append(each)
-    for_unused: list[Manifest] = [{"namespaces": {"from": "All"}}] if is_open else []
-    groups = [by_namespace[each] for each in sorted(by_namespace)]
-    # With too many namespaces, several share a grant. That still gives them less than external-dns did.
-    for size in _NAMESPACES_PER_GRANT:
-        shares = (list(chain(*groups[start : start + size])) for start in range(0, len(groups), size))
-        grants = [*for_unused, *map(_build_grant, shares)]
-        errors = list(validate_grants(Field("allowedRecordSets", grants)))
-        if not errors:
-            return grants
-    raise CommandError(
-        f"zone {domain} has too many names to grant them one by one: {errors[0]}",
-        "run the trial in parts by appending `-- --namespace=NAME`, and combine their grants into wider patterns",
-    )
+    grants: list[Manifest] = [{"namespaces": {"from": "All"}}]
+    grants += [_build_grant(each, by_namespace[each]) for each in sorted(by_namespace)]
+    for error in validate_grants(Field("allowedRecordSets", grants)):
+        raise CommandError(
+            f"zone {zone.domain} has too many wildcards and other names that need a grant: {error}",
+            "append `-- --exclude-domains=DOMAIN` for them, and replace that filter in the values with one wider grant",
+        )
+    return grants
 
 
-def _build_grant(names: Collection[GrantedName]) -> Manifest:
+def _build_grant(namespace: str, names: Collection[GrantedName]) -> Manifest:
     by_types = defaultdict(set)
     for each in names:
         by_types[each.types].add(each.name)
-    namespaces = {"key": _NAMESPACE_LABEL, "operator": "In", "values": sorted({each.namespace for each in names})}
     records = [
         {"name": {"pattern": pattern}, "types": list(types)}
         for types in sorted(by_types)
         for pattern in _patterns(by_types[types])
     ]
-    return {"namespaces": {"selector": {"matchExpressions": [namespaces]}}, "records": records}
+    return {"namespaces": {"selector": {"matchLabels": {_NAMESPACE_LABEL: namespace}}}, "records": records}
 
 
 def _patterns(names: Iterable[str]) -> list[str]:
     patterns: list[str] = []
-    for literal in (re.escape(name).replace(r"\-", "-") for name in sorted(names)):
+    for literal in map(escape_name, sorted(names)):
         if patterns and len(patterns[-1]) + len(literal) < MAX_PATTERN_CHARS:
             patterns[-1] += f"|{literal}"
         else:
@@ -86,32 +69,86 @@ def _patterns(names: Iterable[str]) -> list[str]:
     return patterns
 
 
-def build_domain(settings: Settings, zone: AccountZone, grants: list[Manifest]) -> Manifest:
-    """Return an item of the chart's `zones.domains`."""
-    domain: Manifest = {"name": zone.domain}
-    if zone.id:
-        domain["zoneID"] = zone.id
-    if settings.excluded_networks:
-        domain["sources"] = {"excludeNetworks": list(settings.excluded_networks)}
-    return domain | {"adoptRecords": True, "allowedRecordSets": grants}
+@dataclass(frozen=True, slots=True)
+class Release:
+    """The one release that replaces all instances."""
+
+    namespace: str
+    cluster_uid: str
+    entries: Sequence[Entry]
+    apps: AppsConfig
+    sidecars: Sidecars
+
+    def cluster_owner(self, entry: Entry) -> OwnerID:
+        """The ID of external-dns alone does not qualify: clusters often share it, and would overwrite each other."""
+        return derive_owner_id(entry.settings.owner_id, self.cluster_uid)
+
+    def owner(self, entry: Entry) -> OwnerID | None:
+        """Return the owner ID in the values, or None if they leave ownership tracking off."""
+        # Even a TXT registry does not show that a webhook's service stores values as long as a snapshot's.
+        return None if entry.settings.provider == WEBHOOK else self.cluster_owner(entry)
+
+    def build_values(self, grants: GrantBuilder = build_grants) -> Manifest:
+        """Return complete chart values, which enable only the providers in use."""
+        providers: Manifest = {each.name: {"enabled": False} for each in REGISTRATIONS}
+        endpoints = {}
+        for entry in self.entries:
+            name, provider = entry.settings.name, entry.settings.provider
+            providers[provider] = {"enabled": True, "endpoint": {"conversionAPI": {"enabled": False}}}
+            if provider == WEBHOOK:
+                endpoints[name] = {**entry.account.endpoint, "name": name, **self.sidecars.endpoints[name]}
+        if endpoints:
+            providers[WEBHOOK]["endpoints"] = list(endpoints.values())
+        zones = [self._build_entry(each, grants) for each in self.entries]
+        return {
+            "providers": providers,
+            "endpoint": _source_values(self.apps),
+            "zones": zones,
+        } | self.sidecars.chart_values
+
+    def _build_entry(self, entry: Entry, grants: GrantBuilder) -> Manifest:
+        values = {
+            "name": entry.name,
+            "provider": entry.settings.provider,
+            "ownerID": self.owner(entry) or OFF,
+            "identity": dict(entry.account.identity),
+            "parameters": _build_parameters(entry),
+        }
+        domains = [self._build_domain(entry, each, grants) for each in entry.zones]
+        for key in _INHERITED:
+            if all(each[key] == domains[0][key] for each in domains):
+                values[key] = domains[0][key]
+                domains = [each | {key: None} for each in domains]
+        return without_empty(values | {"domains": list(map(without_empty, domains))})
+
+    def _build_domain(self, entry: Entry, zone: MigratedZone, grants: GrantBuilder) -> Manifest:
+        selectors = [each for writer in zone.writers for each in writer.build_selectors(self.apps.sources)]
+        # A Zone without selectors would lose the sources that another view selects.
+        is_alone = len(self.entries) == 1 and selectors == [{}]
+        sources = {"select": [] if is_alone else selectors, **entry.settings.build_zone_settings(zone.domain)}
+        sources["defaults"] = zone.defaults | sources.get("defaults", {})
+        sources["coverChildZones"] = self._has_foreign_child(zone)
+        fields = {"allowedRecordSets": grants(zone), "sources": without_empty(sources)}
+        return {"name": zone.domain, "zoneID": zone.found.id, **fields}
+
+    def _has_foreign_child(self, zone: MigratedZone) -> bool:
+        """Return whether external-dns publishes names in a zone although another view has a child zone for them."""
+        children = [each for entry in self.entries for each in entry.zones if each.domain.endswith(f".{zone.domain}")]
+        return any(
+            zone.writers[0] not in each.writers or zone.found.is_private != each.found.is_private for each in children
+        )
 
 
-def build_values(settings: Settings, account: Account, domains: Sequence[Manifest], owner: OwnerID | None) -> Manifest:
-    """Return complete chart values, which enable only the account's provider. Without `owner`, tracking is off."""
-    providers: Manifest = {each.name: {"enabled": False} for each in REGISTRATIONS}
-    in_process = {"conversionAPI": {"enabled": False}}
-    providers[settings.provider] = {"enabled": True, "endpoint": in_process, **account.chart_values}
-    parameters = dict(account.parameters)
-    if settings.retains_records:
+def _build_parameters(entry: Entry) -> Manifest:
+    zone = entry.zones[0]
+    parameters: Manifest = {"importRegistries": build_registries(entry.zones)}
+    if entry.settings.provider == WEBHOOK:
+        parameters["endpoint"] = entry.settings.name
+    if zone.found.is_private:
+        parameters["zoneType"] = "Private"
+    if any(each.retains_records for each in zone.writers):
         parameters["recordDeletionPolicy"] = DeletionPolicy.RETAIN.value
-    zones = {
-        "provider": settings.provider,
-        "ownerID": owner or OFF,
-        "identity": dict(account.identity),
-        "parameters": parameters,
-        "domains": list(domains),
-    }
-    return {"providers": providers, "endpoint": _source_values(settings.apps), "zones": zones}
+    return parameters
 
 
 def _source_values(apps: AppsConfig) -> Manifest:
@@ -126,34 +163,37 @@ def _source_values(apps: AppsConfig) -> Manifest:
     return values
 
 
-def declared_objects(values: Manifest, namespace: str) -> Iterator[Manifest]:
-    """Yield the identity, ZoneClass and Zones that the chart creates for the result of `build_values`."""
+def declared_objects(values: Manifest, namespace: str) -> list[Manifest]:
+    """Return the identities, ZoneClasses and Zones that the chart creates for the result of `build_values`."""
+    return [each for entry in values["zones"] for each in _declare_entry(entry, namespace)]
 
-    def build(ref: ResourceRef, name: str, spec: Manifest, **metadata: object) -> Manifest:
-        metadata = {"namespace": namespace, "name": name, **metadata}
+
+def _declare_entry(entry: Manifest, namespace: str) -> Iterator[Manifest]:
+    def build(ref: ResourceRef, name: str, spec: Manifest) -> Manifest:
+        metadata = {"namespace": namespace, "name": name}
         return {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata, "spec": spec}
 
-    zones = values["zones"]
-    provider = next(each for each in REGISTRATIONS if each.name == zones["provider"])
+    provider = next(each for each in REGISTRATIONS if each.name == entry["provider"])
+    class_name = entry.get("name", provider.name)
     class_spec: Manifest = {
         "provider": provider.binding.provider.dump(),
         "controllerName": provider.binding.controller_name,
         "deletionProtection": True,
-        "parameters": dict(zones["parameters"]),
+        "parameters": dict(entry["parameters"]),
     }
-    if zones["ownerID"] != OFF:
-        class_spec["parameters"]["ownership"] = track_ownership(zones["ownerID"])
+    if entry["ownerID"] != OFF:
+        class_spec["parameters"]["ownership"] = track_ownership(entry["ownerID"])
     if provider.identity is not None:
-        yield build(provider.identity.ref, provider.name, zones["identity"])
-        class_spec["identityRef"] = {"name": provider.name}
-    yield build(ZONE_CLASSES, provider.name, class_spec)
-    for domain in zones["domains"]:
+        yield build(provider.identity.ref, class_name, entry["identity"])
+        class_spec["identityRef"] = {"name": class_name}
+    yield build(ZONE_CLASSES, class_name, class_spec)
+    for domain in entry["domains"]:
         spec = {
             "domainName": domain["name"],
             "provider": provider.binding.provider.dump(),
-            "zoneClassRef": {"name": provider.name},
-            **{key: domain[key] for key in ("sources", "allowedRecordSets") if domain.get(key)},
+            "zoneClassRef": {"name": class_name},
+            **without_empty({key: domain.get(key, entry.get(key)) for key in _INHERITED}),
         }
         if "zoneID" in domain:
             spec["adoption"] = {provider.zone_adoption_key: domain["zoneID"]}
-        yield build(ZONES, domain["name"], spec, annotations={ADOPTION_ANNOTATION: "enabled"})
+        yield build(ZONES, zone_name(domain["name"], entry.get("name", "")), spec)

@@ -18,7 +18,6 @@ import pytest
 from moto.route53.models import Route53Backend
 from moto.server import ThreadedMotoServer
 
-from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.switches import source_switch
 from controllers.apps.registry import SOURCES as OUR_SOURCES
 from tests.cluster.installation import SETTINGS, Installation
@@ -54,6 +53,7 @@ SOURCES = (
     "istio-gateway",
     "istio-virtualservice",
 )
+COMMON_FLAGS = ("--policy=sync", "--annotation-prefix=external-dns.alpha.kubernetes.io/")
 ROUTING_FIELDS = ("SetIdentifier", "Weight", "Failover", "Region", "GeoLocation", "MultiValueAnswer", "HealthCheckId")
 OWNERSHIP_LABELS = ("_dnsweaver-state", "_dw-p.")
 TIMEOUT_S = 240
@@ -121,7 +121,7 @@ class Cluster:
         """Let external-dns fill a new hosted zone, and return the zone's ID."""
         zone_id = self.create_hosted_zone()
         flags = ["--once", "--provider=aws", f"--zone-id-filter={zone_id}", f"--kubeconfig={self.product.kubeconfig}"]
-        command = [os.environ["DNS_API_EXTERNAL_DNS"], *flags, *(f"--source={each}" for each in SOURCES)]
+        command = [os.environ["DNS_API_EXTERNAL_DNS"], *COMMON_FLAGS, *flags, *(f"--source={each}" for each in SOURCES)]
         done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
         assert done.returncode == 0, done.stderr
         return zone_id
@@ -272,11 +272,6 @@ def test_migrated_records_follow_their_sources_without_losing_a_name(
     flags = " ".join(["--provider=aws", f"--zone-id-filter={zone_id}", *(f"--source={each}" for each in SOURCES)])
     cluster.shell(f"dns-api migrate external-dns --adopt {DOMAIN} -o manifests -- {flags} > plan.yaml")
     cluster.shell("kubectl apply -f plan.yaml")
-    cluster.wait_until_managed(before)
-    cluster.shell(f"kubectl annotate zones -A --all {ADOPTION_ANNOTATION}-")
-    wait_until_equal(
-        lambda: [each["metadata"]["name"] for each in cluster.record_sets() if "adoption" in each["spec"]], []
-    )
     cluster.wait_until_managed(before)
     assert cluster.records(zone_id) == before
 

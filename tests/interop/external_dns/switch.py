@@ -18,6 +18,7 @@ from tests.cli.command import with_overrides
 from tests.cluster.installation import ValuesInstallation
 from tests.cluster.product import ClusterProduct
 from tests.interop.external_dns.scenario import (
+    COMMON_FLAGS,
     OWNERSHIP_LABELS,
     SOURCES,
     Cluster,
@@ -34,7 +35,7 @@ from tests.interop.external_dns.workloads import (
     NLB,
     ROUTED,
     SAME,
-    build,
+    deployment,
     hosts,
     service,
     with_metadata,
@@ -72,15 +73,9 @@ def arguments(owner: str) -> list[str]:
         f"--txt-owner-id={owner}",
         "--interval=10s",
         "--aws-batch-change-interval=0s",
+        *COMMON_FLAGS,
         *FLAGS[owner],
     ]
-
-
-def deployment() -> Manifest:
-    container = {"name": "main", "image": "registry.k8s.io/external-dns/external-dns:v0", "args": arguments("blue")}
-    template = {"metadata": {"labels": {"app": "dns"}}, "spec": {"containers": [container]}}
-    spec = {"replicas": 0, "selector": {"matchLabels": {"app": "dns"}}, "template": template}
-    return build("apps/v1", "Deployment", "dns/external-dns", {}, spec=spec)
 
 
 class Observer:
@@ -162,7 +157,8 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
         vpc = {"VPCRegion": "us-east-1", "VPCId": "vpc-1"}
         cluster.create_hosted_zone(PRIVATE, VPC=vpc, HostedZoneConfig={"PrivateZone": True})
         cluster.apply(
-            *(deployment(), *SAME, *ROUTED, *(DIFFERENT[each][0] for each in PREDICTED_DIFFERENCES)),
+            deployment("dns/external-dns", {"name": "main", "image": "external-dns", "args": arguments("blue")}),
+            *(*SAME, *ROUTED, *(DIFFERENT[each][0] for each in PREDICTED_DIFFERENCES)),
             *workloads("blue", "192.0.2.201", ALB),
             *workloads("green", "192.0.2.202", NLB),
             service("intranet", "10.0.0.1", hostname=f"www.{PRIVATE}"),
@@ -180,10 +176,9 @@ def run_trial(cluster: Cluster) -> dict[str, set[Key]]:
     plane.write_kubeconfig(folder / "reader", plane.account_token("dns", "reader"), None)
     (documented,) = (each.strip() for each in code_blocks("sh") if "-o values" in each)
     for command in (documented, documented.replace("values > values.yaml", "json > trial.json")):
-        cluster.shell(f"KUBECONFIG=reader AWS_ACCESS_KEY_ID=TRIAL {command} || [ $? = 3 ]")
+        cluster.shell(f"KUBECONFIG=reader AWS_ACCESS_KEY_ID=TRIAL {command} --waive annotation-prefix || [ $? = 3 ]")
     report = json.loads((folder / "trial.json").read_text())
-    (warning,) = report["warnings"]
-    assert PRIVATE in warning
+    assert not report["warnings"]
     outcomes: dict[str, set[Key]] = {}
     for each in report["results"]:
         if each["type"]:
@@ -197,7 +192,8 @@ def programmed(cluster: Cluster) -> set[tuple[str, str]]:
         conditions = {(item["type"], item["status"]) for item in each.get("status", {}).get("conditions", ())}
         if ("Programmed", "True") in conditions:
             spec = each["spec"]
-            found.add((f"{spec['name']}.{spec['zoneRef']['name']}".removeprefix("@."), spec["type"]))
+            domain = spec["zoneRef"]["name"].partition("-aws")[0]
+            found.add((f"{spec['name']}.{domain}".removeprefix("@."), spec["type"]))
     return found
 
 
@@ -217,7 +213,7 @@ def test_trial_predicts_the_switch_and_the_rollback_changes_nothing(cluster: Clu
         print({name: len(keys) for name, keys in outcomes.items()}, observer.trial_requests)
         assert set(observer.trial_requests) == {"GET"}
         assert outcomes["someone else's"] == {key for key in greens if key[1] != "TXT"}
-        assert outcomes["unsupported"] == {(hosts("access"), "A", ""), (f"www.{PRIVATE}", "A", "")}
+        assert outcomes["unsupported"] == {(hosts("access"), "A", "")}
         assert outcomes["would be created"] == {(hosts("newer"), "A", "")}
         assert outcomes["would change"] == {(hosts("ttls"), "AAAA", "")}
         written = outcomes["would be created"] | outcomes["would change"]

@@ -114,6 +114,13 @@ def virtual_service(key: str, *gateways: str, export_to: str = "*", **annotation
     return build(ISTIO, "VirtualService", key, annotations, spec=spec)
 
 
+def deployment(key: str, *containers: Manifest, **pod: Any) -> Manifest:
+    labels = {"app": key.rpartition("/")[2]}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": list(containers), **pod}}
+    spec = {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}
+    return build("apps/v1", "Deployment", key, {}, spec=spec)
+
+
 def node(number: int, **spec: Any) -> Manifest:
     addresses = [
         {"type": "ExternalIP", "address": f"203.0.113.{number}"},

@@ -159,6 +159,10 @@ class Registry:
         newest = next(filter(None, self._find_entries(record)), frozenset[RegistryEntry]())
         return {entry.namespace for entry in newest if entry.owner == self._owner_id}
 
+    def resources(self, record: RemoteRecord) -> Set[str]:
+        """Return the objects that a record's entries name."""
+        return {entry.resource for entries in self._find_entries(record) for entry in entries}
+
     def _find_entries(self, record: RemoteRecord) -> list[Set[RegistryEntry]]:
         """Return a record's entries in each format that applies, starting with the newest."""
 

@@ -113,7 +113,7 @@ class ExternalDns(Service):
     """`external-dns --webhook-server`, which needs a network namespace of its own because of its fixed port."""
 
     def _start_webhook(self, *flags: str, **environment: str) -> None:
-        common = ["--webhook-server", "--source=fake", f"--metrics-address={HOST}:{free_port()}"]
+        common = ["--webhook-server", "--source=fake", "--policy=sync", f"--metrics-address={HOST}:{free_port()}"]
         process = self._start([str(find_binary()), *common, *flags], "external-dns", environment)
         wait_for(lambda: urllib.request.urlopen(WEBHOOK_SERVER_URL).close() is None, process)
 

@@ -1,0 +1,289 @@
+"""The zones of the instances: which they are, who owns their records, and what the values must say about them."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+from typing import Final
+
+from controllers.api.pattern import Pattern
+from controllers.api.record_set import RecordSet
+from controllers.api.zone import HOSTNAMES
+from controllers.api.zone_unit import UnitRecordSet
+from controllers.providers.shared.account import Account, AccountZone, ListedZone
+from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
+from controllers.providers.shared.lifecycle.protocol import Codec
+from controllers.providers.shared.lifecycle.registry import HOST_TYPES, Affix, Heir, Registry, find_imports
+from controllers.providers.shared.lifecycle.rrset import RRset
+from controllers.providers.shared.ownership import ImportRegistry
+from kube.objects import ObjectKey
+from operations.imports.external_dns.settings import WEBHOOK, Settings
+from operations.read.manifests import Manifest
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn
+
+_OPEN_NAMES: Final = Pattern(HOSTNAMES.name.pattern)
+_DEFAULT_TTL_S: Final = 300
+_FIRST_WITH_AAAA_ALIASES: Final = (0, 16)
+
+
+@dataclass(frozen=True, slots=True)
+class Adoption:
+    """A value of `--adopt`: a shell pattern for hostnames, and the namespace that gets them unless that is empty."""
+
+    namespace: str
+    pattern: str
+
+
+@dataclass(frozen=True, slots=True)
+class GrantedName:
+    """The types that a namespace may publish at a relative name."""
+
+    namespace: str
+    name: str
+    types: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """A RecordSet that a source would get if everything were granted, and the records that it would replace."""
+
+    record_set: RecordSet
+    source: str
+    existing: Sequence[RemoteRecord]
+    has_peers: bool
+
+    @property
+    def namespace(self) -> str:
+        return self.record_set.meta.namespace
+
+
+@dataclass(slots=True)
+class MigratedZone:
+    """A zone, and the instances that write to it. `decide` fills in the attributes below.
+
+    Attributes:
+        granted: What `from: All` does not cover.
+        unregistered: By hostname, the namespace for records that the zone's own registry does not assign to it.
+        defaults: The source defaults that the records show, and no flag does.
+        obstacles: By hostname, why a source's request is not carried out.
+        rivals: The RecordSets that give way, because their name is imported for another namespace.
+    """
+
+    found: AccountZone
+    listed: ListedZone
+    account: Account
+    writers: list[Settings]
+    readers: list[Registry] = field(default_factory=list)
+    granted: list[GrantedName] = field(default_factory=list)
+    unregistered: dict[str, str] = field(default_factory=dict)
+    defaults: Manifest = field(default_factory=dict)
+    obstacles: dict[str, str] = field(default_factory=dict)
+    rivals: set[ObjectKey] = field(default_factory=set)
+
+    @property
+    def domain(self) -> Fqdn:
+        return self.found.domain
+
+    @property
+    def codec(self) -> Codec:
+        return self.account.provider.codec
+
+    @property
+    def records(self) -> Sequence[RemoteRecord]:
+        return self.listed.listing.records
+
+    def owners(self, record: RemoteRecord) -> set[str]:
+        return {owner for each in self.readers for owner in each.owners(record)}
+
+    def is_ours(self, record: RemoteRecord) -> bool:
+        """Return whether the registry or `--adopt` says that a record is this cluster's."""
+        own_ids = {each["ownerID"] for writer in self.writers for each in writer.registries}
+        return self.owners(record) <= own_ids and any(each.is_ours(record) for each in self.readers)
+
+    def find_heirs(self) -> dict[str, Heir]:
+        return find_imports(self.codec, self.records, self.registries)
+
+    @property
+    def registries(self) -> list[ImportRegistry]:
+        return [ImportRegistry.model_validate(each) for each in build_registries([self])]
+
+    def decide(
+        self, record_sets: Iterable[RecordSet], sources: Mapping[ObjectKey, str], adoptions: Sequence[Adoption]
+    ) -> None:
+        """Derive the values from the RecordSets that the zone would get if it granted everything."""
+        by_hostname = defaultdict(list)
+        for each in record_sets:
+            item = self._convert(each)
+            matching = self.listed.listing.matching(item)
+            # The other members of a routing policy are peers, which stay as they are.
+            existing = [record for record in matching if not self.codec.is_peer(item, record)]
+            by_hostname[item.name].append(Request(each, sources[each.key], existing, len(existing) < len(matching)))
+        registered = self.find_heirs()
+        for hostname, requests in by_hostname.items():
+            self._assign(hostname, requests, registered, adoptions)
+        heirs = self.find_heirs()
+        for hostname, requests in by_hostname.items():
+            for request in requests:
+                self._review(hostname, request, heirs)
+        self.defaults = self._infer_defaults([each for requests in by_hostname.values() for each in requests])
+
+    def hostname_of(self, name: str) -> str:
+        return owner_fqdn(OwnerName(name), self.domain)
+
+    def _convert(self, record_set: RecordSet) -> Item:
+        identity = {"recordSetNamespace": record_set.meta.namespace, "recordSetName": record_set.meta.name}
+        source = UnitRecordSet.model_validate(record_set.spec.dump() | identity | {"observedGeneration": 1})
+        return self.codec.convert(source, self.domain)
+
+    def _assign(
+        self, hostname: str, requests: Sequence[Request], heirs: Mapping[str, Heir], adoptions: Sequence[Adoption]
+    ) -> None:
+        """Name the namespace of a host whose records are ours, if the user has or if only one namespace requests it."""
+        requests = [each for each in requests if each.record_set.spec.type in HOST_TYPES]
+        existing = [record for each in requests for record in each.existing]
+        if not existing or not all(map(self.is_ours, existing)):
+            return
+        requesters = {each.namespace for each in requests}
+        chosen = requesters & {each.namespace for each in adoptions if fnmatchcase(hostname, each.pattern)}
+        named = {namespace for reader in self.readers for each in existing for namespace in reader.namespaces(each)}
+        is_assigned = all(each.id in heirs and heirs[each.id].namespace for each in existing)
+        if is_assigned and not chosen:
+            return
+        candidates = chosen or named - {""} or requesters
+        if len(candidates) == 1:
+            self.unregistered[hostname] = candidates.pop()
+
+    def _review(self, hostname: str, request: Request, heirs: Mapping[str, Heir]) -> None:
+        """Grant a request if it needs that and external-dns has honored it, or note why it is refused."""
+        affected = request.existing
+        if not affected and request.record_set.spec.type in HOST_TYPES and not request.has_peers:
+            # Another type of address would take traffic from the holder.
+            affected = [each for each in self.listed.listing.at_name(hostname) if each.type in HOST_TYPES]
+        holders = {heirs[each.id].namespace for each in affected if each.id in heirs} - {""}
+        if holders and request.namespace not in holders:
+            self.rivals.add(request.record_set.key)
+            obstacle = (
+                f"The name goes to the namespace {min(holders)}, unless you add {_adopt_option(hostname, request)}."
+            )
+        else:
+            obstacle = self._find_obstacle(hostname, request, [each for each in affected if each.id not in heirs])
+        if obstacle:
+            self.obstacles.setdefault(hostname, f"{request.source}: {obstacle}")
+        elif _needs_grant(request) or len(holders) > 1:
+            self.granted.append(self._grant(hostname, request))
+
+    def _find_obstacle(self, hostname: str, request: Request, not_imported: Sequence[RemoteRecord]) -> str:
+        kind = request.record_set.spec.type
+        # Any tenant can leave a DNSEndpoint for NS or MX records that external-dns ignores.
+        if kind not in HOST_TYPES and not all(kind in each.managed_types for each in self.writers):
+            return f"external-dns does not manage {kind} records. To grant them, extend --managed-record-types."
+        if not not_imported:
+            return ""
+        if kind not in HOST_TYPES or any(map(self.owners, not_imported)):
+            return "Its request is refused."
+        return f"If the records are this object's, add {_adopt_option(hostname, request)}."
+
+    def _grant(self, hostname: str, request: Request) -> GrantedName:
+        """Grant a RecordSet's type. A host may later change between addresses and a CNAME, unless others have those."""
+        spec = request.record_set.spec
+        types = {str(spec.type)}
+        if types <= HOST_TYPES:
+            types |= HOST_TYPES - {
+                each.type for each in self.listed.listing.at_name(hostname) if not self.is_ours(each)
+            }
+        return GrantedName(request.namespace, spec.name, tuple(sorted(types)))
+
+    def _infer_defaults(self, requests: Sequence[Request]) -> Manifest:
+        settings = self.writers[0]
+        if settings.provider == "route53" and settings.instance.is_older_than(_FIRST_WITH_AAAA_ALIASES):
+            has_ipv6 = any(each.type == "AAAA" and self.is_ours(each) for each in self.records)
+            return {} if has_ipv6 else {"addressFamilies": ["IPv4"]}
+        if settings.provider != WEBHOOK:
+            return {}
+        # external-dns sends no TTL unless the source has one, so the service has chosen these.
+        unset = [each for each in requests if each.record_set.spec.ttl == _DEFAULT_TTL_S]
+        records = [record for each in unset for record in each.existing if self.is_ours(record)]
+        ttls = Counter(each.ttl_s for each in records if isinstance(each, RRset) and each.ttl_s)
+        usual_s = max(ttls, key=ttls.__getitem__, default=_DEFAULT_TTL_S)
+        return {} if usual_s == _DEFAULT_TTL_S else {"ttl": usual_s}
+
+
+def _adopt_option(hostname: str, request: Request) -> str:
+    return f"--adopt '{request.namespace}/{hostname}'"
+
+
+def _needs_grant(request: Request) -> bool:
+    spec = request.record_set.spec
+    return spec.type not in HOSTNAMES.types or not _OPEN_NAMES.fullmatch(spec.name) or request.has_peers
+
+
+def build_registries(zones: Sequence[MigratedZone]) -> list[Manifest]:
+    """Return `importRegistries` for zones that have the same writers."""
+    registries = [each for writer in zones[0].writers for each in writer.registries]
+    if names := sorted(item for zone in zones for item in zone.unregistered.items()):
+        registries[0]["unregistered"] = [{"hostname": name, "namespace": namespace} for name, namespace in names]
+    return registries
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """The zones of an item of the chart's `zones`, which share a ZoneClass. The only item has an empty name."""
+
+    name: str
+    zones: Sequence[MigratedZone]
+
+    @property
+    def settings(self) -> Settings:
+        return self.zones[0].writers[0]
+
+    @property
+    def account(self) -> Account:
+        return self.zones[0].account
+
+
+def zone_name(domain: str, entry_name: str) -> str:
+    return f"{domain}-{entry_name}" if entry_name else domain
+
+
+def number_repeats(names: Iterable[str]) -> Iterator[str]:
+    """Make names unique by appending -2, -3 and so on."""
+    taken: set[str] = set()
+    for name in names:
+        unique, number = name, 1
+        while unique in taken:
+            number += 1
+            unique = f"{name}-{number}"
+        taken.add(unique)
+        yield unique
+
+
+def group_zones(zones: Sequence[MigratedZone], adoptions: Sequence[Adoption]) -> list[Entry]:
+    """Group zones by their writers and visibility, and read their registries. Each group has a domain only once."""
+    groups = defaultdict(list)
+    views: Counter[object] = Counter()
+    for zone in zones:
+        kind = (tuple(each.name for each in zone.writers), zone.found.is_private)
+        views[kind, zone.domain] += 1
+        groups[kind, views[kind, zone.domain]].append(zone)
+    names = []
+    for group in groups.values():
+        _read_registries(group, [each.pattern for each in adoptions])
+        name = group[0].writers[0].name
+        names.append(
+            f"{name.removesuffix('-private')}-private" if group[0].found.is_private and name != "private" else name
+        )
+    if len(names) == 1:
+        names = [""]
+    return list(map(Entry, number_repeats(names), groups.values()))
+
+
+def _read_registries(zones: Sequence[MigratedZone], patterns: Sequence[str]) -> None:
+    # The entry of a zone's apex has a name beside the apex, and is therefore in the parent zone.
+    records = [record for zone in zones for record in zone.records]
+    for each in zones[0].registries:
+        affix = Affix(each.txt_prefix, each.txt_suffix, each.txt_wildcard_replacement)
+        reader = Registry(zones[0].codec, records, affix, each.owner_id, patterns)
+        for zone in zones:
+            zone.readers.append(reader)
