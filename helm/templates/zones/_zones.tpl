@@ -69,7 +69,8 @@ annotations:
 {{- range $other := $root.Values.zones }}
 {{- /* Another entry can be an internal view, whose name servers must not appear in a public zone. */}}
 {{- $areBothPublic := and (include "dns-api.is-public" (list $root $entry)) (include "dns-api.is-public" (list $root $other)) }}
-{{- if or (deepEqual $entry $other) $areBothPublic }}
+{{- /* Zones that external-dns has filled keep the delegations that they have. */}}
+{{- if and (or (deepEqual $entry $other) $areBothPublic) (not ($entry.parameters).importRegistries) }}
 {{- range $other.domains }}
 {{- if and (hasSuffix (print "." .name) $child) (gt (len .name) (len $parent)) }}
 {{- $parent = .name }}

@@ -143,7 +143,8 @@ class ZoneResults:
             return Result(
                 *key, Outcome.FOREIGN, f"Clusters share the owner {SHARED_OWNER_ID}, and this one has no {resource}."
             )
-        return Result(*key, Outcome.IDENTICAL, f"Left by {resource}. A later source in that namespace takes it over.")
+        detail = f"Left by {resource}, unless another cluster has this owner ID. Its namespace can request it again."
+        return Result(*key, Outcome.IDENTICAL, detail)
 
     def _key(self, record: RemoteRecord) -> tuple[str, str, str, str]:
         return self.name, record.name, str(record.type), self.zone.codec.set_identifier(record)
