@@ -220,6 +220,22 @@ spec:
                                   evaluateTargetHealth:
                                     type: boolean
                                     description: Replaces options.evaluateTargetHealth for this set.
+                        unusable:
+                          type: array
+                          description: Set by sources. The Zones that these settings concern leave the hostname's records
+                            unchanged.
+                          maxItems: 6
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: An invalid or unsupported annotation that only some providers would act on.
+                            properties:
+                              scope:
+                                type: string
+                                description: Those providers, by their name or by a feature that they have.
+                              message:
+                                type: string
+                                description: The annotation and its problem.
                     records:
                       type: array
                       description: Records of other types.
@@ -501,6 +517,7 @@ spec:
                             - AddressesExcluded
                             - NoTargets
                             - Ambiguous
+                            - UnsupportedAnnotation
                             - SourceUnknown
                           message:
                             type: string

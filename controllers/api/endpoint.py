@@ -108,6 +108,7 @@ class PlacementReason(StrEnum):
     ADDRESSES_EXCLUDED = "AddressesExcluded"
     NO_TARGETS = "NoTargets"
     AMBIGUOUS = "Ambiguous"
+    UNSUPPORTED_ANNOTATION = "UnsupportedAnnotation"
     SOURCE_UNKNOWN = "SourceUnknown"
 
 
@@ -217,6 +218,31 @@ class EndpointRouting(Model):
     ] = None
 
 
+class SettingScope(StrEnum):
+    """The providers at which a setting of a source steers traffic, by their name or by a feature that they have."""
+
+    ROUTE53 = "Route53"
+    CLOUDFLARE = "Cloudflare"
+    WEBHOOK = "Webhook"
+    ALIASES = "Aliases"
+    WEIGHTS = "Weights"
+    ROUTING_POLICIES = "RoutingPolicies"
+
+
+class UnusableSetting(Model):
+    """An invalid or unsupported annotation that only some providers would act on."""
+
+    scope: Annotated[SettingScope, Field(description="Those providers, by their name or by a feature that they have.")]
+    message: Annotated[str, Field(max_length=MAX_STATE_MESSAGE_CHARS, description="The annotation and its problem.")]
+
+
+def first_of_each_scope(settings: Iterable[UnusableSetting]) -> tuple[UnusableSetting, ...] | None:
+    found: dict[SettingScope, UnusableSetting] = {}
+    for each in settings:
+        found.setdefault(each.scope, each)
+    return tuple(found.values()) or None
+
+
 class EndpointOptions(Model):
     """Settings of the records for a hostname's targets. A provider uses those that apply to it."""
 
@@ -240,6 +266,14 @@ class EndpointOptions(Model):
     ] = None
     routing: Annotated[
         EndpointRouting | None, Field(description="Health check and routing policy. A provider without them fails.")
+    ] = None
+    unusable: Annotated[
+        tuple[UnusableSetting, ...] | None,
+        Field(
+            max_length=len(SettingScope),
+            description="Set by sources. The Zones that these settings concern leave the hostname's records unchanged.",
+            json_schema_extra=_ATOMIC,
+        ),
     ] = None
 
     @property
@@ -279,13 +313,15 @@ def merge_options(options: Iterable[EndpointOptions]) -> EndpointOptions:
     unique = set(options)
     if len(unique) <= 1:
         return next(iter(unique), NO_OPTIONS)
-    nested = ("providerSpecific", "routing")
+    nested = ("providerSpecific", "routing", "unusable")
     merged = dict(sorted(item for each in unique for item in each.dump().items() if item[0] not in nested))
     if len({each.alias_type for each in unique}) > 1:
         del merged["aliasType"]  # Between them, the sources ask for both types.
     # Properties can depend on each other, so one source's are used as a whole.
     lists = [each.provider_specific for each in unique if each.provider_specific]
     merged["providerSpecific"] = max(lists, key=lambda found: [(each.name, each.value) for each in found], default=None)
+    unusable = (setting for each in unique for setting in each.unusable or ())
+    merged["unusable"] = first_of_each_scope(sorted(unusable, key=lambda each: (each.scope, each.message)))
     ttl_s = min((each.ttl for each in unique if each.ttl is not None), default=None)
     return EndpointOptions.model_validate({**merged, "ttl": ttl_s, "routing": _merge_routing(unique)})
 

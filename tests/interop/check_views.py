@@ -220,7 +220,14 @@ def test_private_zones_are_adopted_by_import_and_in_the_console(tmp_path: Path, 
     private = {"HostedZoneConfig": {"PrivateZone": True}, "VPC": {"VPCRegion": "us-east-1", "VPCId": "vpc-1"}}
     imported, adopted = create_hosted_zone(aws, **private), create_hosted_zone(aws, **private)
     record = {"Name": hosts("db"), "Type": "A", "TTL": 60, "ResourceRecords": [{"Value": "10.0.0.1"}]}
-    batch: Any = {"Changes": [{"Action": "CREATE", "ResourceRecordSet": record}]}
+    # The SOA record that moto creates is malformed.
+    soa = {
+        "Name": DOMAIN,
+        "Type": "SOA",
+        "TTL": 60,
+        "ResourceRecords": [{"Value": "ns.test. admin.test. 1 7200 900 1209600 60"}],
+    }
+    batch: Any = {"Changes": [{"Action": "UPSERT", "ResourceRecordSet": each} for each in (record, soa)]}
     aws.change_resource_record_sets(HostedZoneId=imported, ChangeBatch=batch)
     private_class = route53.zone_class("private")
     private_class["spec"]["parameters"] = {"zoneType": "Private"}

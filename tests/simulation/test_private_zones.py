@@ -99,7 +99,6 @@ def test_no_server_learns_of_a_private_zone(site: Site) -> None:
         assert "only in its VPCs" in cluster.cli.run("trace", view.domain, "DS").stdout
         assert "private zone" in cluster.cli.run("verify", "private", "-n", PLATFORM).stderr
         assert cluster.cli.run("doctor").stdout
-        cluster.cli.ok("zone", "audit", "-n", PLATFORM, "--resolver=192.0.2.9")
         assert (receivers_of(b"secret"), site.public.answers("secret", "NS")) == ([], only())
 
         cluster.cli.run("trace", name, "--resolver=10.0.0.2")

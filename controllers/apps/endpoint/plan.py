@@ -179,6 +179,7 @@ Plans = Mapping[str, Sequence[HostnamePlan]]
 
 _FAILURE_REASONS: Final = {
     PlacementReason.AMBIGUOUS: EndpointReason.AMBIGUOUS_ZONE,
+    PlacementReason.UNSUPPORTED_ANNOTATION: EndpointReason.UNSUPPORTED_ANNOTATION,
     PlacementReason.SOURCE_UNKNOWN: EndpointReason.SOURCE_UNKNOWN,
 }
 
@@ -283,7 +284,10 @@ def report_unused_targets(plan: HostnamePlan, inputs: EndpointInputs) -> Hostnam
         )
         return plan.with_failure(EndpointReason.TARGET_CONFLICT, message)
     placement = inputs.placement(plan.hostname, plan.zone)
-    if placement.spec is None or set(placement.verdicts[inputs.key].targets).issubset(placement.spec.targets or ()):
+    verdict = placement.verdicts[inputs.key]
+    if verdict.reason is PlacementReason.UNSUPPORTED_ANNOTATION:
+        return plan.with_failure(EndpointReason.UNSUPPORTED_ANNOTATION, verdict.message)
+    if placement.spec is None or set(verdict.targets).issubset(placement.spec.targets or ()):
         return plan
     other = next(key.name for key, each in placement.verdicts.items() if key != inputs.key and each.targets)
     message = f"The targets cannot be merged with those of EndpointRecordSet {other}. Remove the hostname from one."

@@ -29,6 +29,7 @@ from controllers.api.zone import Zone
 from controllers.api.zone_sources import ALL_SOURCES, SourceKind, SourceSelector, ZoneSources, unsupported_defaults
 from controllers.apps.endpoint.defaults import apply_defaults, default_targets, defaults_of, is_of_allowed_family
 from controllers.apps.endpoint.matching import Match, SourceMetadata, allows_hostname, match_origin
+from controllers.apps.endpoint.scopes import find_unusable, without_foreign_routing, without_unusable
 from kube.objects import ObjectKey
 from kube.text import format_list
 
@@ -174,7 +175,7 @@ class Placement:
 
 def place(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) -> Placement:
     """Decide what a Zone publishes for a hostname. `claims` are in order of precedence."""
-    claims = [_narrow_to_gateways(zone, zones_of_domain, each) for each in claims]
+    claims = [_narrow_to_gateways(zone, zones_of_domain, _narrow_to_provider(zone, each)) for each in claims]
     verdicts = {each.endpoint: _select(zone, zones_of_domain, each) for each in claims}
     for verdict in verdicts.values():
         if verdict.reason in UNDECIDED:
@@ -190,7 +191,9 @@ def place(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) 
     for claim in admitted:
         verdict = verdicts[claim.endpoint]
         specs.append(claim.spec.model_copy(update={"targets": verdict.targets}))
-    preferred = _apply_precedence(admitted, specs, verdicts)
+    preferred, hold = _apply_unusable(zone, admitted, _apply_precedence(admitted, specs, verdicts), verdicts)
+    if hold is not None:
+        return Placement(zone, verdicts, hold=hold)
     return Placement(zone, verdicts, apply_defaults(merge_sources(preferred), zone) if preferred else None)
 
 
@@ -207,6 +210,28 @@ def explain_left_out(claim: Claim, zones_for_domain: Callable[[str], Sequence[Zo
             return None
         messages.append(f"Zone {key}: {verdict.message}")
     return " ".join(messages) or None
+
+
+def _narrow_to_provider(zone: Zone, claim: Claim) -> Claim:
+    # Unlike an annotation, the routing of a hand-written EndpointRecordSet is addressed to every provider.
+    is_hand_written = any(each.kind is SourceKind.ENDPOINT_RECORD_SET for each in claim.origins)
+    return claim if is_hand_written else replace(claim, spec=without_foreign_routing(claim.spec, zone))
+
+
+def _apply_unusable(
+    zone: Zone, claims: Sequence[Claim], specs: Sequence[HostnameSpec], verdicts: dict[ObjectKey, Verdict]
+) -> tuple[list[HostnameSpec], Verdict | None]:
+    """Return the specs that the Zone's provider can publish, and why the hostname is frozen, if it is."""
+    usable, hold = [], None
+    for claim, spec in zip(claims, specs, strict=True):
+        problem = find_unusable(spec, zone)
+        if problem is not None and (spec.targets or spec.records):
+            hold = verdicts[claim.endpoint] = Verdict(PlacementReason.UNSUPPORTED_ANNOTATION, problem)
+        else:
+            usable.append(without_unusable(spec))
+    # A new member's mistake must not freeze the others, which other namespaces may be publishing.
+    has_other_members = any(each.targets and each.options.is_weighted for each in usable)
+    return usable, None if has_other_members else hold
 
 
 def _narrow_to_gateways(zone: Zone, zones_of_domain: Sequence[Zone], claim: Claim) -> Claim:

@@ -10,10 +10,14 @@ from typing import Any, Final
 from controllers.api.endpoint import (
     MAX_HOSTNAMES,
     MAX_PROPERTIES,
+    MAX_STATE_MESSAGE_CHARS,
     NO_OPTIONS,
     EndpointOptions,
     EndpointReason,
     ProviderProperty,
+    SettingScope,
+    UnusableSetting,
+    first_of_each_scope,
 )
 from controllers.api.endpoint_group import ENDPOINT_GROUP
 from controllers.apps.shared.hostnames import SkippedHostname, split_list
@@ -24,7 +28,7 @@ from controllers.apps.source.plan import (
     Published,
     SourceWarning,
 )
-from controllers.apps.source.routing import OWN_ANNOTATIONS, ROUTING_FIELDS, take_routing
+from controllers.apps.source.routing import OWN_ANNOTATIONS, ROUTING_FIELDS, ROUTING_SCOPES, take_routing
 from kube.objects import ObjectReference
 from zonemodel.records import MAX_TTL_S
 
@@ -38,8 +42,34 @@ OPTION_NAMES: Final = ROUTING_FIELDS.keys() | {
     "cloudflare-proxied",
 }
 COMMON_NAMES: Final = OPTION_NAMES | {"hostname", "ttl", "controller"}
-_HARMLESS_NAMES: Final = frozenset({"ttl", "record-type", "cloudflare-record-comment", "cloudflare-tags", "azure-tags"})
-"""Ignoring one of these cannot change where traffic goes."""
+_SCOPES: Final[Mapping[str, SettingScope]] = {
+    **ROUTING_SCOPES,
+    "alias": SettingScope.ALIASES,
+    "aws-evaluate-target-health": SettingScope.ROUTE53,
+    "evaluate-target-health": SettingScope.ROUTE53,
+    "aws-geoproximity-bias": SettingScope.ROUTE53,
+    "aws-geoproximity-coordinates": SettingScope.ROUTE53,
+    "aws-geoproximity-local-zone-group": SettingScope.ROUTE53,
+    "aws-geoproximity-region": SettingScope.ROUTE53,
+    "aws-hosted-zone-id": SettingScope.ROUTE53,
+    "aws-target-hosted-zone": SettingScope.ROUTE53,
+    "cloudflare-custom-hostname": SettingScope.CLOUDFLARE,
+    "cloudflare-proxied": SettingScope.CLOUDFLARE,
+    "cloudflare-region-key": SettingScope.CLOUDFLARE,
+    "coredns-group": SettingScope.WEBHOOK,
+    "scw-priority": SettingScope.WEBHOOK,
+}
+"""The settings that steer traffic only at some providers. Those without a parser in _FIELDS are unsupported."""
+_SCOPE_TITLES: Final = {
+    SettingScope.ROUTE53: "at Route 53",
+    SettingScope.CLOUDFLARE: "at Cloudflare",
+    SettingScope.WEBHOOK: "at webhook providers",
+    SettingScope.ALIASES: "at providers with aliases",
+    SettingScope.WEIGHTS: "at providers with weights",
+    SettingScope.ROUTING_POLICIES: "at providers with routing policies",
+}
+_ADDRESS_CHOICES: Final = {"access": ("public", "private"), "endpoints-type": ("NodeExternalIP", "HostIP")}
+"""Unsupported settings of Services, and the values with which they select other addresses."""
 MAX_LIST_ITEMS: Final = 4 * MAX_HOSTNAMES
 """The most hostnames or targets that are read from one annotation or spec. Longer lists freeze the object's records."""
 _UNCHANGED_NOTICE: Final = "Records are left unchanged until you correct or remove it."
@@ -54,7 +84,10 @@ _DURATION: Final = r"([0-9]{1,12}(?:\.[0-9]*)?|\.[0-9]+)(ms|s|m|h)"
 
 @dataclass(frozen=True, slots=True)
 class Annotations:
-    """An object's DNS settings. Each of the `blockers` is a reason to leave its records unchanged."""
+    """An object's DNS settings. Each of the `blockers` is a reason to leave its records unchanged.
+
+    `options.unusable` has the reasons that apply only at some providers.
+    """
 
     hostnames: tuple[str, ...] = ()
     internal_hostnames: tuple[str, ...] = ()
@@ -83,7 +116,8 @@ class Annotations:
         )
 
     def warnings(self, regarding: ObjectReference | None = None) -> list[SourceWarning]:
-        messages = (*self.blockers, *self.ignored)
+        unusable = (each.message for each in self.options.unusable or ())
+        messages = (*self.blockers, *unusable, *self.ignored)
         return [SourceWarning("EndpointAnnotationUnsupported", each, regarding) for each in messages]
 
     def skip(self, hostnames: Iterable[str]) -> list[SkippedHostname]:
@@ -98,7 +132,32 @@ class Annotations:
         if self.blockers:
             skipped = self.skip(sorted({*desired.hostnames, *published}))
             desired = replace(desired, hostnames=dict.fromkeys(published, KEEP), skipped=skipped, warnings=())
+        desired = _keep_weighted_members(desired, published)
         return replace(desired, warnings=[*self.warnings(), *desired.warnings])
+
+
+def _keep_weighted_members(desired: DesiredEndpoint, published: Published) -> DesiredEndpoint:
+    """Freeze a published member here rather than in its Zone, because the other members' sources request it too."""
+    skipped = []
+    for name, hostname in desired.hostnames.items():
+        problems = _find_weight_problems(hostname.options)
+        if not problems or name not in published:
+            continue
+        before = published[name].options
+        if before.is_weighted and not _find_weight_problems(before):
+            skipped.append(
+                SkippedHostname(hostname=name, reason=EndpointReason.UNSUPPORTED_ANNOTATION, message=problems[0])
+            )
+    if not skipped:
+        return desired
+    kept = {each.hostname: KEEP for each in skipped}
+    return replace(desired, hostnames={**desired.hostnames, **kept}, skipped=[*skipped, *desired.skipped])
+
+
+def _find_weight_problems(options: EndpointOptions) -> list[str]:
+    """Return the problems that concern a provider with weights."""
+    without_weights = (SettingScope.CLOUDFLARE, SettingScope.WEBHOOK)
+    return [each.message for each in options.unusable or () if each.scope not in without_weights]
 
 
 def normalize_hostname(text: str) -> str:
@@ -181,36 +240,59 @@ def parse_settings(settings: Iterable[tuple[str, str]], supported: Container[str
     """Parse external-dns annotations, or the equivalent DNSEndpoint properties such as `aws/weight`."""
     values: dict[str, Any] = {}
     properties: dict[str, ProviderProperty] = {}
-    ignored, blockers = [], []
+    ignored, blockers, unusable = [], [], []
+
+    def freeze(problem: str, scope: SettingScope | None) -> None:
+        if scope is None:
+            blockers.append(f"{problem}. {_UNCHANGED_NOTICE}")
+            return
+        message = f"{problem}. Records {_SCOPE_TITLES[scope]} are left unchanged until you correct or remove it."
+        unusable.append(UnusableSetting(scope=scope, message=message[:MAX_STATE_MESSAGE_CHARS]))
+
     for key, text in sorted(settings, reverse=True):
-        name = key.partition("/")[2] if key.startswith(PREFIXES) else key.replace("/", "-")
+        name = _setting_name(key)
         quoted = f"{key[:MAX_QUOTED_CHARS]}: {text[:MAX_QUOTED_CHARS]!r}"
         if _is_misplaced(name, supported):
             ignored.append(f"{quoted} has no effect on this kind of object. Move or remove it.")
         elif name.startswith(_WEBHOOK_PREFIX):
             if error := _store_property(properties, key, text):
-                blockers.append(f"{quoted} {error}. {_UNCHANGED_NOTICE}")
+                freeze(f"{quoted} {error}", SettingScope.WEBHOOK)
         elif error := _store(values, name, text):
-            if name in _HARMLESS_NAMES:
-                ignored.append(f"{quoted} is ignored because it {error}. Correct or remove it.")
+            if _steers_traffic(name, text):
+                freeze(f"{quoted} {error}", _SCOPES.get(name))
             else:
-                blockers.append(f"{quoted} {error}. {_UNCHANGED_NOTICE}")
+                ignored.append(f"{quoted} {error}, so the records are published without it.")
     options = {name: values.pop(name) for name in EndpointOptions.model_fields if name in values}
     if options.get("alias") in _ALIAS_TYPES:
         options |= {"alias": True, "alias_type": options["alias"]}
     options["provider_specific"] = tuple(properties[name] for name in sorted(properties)) or None
-    try:
-        options["routing"] = take_routing(values)
-    except ValueError as error:
-        blockers.append(f"{error}. {_UNCHANGED_NOTICE}")
+    options["routing"] = take_routing(values, freeze)
+    options["unusable"] = first_of_each_scope(unusable)
     return Annotations(**values, options=EndpointOptions(**options), ignored=tuple(ignored), blockers=tuple(blockers))
+
+
+def _setting_name(key: str) -> str:
+    """Return the name of an annotation without its prefix, or that of the annotation that a property stands for."""
+    prefix, _, name = key.partition("/")
+    # external-dns accepts Cloudflare's properties under any annotation prefix.
+    is_cloudflare = name.startswith("cloudflare-") and prefix != "webhook"
+    return name if key.startswith(PREFIXES) or is_cloudflare else key.replace("/", "-")
+
+
+def _steers_traffic(name: str, text: str) -> bool:
+    """Return whether ignoring a setting could change where traffic goes. People also invent keys, for filters."""
+    if name in _FIELDS:
+        return name != "ttl"
+    if name in _SCOPES:
+        return bool(text)
+    return text in _ADDRESS_CHOICES.get(name, ())
 
 
 def _is_misplaced(name: str, supported: Container[str]) -> bool:
     """Return whether a setting is known, but not on this kind of object."""
-    if name.startswith(_WEBHOOK_PREFIX):
+    if name in _SCOPES or name.startswith(_WEBHOOK_PREFIX):
         return "alias" not in supported  # Properties apply wherever the other options of records do.
-    return name in _FIELDS and name not in supported
+    return (name in _FIELDS or name in _ADDRESS_CHOICES) and name not in supported
 
 
 def _store_property(properties: dict[str, ProviderProperty], key: str, text: str) -> str | None:

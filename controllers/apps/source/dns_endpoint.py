@@ -7,7 +7,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from controllers.api.endpoint import CONVERTED_TYPES, EXPECTED_RECORDS_SIZE, EndpointRecords, TargetType, merge_options
+from controllers.api.endpoint import (
+    CONVERTED_TYPES,
+    EXPECTED_RECORDS_SIZE,
+    EndpointRecords,
+    TargetType,
+    first_of_each_scope,
+    merge_options,
+)
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
 from controllers.apps.shared.hostnames import SkippedHostname
@@ -139,8 +146,12 @@ def _plan_hostname(entries: Sequence[Entry]) -> DesiredHostname:
     options = merge_options(
         each.settings.options.for_targets(classify_targets(each.targets).valid) for each in converted or without_targets
     )
-    if options.routing is not None and options.routing.sets and targets.valid:
+    has_sets = options.routing is not None and bool(options.routing.sets)
+    if (has_sets or options.unusable) and targets.valid:  # The unusable setting may be that of a set.
         targets = _representative_targets(targets)
+    # The entries of other types have no options, but a routing policy that is unusable concerns them too.
+    unusable = first_of_each_scope(setting for each in entries for setting in each.settings.options.unusable or ())
+    options = options.model_copy(update={"unusable": unusable})
     return DesiredHostname(targets, options, tuple(records), keep_s=0, takes_default=bool(without_targets))
 
 

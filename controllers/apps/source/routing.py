@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from controllers.api.endpoint import EndpointRouting, EndpointTarget, RoutingSet
+from controllers.api.endpoint import EndpointRouting, EndpointTarget, RoutingSet, SettingScope
 from controllers.api.endpoint_group import ENDPOINT_GROUP
 from controllers.api.routing import (
     MAX_CHECKED_VALUES,
@@ -73,17 +73,20 @@ ROUTING_FIELDS: Final[Mapping[str, tuple[str, Callable[[str], Any]]]] = {
     BACKUP_ANNOTATION.replace("/", "-"): ("backup", _parse_backup),
 }
 """The field and the parser of each setting, by the name that `parse_settings` gives it."""
+ROUTING_SCOPES: Final = dict.fromkeys(_SET_FIELDS, SettingScope.ROUTING_POLICIES) | {"aws-weight": SettingScope.WEIGHTS}
 
 
-def take_routing(values: dict[str, Any]) -> EndpointRouting | None:
-    """Remove the fields of ROUTING_FIELDS from `values` and combine them. Raises ValueError if they are incomplete."""
+def take_routing(values: dict[str, Any], report: Callable[[str, SettingScope | None], None]) -> EndpointRouting | None:
+    """Remove the fields of ROUTING_FIELDS from `values` and combine them. `report` gets what is incomplete."""
     checks, backup = values.pop("health_checks", None), values.pop("backup", None)
     fields = {name.removeprefix(_SET_PREFIX): values.pop(name) for name in list(values) if name.startswith(_SET_PREFIX)}
     routing_set = RoutingSet(**fields) if fields else None
     if routing_set is not None and (routing_set.id is None or len(routing_set.policies) != 1):
-        raise ValueError("Routing needs set-identifier and exactly one policy, such as aws-weight")
+        scope = SettingScope.WEIGHTS if "weight" in fields else SettingScope.ROUTING_POLICIES
+        report("Routing needs set-identifier and exactly one policy, such as aws-weight", scope)
+        routing_set = None
     if backup and not checks:
-        raise ValueError(f"{BACKUP_ANNOTATION} requires {HEALTH_CHECK_ANNOTATION}")
+        report(f"{BACKUP_ANNOTATION} requires {HEALTH_CHECK_ANNOTATION}", None)
     if routing_set is None and not checks:
         return None
     return EndpointRouting(health_checks=checks, backup=backup, sets=(routing_set,) if routing_set else None)

@@ -42,6 +42,8 @@ MAX_CANDIDATES: Final = 20 * MAX_HOSTNAMES
 NAMESPACE_INDEX: Final = "namespace"
 SOURCE_INDEX: Final = "source"
 SERVICE_INDEX: Final = "service"
+_ADDRESS_ANNOTATIONS: Final = {"nodeport": "access", "headless": "endpoints-type"}
+"""The annotation with which external-dns selects the addresses of each type, unless the Service has a target."""
 _WITHOUT_PODS: Final = DesiredHostname(keep_s=0, takes_default=False)
 _TYPES_BY_SOURCE: Final = {
     "service": ServiceType.LOAD_BALANCER,
@@ -127,7 +129,7 @@ def parse_service(obj: Mapping[str, Any]) -> Service:
             source, addresses = "headless" if spec.get("clusterIP") == "None" else "clusterip", cluster_ip
     return Service(
         meta,
-        parse_annotations(meta.annotations, COMMON_NAMES | {"target", "internal-hostname"}),
+        _parse_service_annotations(meta, source),
         source,
         addresses,
         cluster_ip,
@@ -136,6 +138,14 @@ def parse_service(obj: Mapping[str, Any]) -> Service:
         publish_not_ready=bool(spec.get("publishNotReadyAddresses")),
         all_annotations=read_all_annotations(obj),
     )
+
+
+def _parse_service_annotations(meta: ObjectMeta, source: str) -> Annotations:
+    names = COMMON_NAMES | {"target", "internal-hostname"}
+    found = parse_annotations(meta.annotations, names)
+    if found.targets or source not in _ADDRESS_ANNOTATIONS:
+        return found
+    return parse_annotations(meta.annotations, names | {_ADDRESS_ANNOTATIONS[source]})
 
 
 def _parse_pod(obj: Mapping[str, Any]) -> Pod:

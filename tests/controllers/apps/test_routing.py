@@ -40,7 +40,7 @@ def prefixed(**settings: str) -> dict[str, str]:
 
 def source(*targets: str, **settings: str) -> HostnameSpec:
     parsed = parse_annotations(prefixed(**settings), COMMON_NAMES)
-    assert not parsed.blockers
+    assert not parsed.warnings()
     return HostnameSpec(hostname="www.z.test", targets=classify_targets(targets).valid, options=parsed.options)
 
 
@@ -167,7 +167,8 @@ def test_unsupported_combinations_name_the_provider(
     ],
 )
 def test_incomplete_annotations_freeze_the_records(settings: dict[str, str]) -> None:
-    assert parse_annotations(prefixed(**settings), COMMON_NAMES).blockers
+    parsed = parse_annotations(prefixed(**settings), COMMON_NAMES)
+    assert parsed.blockers or parsed.options.unusable
 
 
 @pytest.mark.parametrize(
@@ -180,7 +181,7 @@ def test_incomplete_annotations_freeze_the_records(settings: dict[str, str]) -> 
     ],
 )
 def test_invalid_value_is_explained(settings: dict[str, str], problem: str) -> None:
-    assert problem in parse_annotations(prefixed(**settings), COMMON_NAMES).blockers[0]
+    assert problem in parse_annotations(prefixed(**settings), COMMON_NAMES).warnings()[0].message
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,14 @@ from controllers.api.endpoint import MAX_PROPERTIES, EndpointRecordSet, Endpoint
 from controllers.api.group import SERVICES
 from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
-from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION, MAX_LIST_ITEMS, PREFIXES, parse_annotations
+from controllers.apps.source.annotations import (
+    HOSTNAMES_ANNOTATION,
+    MAX_LIST_ITEMS,
+    OPTION_NAMES,
+    PREFIXES,
+    parse_annotations,
+    parse_settings,
+)
 from controllers.apps.source.controller import SourceController
 from controllers.apps.source.dns_endpoint import parse_dns_endpoint, plan_dns_endpoint
 from controllers.apps.source.ingress import parse_ingress, plan_ingress
@@ -137,17 +144,37 @@ async def test_foreign_or_terminating_endpoint_is_not_deleted(metadata: dict[str
     caches.client.delete.assert_not_called()
 
 
-def test_unknown_annotation_freezes_the_records_but_a_misplaced_one_does_not() -> None:
-    unknown, misplaced = (parse_annotations({PREFIXES[0] + name: "60"}, {"target"}) for name in ("unknown", "ttl"))
-    assert (len(unknown.blockers), len(unknown.ignored)) == (1, 0)
-    assert (len(misplaced.blockers), len(misplaced.ignored)) == (0, 1)
+@pytest.mark.parametrize(
+    ("spec", "annotations", "is_frozen"),
+    [
+        ({"type": "NodePort"}, {"access": "private"}, True),
+        ({"type": "NodePort"}, {"access": "team-only"}, False),
+        ({"type": "NodePort"}, {"access": "private", "target": "192.0.2.1"}, False),
+        ({"type": "NodePort"}, {"endpoints-type": "HostIP"}, False),
+        ({"clusterIP": "None"}, {"endpoints-type": "HostIP"}, True),
+        ({"type": "LoadBalancer"}, {"access": "private"}, False),
+        ({"type": "LoadBalancer"}, {"healthcheck-mode": "any"}, False),
+    ],
+)
+def test_annotation_freezes_only_the_services_that_it_steers(spec: Any, annotations: Any, is_frozen: bool) -> None:
+    metadata = {"name": "x", "annotations": {PREFIXES[0] + name: text for name, text in annotations.items()}}
+    parsed = parse_service({"metadata": metadata, "spec": spec}).annotations
+    assert (bool(parsed.blockers), len(parsed.warnings())) == (is_frozen, 1)
 
 
-@pytest.mark.parametrize(("count", "blockers"), [(MAX_PROPERTIES, 0), (MAX_PROPERTIES + 1, 2)])
+@pytest.mark.parametrize("name", ["cloudflare/proxied", "dns.example.org/cloudflare-proxied"])
+def test_proxy_property_is_read_under_any_prefix(name: str) -> None:
+    assert parse_settings([(name, "true")], OPTION_NAMES).options.proxied
+
+
+@pytest.mark.parametrize(("count", "blockers"), [(MAX_PROPERTIES, 0), (MAX_PROPERTIES + 1, 1)])
 def test_webhook_property_counts_once_although_it_has_both_prefixes(count: int, blockers: int) -> None:
     annotations = {f"{prefix}webhook-{number}": "x" for prefix in PREFIXES for number in range(count)}
     parsed = parse_annotations(annotations, {"alias"})
-    assert (len(parsed.options.provider_specific or ()), len(parsed.blockers)) == (MAX_PROPERTIES, blockers)
+    assert (len(parsed.options.provider_specific or ()), len(parsed.options.unusable or ())) == (
+        MAX_PROPERTIES,
+        blockers,
+    )
 
 
 def service_endpoint(caches: Caches, reason: str = "Resolved", generation: int = 2) -> EndpointRecordSet:

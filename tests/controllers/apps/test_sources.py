@@ -74,7 +74,7 @@ def test_ttl_annotation(prefix: str, text: str, ttl: int | None) -> None:
 )
 def test_unsupported_annotation_warns(annotations: dict[str, str], blocks: bool) -> None:
     found = parse_annotations(annotations, COMMON_NAMES)
-    assert (len(found.warnings()), bool(found.blockers), found.excluded) == (1, blocks, False)
+    assert (len(found.warnings()), bool(found.blockers or found.options.unusable), found.excluded) == (1, blocks, False)
 
 
 @pytest.mark.parametrize(
@@ -173,14 +173,20 @@ def entry(name: str, kind: str, *values: str, **more: object) -> dict[str, Any]:
         entry("bad", "A", "lb.test"),
         entry("bad", "MX", "mail.test"),
         entry("bad", "SOA", "x"),
-        entry("bad", "A", "192.0.2.2", setIdentifier="blue"),
-        entry("bad", "A", "192.0.2.2", providerSpecific=[{"name": "aws/weight", "value": "0"}]),
+        entry("bad", "A", "192.0.2.2", providerSpecific=[{"name": "endpoint.dns.appthrust.io/backup", "value": ""}]),
     ],
 )
 def test_unusable_dns_endpoint_entry_freezes_only_its_name(bad: object) -> None:
     desired = plan_dns_endpoint(parse_dns_endpoint(manifest({"endpoints": [bad, entry("a", "A", "192.0.2.1")]})), {})
     assert targets(desired) == {"a.test": "192.0.2.1", "bad.test": ""}
     assert desired.hostnames["bad.test"] == KEEP or desired.hostnames["bad.test"].targets.unknown
+
+
+@pytest.mark.parametrize("kind", ["A", "TXT"])
+def test_incomplete_routing_of_a_dns_endpoint_entry_is_left_to_the_zones(kind: str) -> None:
+    entries = [entry("bad", kind, "192.0.2.2", setIdentifier="blue"), entry("a", "A", "192.0.2.1")]
+    desired = plan_dns_endpoint(parse_dns_endpoint(manifest({"endpoints": entries})), {})
+    assert [name for name, each in desired.hostnames.items() if each.options.unusable] == ["bad.test"]
 
 
 @pytest.mark.slow
@@ -240,7 +246,9 @@ async def test_proxied_service_is_frozen_by_unsupported_annotation(harness: Harn
     annotations = annotated(hostname="a.example.test", target="192.0.2.1", cloudflare_proxied="true")
     await harness.create(SERVICES, "x", {"ports": [{"port": 80}]}, annotations=annotations)
     await harness.until_records(("a", "A", "192.0.2.1"))
-    await harness.annotate(SERVICES, "x", annotated(hostname="b.example.test", target="192.0.2.2", access="private"))
+    await harness.annotate(
+        SERVICES, "x", annotated(hostname="b.example.test", target="192.0.2.2") | annotated(OLD, target="192.0.2.3")
+    )
     (key,) = await harness.endpoints()
     await harness.until_reason(key.name, "b.example.test", "False/UnsupportedAnnotation")
     assert await harness.records() == {("a", "A", "192.0.2.1")}
@@ -252,7 +260,7 @@ async def test_proxied_service_is_frozen_by_unsupported_annotation(harness: Harn
         )
 
     await wait_until(has_event)
-    await harness.annotate(SERVICES, "x", {f"{NEW}access": None})
+    await harness.annotate(SERVICES, "x", {f"{OLD}target": None})
     await harness.until_records(("b", "A", "192.0.2.2"))
 
 

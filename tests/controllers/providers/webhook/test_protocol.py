@@ -400,5 +400,5 @@ def test_annotations_become_properties() -> None:
     ],
 )
 def test_invalid_property_annotation_freezes_the_records(annotations: dict[str, str], problem: str) -> None:
-    (blocker,) = parse_annotations(annotations, COMMON_NAMES).blockers
-    assert problem in blocker
+    (blocker,) = parse_annotations(annotations, COMMON_NAMES).options.unusable or ()
+    assert problem in blocker.message

@@ -1,0 +1,64 @@
+"""The settings of a source that concern one Zone's provider. The others must not disturb that Zone."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from controllers.api.endpoint import MAX_TARGETS, EndpointRouting, HostnameSpec, RoutingSet, SettingScope, TargetType
+from controllers.api.group import GROUP
+from controllers.api.zone import Zone
+
+_FEATURES: Final = frozenset({SettingScope.ALIASES, SettingScope.WEIGHTS, SettingScope.ROUTING_POLICIES})
+_SCOPES: Final[dict[str, frozenset[SettingScope]]] = {
+    f"route53.{GROUP}": _FEATURES | {SettingScope.ROUTE53},
+    f"hosted.{GROUP}": frozenset({SettingScope.ALIASES, SettingScope.WEIGHTS}),
+    f"cloudflare.{GROUP}": frozenset({SettingScope.CLOUDFLARE}),
+    f"webhook.{GROUP}": frozenset({SettingScope.WEBHOOK}),
+    f"rfc2136.{GROUP}": frozenset(),
+    f"external.{GROUP}": frozenset(),
+}
+
+
+def _scopes_of(zone: Zone) -> frozenset[SettingScope]:
+    return _SCOPES.get(zone.spec.provider.name, _FEATURES)  # A third-party provider may have any feature.
+
+
+def find_unusable(spec: HostnameSpec, zone: Zone) -> str | None:
+    """Return why a Zone must leave a hostname's records unchanged, if it must."""
+    return next((each.message for each in spec.options.unusable or () if each.scope in _scopes_of(zone)), None)
+
+
+def without_unusable(spec: HostnameSpec) -> HostnameSpec:
+    if spec.options.unusable is None:
+        return spec
+    return spec.model_copy(update={"options": spec.options.model_copy(update={"unusable": None})})
+
+
+def without_foreign_routing(spec: HostnameSpec, zone: Zone) -> HostnameSpec:
+    """Drop the routing annotations that a Zone's provider does not have, as external-dns does."""
+    routing, scopes = spec.options.routing, _scopes_of(zone)
+    if routing is None or not routing.sets or SettingScope.ROUTING_POLICIES in scopes:
+        return spec
+    if SettingScope.WEIGHTS in scopes and any(each.weight is not None for each in routing.sets):
+        sets = tuple(each.model_copy(update={"health_check_id": None}) for each in routing.sets)
+        return _with_routing(spec, routing.model_copy(update={"sets": sets}))
+
+    plain = _with_routing(spec, routing.model_copy(update={"sets": None}))
+    # A member that is drained or kept in reserve must not get an equal share of the traffic here.
+    active = [each for each in routing.sets if not _is_idle(each)]
+    if not active:
+        return plain.model_copy(update={"standby": True})
+    if not all(each.targets for each in active):
+        return plain
+    targets = tuple(dict.fromkeys(target for each in active for target in each.targets or ()))
+    addresses = tuple(each for each in targets if each.type is TargetType.IP_ADDRESS)
+    return plain.model_copy(update={"targets": addresses[:MAX_TARGETS] or targets[:1]})
+
+
+def _is_idle(member: RoutingSet) -> bool:
+    return member.weight == 0 or member.role == "Secondary"
+
+
+def _with_routing(spec: HostnameSpec, routing: EndpointRouting) -> HostnameSpec:
+    options = spec.options.model_copy(update={"routing": None if routing == EndpointRouting() else routing})
+    return spec.model_copy(update={"options": options})
