@@ -292,6 +292,10 @@ class UnitZoneStatus(Model):
     ownership: Annotated[OwnershipStatus | None, Field(description="Set if the zone tracks ownership.")] = None
 
 
+ERASED_STATE: Final = {"erased": True}
+"""The provider state of a restored item whose records were deleted with their Zone. Its tenant still holds the name."""
+
+
 class UnitRecordSetStatus(CompactModel):
     """The provider's result for one record set."""
 

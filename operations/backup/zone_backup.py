@@ -13,6 +13,7 @@ from controllers.api.condition import ConditionType, is_condition_true
 from controllers.api.group import NAMESPACES, RECORD_SETS, SECRETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.zone import count_switched
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
+from controllers.api.zone_unit import ERASED_STATE, UnitRecordSetStatus
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
@@ -129,12 +130,19 @@ async def collect_zone_backup(reader: Reader, zone: StoredZone, erasure: Erasure
 def _forget_provider_records(objects: Objects) -> None:
     """Make the restored RecordSets create their records. Any that exist by then are someone else's."""
     for unit in select_active_units(list(objects[ZONE_UNITS].values())):
-        results = [without(each, "provider") for each in results_of(unit).values()]
+        results = [_as_erased(each) for each in results_of(unit).values()]
         forgotten = with_items(unit, (without(each, "adoption") for each in items_of(unit)))
         forgotten["status"] = unit.get("status", {}) | {"recordSets": results}
         objects[ZONE_UNITS][ObjectKey.parse(unit)] = forgotten
     for key, record_set in objects[RECORD_SETS].items():
         objects[RECORD_SETS][key] = record_set | {"spec": without(record_set["spec"], "adoption")}
+
+
+def _as_erased(result: Object) -> Object:
+    """Reduce an item's provider state to whether it had records. A refused request must not return as a holder."""
+    if "provider" in result and UnitRecordSetStatus.model_validate(result).has_records:
+        return result | {"provider": {"state": ERASED_STATE}}
+    return without(result, "provider")
 
 
 def _forget_provider_zone(objects: Objects, zone: StoredZone) -> None:

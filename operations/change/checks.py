@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
+from controllers.api.grants import covers
 from controllers.api.group import GROUP, ZONES
 from controllers.api.server_group import PRIVATE_GROUP, group_in
 from kube.errors import Forbidden
@@ -37,7 +38,7 @@ from operations.read.store import (
     short_name,
 )
 from operations.read.switches import find_health_warnings
-from zonemodel.name import is_at_or_below, with_ancestors
+from zonemodel.name import is_at_or_below, relative_to, with_ancestors
 from zonemodel.records import RecordType
 
 _MAX_LISTED: Final = 20
@@ -185,7 +186,15 @@ async def names_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
 
 def _follows_source(record: Record, child: StoredZone) -> bool:
     """Return whether the manager will publish the record of a source, such as an Ingress, in a new zone too."""
-    return is_for_source(record.manifest) and record.key.namespace == child.key.namespace
+    name = relative_to(record.fqdn, child.domain)
+    if name is None or not is_for_source(record.manifest):
+        return False
+    if record.key.namespace == child.key.namespace:
+        return True
+    # The user may be unable to read the namespace, and this is the one label that is always set.
+    labels = {"kubernetes.io/metadata.name": record.key.namespace}
+    grants = (each for each in child.spec.allowed_record_sets if each.namespaces.matches(labels))
+    return any(covers(each, name, record.type) for grant in grants for each in grant.granted)
 
 
 async def wildcards_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:

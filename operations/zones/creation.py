@@ -23,6 +23,7 @@ from operations.zones.lifecycle import ZoneRequest, build_zone, read_future_grou
 from operations.zones.parent import wait_for_delegation, with_delegation
 from operations.zones.secondary import create_with_key, has_tried_transfer, wait_for_transfer
 from operations.zones.settings import is_signed
+from operations.zones.sharing import allows_all_namespaces
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +64,8 @@ class CreateZone(Step):
 
     def __str__(self) -> str:
         name, class_name = format_keys([self.zone.key, self.zone.class_key])
-        return f"Zone {name} with {'the new ' if self.creates_class else ''}ZoneClass {class_name}"
+        sharing = ", open to all namespaces like its parent" if allows_all_namespaces(self.zone) else ""
+        return f"Zone {name} with {'the new ' if self.creates_class else ''}ZoneClass {class_name}{sharing}"
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, fate=Fate.CREATED, server_group=self.server_group)]

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from typing import Final
 
+from controllers.api.grants import matches_name
+from controllers.api.zone import HOSTNAMES
 from kube.client import Client
 from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.store import require_writable
+from zonemodel.name import OwnerName, owner_fqdn, relative_to
 
 FIELD: Final = "allow-all-namespaces"
 """The name of the flag and of the form field."""
@@ -39,6 +42,24 @@ async def propose_sharing(client: Client, zone: StoredZone, *, allowed: bool, fo
         ]
     patch = {} if allows_all_namespaces(zone) == allowed else {"allowedRecordSets": grants or None}
     return (await PatchZone.build(client, zone, patch, force=force)).propose(notes)
+
+
+def inherit_sharing(parent: StoredZone, child: StoredZone) -> Manifest:
+    """Return the spec fields that keep a new child's names open to the namespaces that can use them in the parent.
+
+    Grants that list names are left out, because their patterns are relative to the parent.
+    """
+    cut = child.domain.removesuffix(f".{parent.domain}")
+    grants = [each for each in _grants_of(parent) if _is_for_all(each) and "records" not in each]
+    if not grants or parent.key.namespace != child.key.namespace or not matches_name(HOSTNAMES, cut):
+        return {}
+    evictions = []
+    for each in parent.spec.evictions or ():
+        if each.name is None:
+            evictions.append(each.dump())
+        elif name := relative_to(owner_fqdn(OwnerName(each.name), parent.domain), child.domain):
+            evictions.append(each.dump() | {"name": name})
+    return {"allowedRecordSets": grants} | ({"evictions": evictions} if evictions else {})
 
 
 def _grants_of(zone: StoredZone) -> list[Manifest]:

@@ -30,6 +30,7 @@ from operations.read.reader import Reader, fetch_zone
 from operations.read.store import Record, is_for_child_zone, is_unpublished, list_records, short_name
 from operations.zones.creation import CreateZone
 from operations.zones.parent import wait_for_delegation
+from operations.zones.sharing import inherit_sharing
 from zonemodel.name import APEX, relative_to
 from zonemodel.records import RecordType
 
@@ -78,24 +79,36 @@ class TakeRecords(Step):
 async def with_parents_records(reader: Reader, step: CreateZone | AwaitZone) -> list[Step]:
     """Add a step that takes along the records that the user maintains by hand, if there are any. Raises KubeError.
 
-    For a zone that exists, that step continues an interrupted one.
+    For a zone that exists, that step continues an interrupted one. A new zone is shared like its parent, so that
+    the records of other namespaces' sources can follow.
     """
     taking = None
     with suppress(Forbidden):
-        taking = await _plan(reader, step)
+        if parent := await _find_parent(reader, step):
+            step = _with_sharing(step, parent) if isinstance(step, CreateZone) else step
+            taking = await _plan(reader, step, parent)
     if taking is None:
         return [step]
     return [replace(step, precedes_records=True) if isinstance(step, CreateZone) else step, taking]
 
 
-async def _plan(reader: Reader, step: CreateZone | AwaitZone) -> TakeRecords | None:
+async def _find_parent(reader: Reader, step: CreateZone | AwaitZone) -> StoredZone | None:
     child = step.zone
     group = step.server_group if isinstance(step, CreateZone) else group_in(child.provider_data)
     others = [each for each in await reader.list_zones_above([child.domain]) if each.key != child.key]
     parents = find_parents(Effect(child, server_group=group), others)
     if len(parents) != 1 or child.spec.read_only_reason:  # Records of several views must not be mixed.
         return None
-    (parent,) = parents
+    return parents[0]
+
+
+def _with_sharing(step: CreateZone, parent: StoredZone) -> CreateZone:
+    *others, zone = step.objects
+    return replace(step, objects=[*others, zone | {"spec": zone["spec"] | inherit_sharing(parent, step.zone)}])
+
+
+async def _plan(reader: Reader, step: CreateZone | AwaitZone, parent: StoredZone) -> TakeRecords | None:
+    child = step.zone
     existing = {str(each): each for each in await _read(reader.client, child)}
     # A record that has been hidden for long must not come back because a script repeats the command.
     may_copy = isinstance(step, CreateZone) or lacks_names(child)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from tests.product.harness import condition
-from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, PLATFORM, RIVAL, Change, Site, only
-from tests.simulation.test_zone_restore import INGRESS, SETTLE_S, publish, run_shared_site
+from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, PLATFORM, RIVAL, SHOP, Change, Site, only
+from tests.simulation.test_zone_restore import INGRESS, SETTLE_S, assert_holds, delete_zone, publish, run_shared_site
 
 pytestmark = pytest.mark.slow
 
@@ -28,3 +28,19 @@ def test_address_of_the_other_family_is_refused_and_reserves_nothing(provider: s
 
         publish(site, "recordset", site.change(PLATFORM, FOREIGN, "AAAA"))
         assert site.public.answers(FOREIGN) == only(FOREIGN_ADDRESS)
+
+
+@pytest.mark.parametrize(("provider", "tracking"), [("route53", True), ("cloudflare", False)])
+def test_restore_of_erased_records_carries_only_the_previous_holders(provider: str, tracking: bool) -> None:
+    with run_shared_site(provider, tracking=tracking) as site:
+        cluster = site.cluster
+        cluster.patch(site.public.zone_class(), {"spec": {"parameters": {"zoneDeletionPolicy": "Retain"}}})
+        web = publish(site, "ingress", site.change(SHOP, "web", "AAAA"))
+        cluster.backends[provider].set_addresses(site.domain, f"web.{site.domain}", FOREIGN_ADDRESS)
+        INGRESS.publish(site, site.change(RIVAL, FOREIGN, "AAAA"))
+
+        cluster.cli.ok(*delete_zone(site))
+
+        assert_holds(site, "ingress", web)
+        assert site.public.answers(FOREIGN, "AAAA") == only()
+        assert "erased" not in str([each["status"] for each in cluster.list(ZONE_UNITS)])

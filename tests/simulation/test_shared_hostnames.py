@@ -151,6 +151,7 @@ def test_equal_request_is_live_until_the_holder_changes_its_targets(site: Site) 
     (endpoint,) = in_namespace(site, ENDPOINT_RECORD_SETS, RIVAL)
     assert condition(endpoint, "Stalled") is None
     assert failed_checks(site) == set()
+    assert "RecordSetConflict" not in site.cluster.cli.run("trace", f"{LABEL}.{site.domain}").stdout
     labels = {"kind": "RecordSet", "reason": "RecordSetConflict"}
     assert not REGISTRY.get_sample_value("dns_api_unprogrammed_objects", labels)
 
@@ -189,7 +190,7 @@ def test_all_types_change_hands_in_one_batch(site: Site, monkeypatch: pytest.Mon
 
     async def delete_slowly(writer: RecordSetWriter, existing: Any) -> None:
         if existing.spec.type == "AAAA":
-            await asyncio.sleep(2 * SETTLE_S)
+            await asyncio.sleep(20)
         await delete(writer, existing)
 
     monkeypatch.setattr(RecordSetWriter, "_delete", delete_slowly)
@@ -226,6 +227,15 @@ def test_announced_deletion_is_withdrawn_when_the_source_returns(site: Site) -> 
     assert not any(
         LEAVING_ANNOTATION in each["metadata"]["annotations"] for each in in_namespace(site, RECORD_SETS, SHOP)
     )
+
+
+def test_announcement_delays_a_deletion_only_briefly(site: Site) -> None:
+    changes = (publish(site, "recordset", site.change(SHOP, LABEL, each)) for each in ("A", "AAAA"))
+    deleted, announced = map(site.public.record_set, changes)
+    site.cluster.patch(announced, {"metadata": {"annotations": {LEAVING_ANNOTATION: "true"}}})
+    site.cluster.delete(deleted)
+    site.cluster.world.sleep(2 * SETTLE_S)
+    assert site.public.answers(LABEL) == only()
 
 
 def test_refused_request_stays_refused_while_other_names_change(site: Site) -> None:

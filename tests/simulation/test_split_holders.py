@@ -17,8 +17,11 @@ from tests.simulation import faults
 from tests.simulation.cluster import MANAGERS, Cluster
 from tests.simulation.resolver import proves_zone_cut
 from tests.simulation.site import (
+    ANCHOR,
+    ANCHOR_ADDRESS,
     FOREIGN_ADDRESS,
     HOSTED,
+    OUTSIDER,
     PLATFORM,
     RIVAL,
     SHOP,
@@ -28,8 +31,11 @@ from tests.simulation.site import (
     Site,
     View,
     only,
+    wait_until_programmed,
 )
 from tests.simulation.test_delegation import LABEL, child_of, wait_for_reason, wait_until_gone
+from tests.simulation.test_shared_hostnames import refusals
+from tests.simulation.test_shared_hostnames import request as request_targets
 from tests.simulation.test_split import GRANTS, names_in, run_signed_parent
 from tests.simulation.test_zone_restore import INGRESS, SETTLE_S, ZONE, assert_holds, publish, run_shared_site
 
@@ -51,6 +57,13 @@ def add_child(site: Site, *, delegates: bool = True, **spec: object) -> View:
         spec["delegation"] = {"ttl": TTL}
     site.cluster.apply(child.zone_class(), child.zone(**spec))
     return child
+
+
+def delegate_at_route53(site: Site) -> None:
+    backend = site.cluster.backends["route53"]
+    assert isinstance(backend, Route53Driver)
+    delegation = route53.api_record_set(f"{LABEL}.{site.domain}", "NS", "ns.example.net.", ttl=TTL)
+    backend._zone(site.domain).apply([("CREATE", delegation)])
 
 
 def hold_against_rival(site: Site, rival: str = RIVAL) -> Change:
@@ -155,7 +168,7 @@ def test_holder_keeps_its_name_in_a_new_child_and_after_its_deletion(
             else:
                 cluster.cli.ok("zone", "delete", CHILD, "--yes", "--force", *options)
             wait_until_gone(child)
-        assert names_in(child) == set()
+        assert (names_in(child), refusals(site, SHOP)) == (set(), 0)
         assert_holds(site, "ingress", web)
 
 
@@ -198,7 +211,7 @@ def test_request_that_lost_to_a_foreign_record_needs_a_listed_grant_in_the_child
         child = add_child(site)
         cluster.world.sleep(SETTLE_S)
         cluster.cli.ok("zone", "confirm", CHILD, "--yes")
-        wait_for_reason(child, "Delegated")
+        wait_for_reason(child, "DelegationFailed")
         faults.kill_everything(cluster)
         cluster.world.sleep(2 * SETTLE_S)
         assert child.answers("web") == only()
@@ -236,10 +249,7 @@ def test_name_is_live_only_in_a_zone_that_resolvers_reach() -> None:
 def test_delegation_that_someone_else_maintains_is_taken_to_work() -> None:
     with run_tracked_site("route53") as site:
         cluster = site.cluster
-        backend = cluster.backends["route53"]
-        assert isinstance(backend, Route53Driver)
-        delegation = route53.api_record_set(f"{LABEL}.{site.domain}", "NS", "ns.example.net.", ttl=TTL)
-        backend._zone(site.domain).apply([("CREATE", delegation)])
+        delegate_at_route53(site)
         INGRESS.publish(site, web := site.change(SHOP, WEB))
         cluster.world.sleep(SETTLE_S)
 
@@ -311,3 +321,100 @@ def test_source_keeps_its_name_when_a_deletion_is_cancelled(provider: str, in_ch
 
             cluster.cli.ok("zone", "undelete", CHILD if in_child else ZONE)
         assert_holds(site, "ingress", web)
+
+
+def test_command_shares_a_child_like_its_parent() -> None:
+    with run_shared_site() as site:
+        web = hold_against_rival(site)
+        evictions = [
+            {"namespace": RIVAL, "name": f"login.{LABEL}"},
+            {"namespace": SHOP, "name": "web"},
+            {"namespace": OUTSIDER},
+        ]
+        site.cluster.patch(site.public.zone(), {"spec": {"evictions": evictions}})
+        for evicted in (RIVAL, OUTSIDER):
+            INGRESS.publish(site, site.change(evicted, f"login.{LABEL}"))
+        create = ("zone", "create", "-n", PLATFORM)
+
+        with always_answering(site, web):
+            assert "open to all namespaces" in site.cluster.cli.ok(*create, f"{LABEL}.{site.domain}")
+
+        assert_holds(site, "ingress", web)
+        assert site.public.answers(f"login.{LABEL}") == only()
+        assert "Grant @ to namespace shop" in site.cluster.cli.run(*create, f"{WEB}.{site.domain}", "--yes").stderr
+
+
+def test_parent_answers_for_its_unmanaged_records_until_it_is_delegated_by_hand() -> None:
+    with run_tracked_site("route53") as site:
+        cluster = site.cluster
+        cluster.backends["route53"].set_addresses(site.domain, f"{WEB}.{site.domain}", FOREIGN_ADDRESS)
+        with always_answering(site, Change(PLATFORM, WEB, FOREIGN_ADDRESS)):
+            child = add_child(site)
+            wait_for_reason(child, "DelegationFailed")
+            INGRESS.publish(site, request := site.change(RIVAL, WEB))
+        assert state_of(site, request) == ("Waiting", "NotDelegated")
+
+        cluster.cli.ok("zone", "set", CHILD, "--no-delegate", "--yes", "--force")
+        cluster.world.sleep(SETTLE_S)
+        servers = (cluster.get(child.zone()) or {})["status"]["nameServers"]
+        cluster.cli.ok("record", "add", child.domain, "NS", *servers, "--zone", ZONE)
+
+        wait_for_reason(child, "ManuallyDelegated")
+        assert site.public.answers(LABEL, "NS") != only()
+
+
+@pytest.mark.parametrize("kind", ["RecordSet", "Zone"])
+def test_request_below_a_foreign_delegation_does_not_obstruct_the_owner(kind: str) -> None:
+    with run_tracked_site("route53") as site:
+        cluster = site.cluster
+        delegate_at_route53(site)
+        cluster.apply(site.public.record_set(site.change(RIVAL, WEB)))
+        cluster.world.sleep(SETTLE_S)
+
+        if kind == "Zone":
+            added = add_child(site, delegates=False).zone()
+        else:
+            added = site.public.record_set(Change(PLATFORM, LABEL, "ns.example.net", "NS"))
+            added["spec"]["adoption"] = {"enabled": True}
+            cluster.apply(added)
+
+        wait_until_programmed(cluster, added)
+        cluster.world.sleep(SETTLE_S)
+        assert site.public.answers(WEB) == only()
+
+
+@pytest.mark.parametrize(("provider", "rdtype"), [(HOSTED, "CNAME"), ("cloudflare", "CNAME"), ("cloudflare", "A")])
+def test_record_that_excludes_the_delegation_changes_places_with_it(provider: str, rdtype: str) -> None:
+    with run_signed_parent() if provider == HOSTED else run_tracked_site(provider) as site:
+        cluster, child = site.cluster, child_of(site, PLATFORM, provider)
+        if provider == HOSTED:
+            cluster.delete(*(each for each in cluster.list(RECORD_SETS) if each["spec"]["name"].endswith(LABEL)))
+        request_targets(site, SHOP, f"{ANCHOR}.{site.domain}" if rdtype == "CNAME" else ANCHOR_ADDRESS, label=LABEL)
+        gaps = []
+
+        def check(*_: object) -> None:
+            is_referred = provider != HOSTED and site.public.answers(LABEL, "NS") != only()
+            view, label = (child, "@") if is_referred else (site.public, LABEL)
+            if frozenset() in view.answers(label, "A" if provider == HOSTED else rdtype):
+                gaps.append(cluster.world.now)
+
+        cluster.listeners.append(check)
+        apex = {**GRANTS[0], "records": [{"name": {"pattern": "@"}, "types": ["A", "AAAA", "CNAME"]}]}
+        wait_for_reason(add_child(site, allowedRecordSets=[apex]), "Delegated")
+        cluster.world.sleep(SETTLE_S)
+        assert gaps == []
+
+        cluster.delete(child.zone())
+        wait_until_gone(child)
+        assert gaps == []
+
+
+def test_equal_request_is_live_in_the_parent_of_an_undelegated_child() -> None:
+    with run_tracked_site("route53") as site:
+        web = publish(site, "ingress", site.change(SHOP, WEB))
+        INGRESS.publish(site, equal := replace(web, author=RIVAL))
+        site.cluster.world.sleep(SETTLE_S)
+        with always_answering(site, web):
+            add_child(site, delegates=False)
+            site.cluster.world.sleep(SETTLE_S)
+            assert state_of(site, equal) == ("Live", "Programmed")

@@ -22,6 +22,7 @@ from controllers.api.condition import (
     find_condition,
     is_condition_true,
 )
+from controllers.api.derived import DELEGATION, derivation_of
 from controllers.api.endpoint import (
     CONVERSION_KIND,
     EXPECTED_RECORDS_SIZE,
@@ -58,8 +59,10 @@ from controllers.api.zone_sources import CLOUDFLARE
 from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
 from controllers.apps.endpoint.defaults import defaults_of, fill_options
 from controllers.apps.endpoint.inputs import (
+    RECORD_KEY_INDEX,
     EndpointInputs,
     generated_hostnames,
+    has_conflict,
     lost_conflict,
     owner_key,
     record_key,
@@ -604,6 +607,8 @@ def _is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[Hostnam
     if zone is not None and find_zone_rejection(zone) is not None:
         # A rejected Zone keeps serving the records that it already has, and may be accepted again.
         return not inputs.context.is_published(existing)
+    if all(_obstructs_delegation(existing, plan, inputs) for plan in plans):
+        return True  # The delegation is generated once the child has the name, and replaces it in one step.
     return all(plan.programmed and not _awaits_delegation(plan.zone, zone, inputs) for plan in plans)
 
 
@@ -620,3 +625,15 @@ def _awaits_delegation(new: Zone | None, old: Zone | None, inputs: EndpointInput
     # If the parent cannot have an NS RecordSet, its delegation would never be seen.
     version = inputs.provider_version(old.spec.provider)
     return version is None or version.record_set.supports(RecordType.NS)
+
+
+def _obstructs_delegation(existing: RecordSet, plan: HostnamePlan, inputs: EndpointInputs) -> bool:
+    """Return whether only the hostname's RecordSets, such as a CNAME, keep their name from being delegated to its Zone."""
+    if plan.zone is None or plan.hostname != plan.zone.spec.domain_name:
+        return False
+    at_cut = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
+    own = {each.key for each in inputs.record_sets_for(plan.hostname)}
+    if any(each.key not in own and inputs.context.is_published(each) for each in at_cut):
+        return False
+    from_child = (each for each in at_cut if each.meta.namespace == plan.zone.meta.namespace)
+    return any(derivation_of(each) is DELEGATION and has_conflict(each) for each in from_child)

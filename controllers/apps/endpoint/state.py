@@ -214,13 +214,17 @@ def _as_resolvers_see_it(
     """Correct the state that a hostname has in its Zone, if resolvers get their answer from another one."""
     if plan.zone is None or not (state.is_live or state.reason == Reason.HIDDEN_BY_DELEGATION):
         return state
-    for zone in filter(None, map(inputs.zone_for, own)):
+    # An equal request has no RecordSet left in a terminating child.
+    hiding = () if state.is_live else candidate_zones(plan.hostname, inputs.zones_for_domain)
+    for zone in filter(None, (*map(inputs.zone_for, own), *hiding)):
         is_child = plan.zone.spec.domain_name in ancestors(zone.spec.domain_name)
-        if is_child and zone.deleting and find_undelegated(zone, inputs) is None:
+        # A child stops reporting its delegation before the parent has removed that.
+        if is_child and zone.deleting and (not state.is_live or find_undelegated(zone, inputs) is None):
             message = f"The hostname keeps its records until the zone {zone.spec.domain_name} has been deleted."
             return explain(HostnameState.FROZEN, EndpointReason.ZONE_DELETING, message)
     undelegated = find_undelegated(plan.zone, inputs)
-    is_live_in_parent = bool(plan.previous) and all(each.programmed for each in plan.previous)
+    in_parent = (each.programmed or find_answering(each, plan, inputs) is not None for each in plan.previous)
+    is_live_in_parent = bool(plan.previous) and all(in_parent)
     if undelegated is None or is_live_in_parent:
         return state
     message = f"The zone {undelegated.spec.domain_name} is not delegated, so resolvers do not find the records."

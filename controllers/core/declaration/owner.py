@@ -59,7 +59,7 @@ class OcclusionIndex:
         self._zone = zone
         self._inputs = inputs
         self._children = inputs.authority.children
-        self._subtrees: dict[str, list[UnitRecordSet]] = defaultdict(list)
+        self._subtrees: dict[str, dict[ObjectKey, UnitRecordSet]] = defaultdict(dict)
         self._cuts: dict[str, UnitRecordSet] = {}
         self._dnames: dict[str, UnitRecordSet] = {}
         for item in items:
@@ -68,7 +68,7 @@ class OcclusionIndex:
     def add(self, item: UnitRecordSet) -> None:
         """Add an admitted record set."""
         for name in {item.name, *ancestors(item.name), APEX}:
-            self._subtrees[name].append(item)
+            self._subtrees[name][item.key] = item
         if item.type is RecordType.DNAME:
             self._dnames[item.name] = item
         if item.type is RecordType.NS:
@@ -76,6 +76,19 @@ class OcclusionIndex:
             is_replaced = item.deletion_requested and item.name in self._cuts
             if not is_replaced:
                 self._cuts[item.name] = item
+
+    def remove(self, item: UnitRecordSet) -> None:
+        """Remove a record set that has given way."""
+        for name in {item.name, *ancestors(item.name), APEX}.intersection(self._subtrees):
+            self._subtrees[name].pop(item.key, None)
+
+    def find_rivals(self, item: UnitRecordSet) -> list[ObjectKey]:
+        """Return the items that keep a new delegation from being admitted."""
+        below = self._subtree(item.name) if item.type is RecordType.NS else ()
+        return [other.key for other in below if not self._may_delegate_over(item, other)]
+
+    def _subtree(self, name: str) -> Iterable[UnitRecordSet]:
+        return self._subtrees.get(name, {}).values()
 
     def check(self, item: UnitRecordSet) -> ConditionResult:
         """Return RecordSetConflict if a new record set would hide, or be hidden by, another namespace's data."""
@@ -100,7 +113,7 @@ class OcclusionIndex:
     def _hidden_by_new_dname(self, item: UnitRecordSet) -> Iterator[str]:
         if item.type is not RecordType.DNAME:
             return
-        for other in self._subtrees.get(item.name, ()):
+        for other in self._subtree(item.name):
             if _is_excluded_by_dname(other, item.name):
                 yield f"The DNAME would hide {other.title} at {other.name}. Ask its owner to delete it first."
         for name, holder in sorted(self._children.items()):
@@ -156,7 +169,7 @@ class OcclusionIndex:
     def _hidden_by_new_delegation(self, item: UnitRecordSet) -> Iterator[str]:
         if item.type is not RecordType.NS:
             return
-        for other in self._subtrees.get(item.name, ()):
+        for other in self._subtree(item.name):
             if not self._may_delegate_over(item, other):
                 yield f"The delegation would hide {other.title} at {other.name}. Ask its owner to delete it first."
         for name, holder in sorted(self._children.items()):
@@ -187,7 +200,7 @@ class OcclusionIndex:
         top = created[-1]
         wildcard_name = ".".join(("*", *top.split(".")[1:]))
         labels = self._inputs.labels_of(item.tenant) or {}
-        for wildcard in self._subtrees.get(wildcard_name, ()):
+        for wildcard in self._subtree(wildcard_name):
             if wildcard.tenant == item.tenant or self._are_included_together(item, wildcard):
                 continue
             zones = self._inputs.granting_zones(item)

@@ -188,10 +188,18 @@ class ZoneDirectory:
             for item in self._conflicting_items(zone, parent):
                 yield _denied(
                     f"{domain} overlaps {item.title} ({item.type} at {item.name}) in Zone {_zone_key(parent)}. "
-                    "Ask its owner to delete that RecordSet, or use another domain."
+                    f"{self._advise_on_overlap(item, zone, parent)}, or use another domain."
                 )
         for rival in self._earlier_rivals(zone):
             yield condition_unknown(Reason.RECONCILING, f"Waiting for the older Zone {rival.key}, which overlaps it.")
+
+    def _advise_on_overlap(self, item: UnitRecordSet, child: Zone, parent: ZoneUnit) -> str:
+        cut = _relative(child.spec.domain_name, parent.spec.zone.domain_name)
+        owns_parent = child.meta.namespace == parent.meta.namespace
+        if not owns_parent or not self._is_from_source(item) or not is_at_or_below(item.name, cut):
+            return "Ask its owner to delete that RecordSet"
+        name = _relative(item.name, cut)
+        return f"Grant {name} to namespace {item.record_set_namespace} in this Zone's spec.allowedRecordSets"
 
     def _missing_move_consent(self, zone: Zone, holder: ZoneUnit) -> Iterator[ConditionResult]:
         """Check that another namespace's Zone passes its domain to this one. Deleting it makes the consent final."""
@@ -284,7 +292,10 @@ class ZoneDirectory:
         name = _relative(child.spec.domain_name, parent.spec.zone.domain_name)
         is_delegated = self._delegation(parent, name) is not None
         owns_parent = child.meta.namespace == parent.meta.namespace
+        refused = self._refused_keys(parent) if owns_parent else set()
         for item in self._items(parent):
+            if item.key in refused:
+                continue  # It has no records, and reserves nothing.
             if child.meta.namespace in (item.tenant, item.record_set_namespace):
                 continue
             if owns_parent and not item.allowed:
@@ -298,9 +309,16 @@ class ZoneDirectory:
 
     def _will_move(self, item: UnitRecordSet, child: Zone, cut: str) -> bool:
         """Return whether the endpoint controller will recreate a record in the child zone."""
+        name = _relative(item.name, cut)
+        return self._is_from_source(item) and self._grants(child, item.record_set_namespace, name, item.type)
+
+    def _is_from_source(self, item: UnitRecordSet) -> bool:
         claim = self.record_set(item.key)
-        generated = claim is not None and claim.meta.labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
-        return generated and self._grants(child, item.record_set_namespace, _relative(item.name, cut), item.type)
+        return claim is not None and claim.meta.labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
+
+    def _refused_keys(self, unit: ZoneUnit) -> set[ObjectKey]:
+        parts = (each for each in self.units_at(unit.spec.zone.domain_name) if _zone_key(each) == _zone_key(unit))
+        return {result.key for part in parts for result in part.status.record_sets if result.is_refusal}
 
     def _is_pending(self, zone: Zone) -> bool:
         """Return whether a Zone is about to acquire its domain. One that cannot be accepted reserves nothing."""

@@ -583,7 +583,7 @@ class _ZoneComposer:
             self._reconcile_item(key)
         capacity = UnitCapacity(self.draft.inputs, self.draft.stored)
         self._apply_updates(capacity)
-        hold_for_other_types(self.draft, self._find_claim)
+        incomplete = hold_for_other_types(self.draft, self._find_claim)
         moving = hold_for_replacement_zone(self.draft)
         overrides = hold_for_included_records(self.draft, self._find_claim)
         # The guard comes before additions, so that nothing takes a name whose deletion is blocked.
@@ -609,7 +609,7 @@ class _ZoneComposer:
             needs_finalizer=self.draft.owners,
             change_set=change_set.without(held) if change_set is not None else None,
             blocked=blocked,
-            held=frozenset(moving).union(overrides, expiring, self.outsiders),
+            held=frozenset(moving).union(incomplete, overrides, expiring, self.outsiders),
         )
 
     def merge(self) -> Composition:
@@ -769,15 +769,18 @@ class _ZoneComposer:
         for claim, evaluated in self._order_valid(additions, hostnames):
             conflicting = [] if gives_way(claim) else owners.find_conflicting(evaluated)
             derived = [key for key in conflicting if gives_way(self._find_claim(key))]
-            refused = refusals.select_outranked(claim, evaluated, [*conflicting, *hostnames.find_rivals(evaluated)])
+            rivals = [*conflicting, *hostnames.find_rivals(evaluated), *occlusion.find_rivals(evaluated)]
+            refused = refusals.select_outranked(claim, evaluated, rivals)
             displaced = [*derived, *refused]
             for key in refused:
                 hostnames.remove(draft.items[key])
+                occlusion.remove(draft.items[key])
             result = owners.admit(evaluated, occlusion, hostnames, usage, capacity, displaced=displaced)
             draft.results[claim.key] = result
             if not result.accepted:
                 for key in refused:  # They give way only to a request that takes their place.
                     hostnames.add(draft.items[key])
+                    occlusion.add(draft.items[key])
                 continue
             for key in refused:
                 draft.items[key] = refusals.withdraw(draft.items[key])

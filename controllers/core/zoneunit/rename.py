@@ -18,11 +18,11 @@ from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
 from controllers.api.replacement import can_replace
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet
-from controllers.core.declaration.takeover import Handover
+from controllers.api.zone_unit import UnitRecordSet, items_of
+from controllers.core.declaration.takeover import Handover, Names
 from controllers.core.providercontract.contract import Contract
 from controllers.core.state.authority import is_moving_to
-from controllers.core.state.family import Lookups, read_family
+from controllers.core.state.family import Lookups, Parent, read_family
 from controllers.core.state.inputs import (
     DOMAIN_INDEX,
     ZONE_INDEX,
@@ -33,6 +33,8 @@ from controllers.core.state.inputs import (
 )
 from controllers.core.zoneunit.draft import Draft
 from kube.objects import ObjectKey
+from zonemodel.hostname import hostnames_of
+from zonemodel.name import APEX
 from zonemodel.records import RecordType
 
 
@@ -40,10 +42,12 @@ def find_replacement_zone(
     informers: CoreInformers, inputs: ZoneInputs, record_sets_of: Callable[[ObjectKey], Iterable[RecordSet]]
 ) -> ReplacementZone | None:
     """Return the Zone that replaces this one: one for the same domain, or else its parent."""
-    return _find_successor(informers, inputs, record_sets_of) or _find_parent(informers, inputs)
+    return _find_successor(informers, inputs, record_sets_of) or _find_parent(informers, inputs, record_sets_of)
 
 
-def _find_parent(informers: CoreInformers, inputs: ZoneInputs) -> ReplacementZone | None:
+def _find_parent(
+    informers: CoreInformers, inputs: ZoneInputs, record_sets_of: Callable[[ObjectKey], Iterable[RecordSet]]
+) -> ReplacementZone | None:
     """Return the parent that has names of a terminating Zone, while resolvers may still ask the Zone for them."""
     zone = inputs.zone
     if zone is None or not zone.deleting:
@@ -53,12 +57,29 @@ def _find_parent(informers: CoreInformers, inputs: ZoneInputs) -> ReplacementZon
     family = read_family(Lookups.from_informers(informers), zone.meta.namespace, zone.spec.domain_name)
     child = next((each for each in family.children if each.key == zone.key), None)
     returning = Handover(family, child).find_returning() if child is not None else {}
+    for parent in family.parents:
+        if waiting := _find_waiting_at_cut(parent, record_sets_of(parent.key), inputs):
+            returning.setdefault(parent.key, set()).update(waiting)
     if not returning:
         return None
     types: dict[str, set[RecordType]] = {}
     for name, kind in set().union(*returning.values()):
         types.setdefault(name, set()).add(kind)
     return ReplacementZone(min(returning), types, {}, is_parent=True)
+
+
+def _find_waiting_at_cut(parent: Parent, record_sets: Iterable[RecordSet], inputs: ZoneInputs) -> Names:
+    """Return what the holder of a child's apex requests at that name in the parent.
+
+    A CNAME cannot share its name with the delegation, so it gets its item only when that goes.
+    """
+    if parent.generated_ns is None:
+        return set()
+    at_apex = (item for item in items_of(inputs.units) if item.name == APEX and hostnames_of(item.name, item.type))
+    holders = {item.tenant for item in at_apex}
+    at_cut = (each for each in record_sets if each.spec.name == parent.name and is_active(each))
+    requested = {each.spec.type for each in at_cut if inputs.tenant_of(each) in holders}
+    return {(APEX, kind) for kind in requested if hostnames_of(APEX, kind)}
 
 
 def _find_successor(

@@ -44,21 +44,27 @@ AWAITING_OTHER_TYPES: Final = condition_unknown(
 )
 
 
-def hold_for_other_types(draft: Draft, claim_of: Callable[[ObjectKey], RecordSet | None]) -> None:
-    """Undo the deletions at a hostname whose other types are about to be deleted too.
+def hold_for_other_types(draft: Draft, claim_of: Callable[[ObjectKey], RecordSet | None]) -> set[ObjectKey]:
+    """Undo the deletions at a hostname whose other types are about to be deleted too. Return their keys.
 
     The hostname passes to the next namespace with its last record, so the first would be missing until then. Only the
-    holder's own RecordSets decide this. Call it before additions are admitted.
+    holder's own RecordSets decide this. It can announce a deletion that never comes, so the wait has a time limit.
+
+    Call this before additions are admitted.
     """
     if not draft.inputs.has_atomic_replacement:
-        return
+        return set()
+    held = set()
     for item in list(draft.new_deletions()):
-        if not item.allowed or is_active(draft.claims[item.key]) or not hostnames_of(item.name, item.type):
+        is_recent = _was_deleted_recently(draft.claims[item.key], draft.inputs.replacement_cutoff)
+        if not item.allowed or not is_recent or not hostnames_of(item.name, item.type):
             continue
         others = (draft.items.get(key) for key in draft.stored.keys_at[item.name])
         same_holder = (each for each in others if each is not None and _have_same_holder(each, item))
         if any(_is_leaving(claim_of(each.key), draft) for each in same_holder):
             draft.keep_stored(item.key, AWAITING_OTHER_TYPES)
+            held.add(item.key)
+    return held
 
 
 def _have_same_holder(first: UnitRecordSet, second: UnitRecordSet) -> bool:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
+from controllers.api.condition import Reason
+from controllers.api.equal_requests import is_answered_by
 from controllers.api.record_set import parse_record_set
 from controllers.api.routing import HealthState, read_health
 from controllers.providers.external.comparison import format_answer, format_values
@@ -17,7 +19,7 @@ from operations.diagnose.runbook import explain_status
 from operations.diagnose.zone_servers import is_example_name
 from operations.read.apex import is_hosted
 from operations.read.location import provider_of
-from operations.read.store import LIVE, Record, is_unpublished, short_name
+from operations.read.store import LIVE, Record, is_for_source, is_unpublished, short_name
 
 MAX_LISTED: Final = 4
 
@@ -118,8 +120,16 @@ def _check_records(lookup: Lookup) -> Iterator[Finding]:
             continue
         if record.status == LIVE:
             yield from _check_health(zone, record)
-        else:
+        elif not _is_equal_request(lookup, record):
             yield _explain_not_live(lookup, zone, record)
+
+
+def _is_equal_request(lookup: Lookup, record: Record) -> bool:
+    """Return whether a source waits for a name whose holder publishes what it asks for. That needs no fix."""
+    if record.status != Reason.RECORD_SET_CONFLICT or not is_for_source(record.manifest):
+        return False
+    live = (parse_record_set(each.manifest).spec for each in lookup.records if each.status == LIVE)
+    return any(is_answered_by(parse_record_set(record.manifest).spec, each) for each in live)
 
 
 def _explain_not_live(lookup: Lookup, zone: ZoneRecords, record: Record) -> Finding:

@@ -12,18 +12,21 @@ from dataclasses import replace
 from typing import Final
 
 from controllers.api.condition import Reason, condition_false
+from controllers.api.derived import is_generated_delegation
 from controllers.providers.shared.lifecycle.inheritance import Inheritance
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
 from controllers.providers.shared.lifecycle.plan import Plan, States
 from controllers.providers.shared.lifecycle.registry import HERITAGE
 from controllers.providers.shared.lifecycle.state import RecordSetState
-from zonemodel.name import APEX, Fqdn, ancestors
+from kube.text import format_list
+from zonemodel.name import APEX, Fqdn, ancestors, is_at_or_below
 from zonemodel.records import RecordType, encode_bodies
 from zonemodel.records.txt import join_strings
 
 _HOST_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.HTTPS, RecordType.SVCB})
 """An alias is listed with the type that it answers with."""
 _CUT_TYPES: Final = frozenset({RecordType.NS, RecordType.DNAME})
+_MAX_LISTED: Final = 3
 _FIX: Final = "Use another name, or ask the Zone's owner for a grant that lists this one."
 
 IsTenants = Callable[[Item, RemoteRecord], bool]
@@ -32,8 +35,7 @@ IsTenants = Callable[[Item, RemoteRecord], bool]
 
 def is_gated(item: Item, saved: RecordSetState, zone_namespace: str) -> bool:
     """Return whether an item is new, and has no right to be added beside someone else's records."""
-    is_new = not item.deleting and not saved.may_own_records
-    return is_new and not item.source.may_adopt_in(zone_namespace)
+    return _is_new(item, saved) and not item.source.may_adopt_in(zone_namespace)
 
 
 def names_above(item: Item) -> list[Fqdn]:
@@ -96,6 +98,47 @@ def block_registry_entry(plan: Plan) -> Plan:
         return plan
     message = f"TXT values with {HERITAGE} are reserved for the registry of external-dns. Remove that value."
     return plan.block(condition_false(Reason.PROVIDER_INVALID_REQUEST, message))
+
+
+def is_new_cut(item: Item, saved: RecordSetState, listing: Listing) -> bool:
+    """Return whether an item is a generated delegation for names that the zone has answered so far."""
+    source = item.source
+    if source.type is not RecordType.NS or not is_generated_delegation(source.record_set_name, None):
+        return False
+    return _is_new(item, saved) and not listing.matching(item)
+
+
+def block_hiding_cuts(plans: Sequence[Plan], saved: States, listing: Listing) -> list[Plan]:
+    """Block the generated delegations that would hide someone else's records. A new cut needs a complete listing.
+
+    The core waits only for the names that have a RecordSet. The others would go offline, and any namespace could
+    then have them in the child.
+    """
+
+    def check(plan: Plan) -> Plan:
+        if plan.change is None or plan.item.deleting or not is_new_cut(plan.item, saved[plan.key], listing):
+            return plan
+        held_ids = {record.id for each in plans for record in each.held}
+        below = (each for each in listing.records if is_at_or_below(each.name, plan.item.name))
+        # The TXT registry of external-dns outlasts a migration, and must not stop every split.
+        hidden = {
+            f"{each.name} {each.type}" for each in below if each.id not in held_ids and each.type != RecordType.TXT
+        }
+        if not hidden:
+            return plan
+        message = (
+            f"The delegation would hide unmanaged records: {format_list(sorted(hidden), _MAX_LISTED)}. "
+            "Add those that you need to the child zone. "
+            "Then delete them here, or turn delegation off and add the NS records by hand."
+        )
+        # ProviderConflict would mean that someone else delegates the name already.
+        return plan.block(condition_false(Reason.PROVIDER_INVALID_REQUEST, message))
+
+    return list(map(check, plans))
+
+
+def _is_new(item: Item, saved: RecordSetState) -> bool:
+    return not item.deleting and not saved.may_own_records and not saved.was_erased
 
 
 def _find_deciding(item: Item, listing: Listing) -> list[RemoteRecord]:

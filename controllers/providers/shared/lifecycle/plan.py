@@ -252,7 +252,7 @@ class Planner:
         change = self.provider.codec.diff(item, plan.owned)
         if change is not None and change.created:
             # A listing may have missed the records of an earlier attempt, so keep recognizing them.
-            plan = replace(plan, state=replace(plan.state, intent=saved.intent))
+            plan = replace(plan, state=replace(plan.state, intent=saved.intent, was_erased=saved.was_erased))
         return plan if change is None else replace(plan, change=change)
 
     def _peer_conflict(self, item: Item, own: Sequence[RemoteRecord], others: Sequence[RemoteRecord]) -> str | None:

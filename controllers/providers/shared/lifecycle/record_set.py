@@ -24,7 +24,13 @@ from controllers.providers.shared.lifecycle.batch import Submission, plans_of, s
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
 from controllers.providers.shared.lifecycle.events import ADOPTED, ORPHAN_NOT_DELETED, RETAINED, ZoneEvents
 from controllers.providers.shared.lifecycle.events import DELETED as DELETED_EVENT
-from controllers.providers.shared.lifecycle.gate import block_intruders, block_registry_entry, block_reserved
+from controllers.providers.shared.lifecycle.gate import (
+    block_hiding_cuts,
+    block_intruders,
+    block_registry_entry,
+    block_reserved,
+    is_new_cut,
+)
 from controllers.providers.shared.lifecycle.inheritance import Inheritance
 from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteRecord, RemoteZone
 from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan, plan_obstructing_imports
@@ -108,6 +114,7 @@ async def plan_and_review(
         plans = await tracker.review(plans, plan_with, saved, inheritance.heirs)
     elif heirs:
         plans += plan_obstructing_imports(inheritance, plans, planner.domain)
+    plans = block_hiding_cuts(plans, saved, planner.listing)
     return planner.block_unsafe(block_intruders(plans, saved, planner.listing, zone_namespace, is_tenants))
 
 
@@ -197,6 +204,8 @@ class RecordSetSyncer:
         return heirs
 
     def _needs_complete_listing(self, items: Sequence[Item], listing: Listing) -> bool:
+        if any(is_new_cut(item, self.store.record_sets[item.key], listing) for item in items):
+            return True
         if any(self._may_have_moved(item, listing) for item in items):
             return True
         # Whether a CNAME that replaces imported addresses resolves depends on other names.

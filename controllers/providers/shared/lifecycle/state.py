@@ -72,12 +72,14 @@ class RecordSetState:
         zone_id: The zone to which the other fields apply. None if record IDs are unique across zones.
         ids: The records that the RecordSet owns.
         change_id: The change of these records that is still propagating.
+        was_erased: The RecordSet was restored, and has yet to create its records again. No `StateFormat` sees this.
     """
 
     zone_id: str | None = None
     ids: tuple[str, ...] = ()
     intent: Intent | None = None
     change_id: str | None = None
+    was_erased: bool = False
 
     @property
     def may_own_records(self) -> bool:

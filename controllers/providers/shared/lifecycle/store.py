@@ -21,7 +21,7 @@ from controllers.api.ownership import OwnershipStatus
 from controllers.api.routing import read_health
 from controllers.api.server_group import PRIVATE_GROUP, ZONE_TYPE_FIELD
 from controllers.api.ttl import TTL_ADJUSTMENT, TtlAdjustment, read_ttl_adjustment
-from controllers.api.zone_unit import PrivateProviderData, ZoneUnitStatus, is_pruned
+from controllers.api.zone_unit import ERASED_STATE, PrivateProviderData, ZoneUnitStatus, is_pruned
 from controllers.providers.shared.lifecycle.access import ZONE_PROPAGATED_REASONS, SavedClass
 from controllers.providers.shared.lifecycle.model import Item, RemoteZone
 from controllers.providers.shared.lifecycle.registry_import import DUE, ImportState
@@ -129,7 +129,7 @@ class StatusStore:
         self.ownership: OwnershipStatus | None = statuses[0].zone.ownership if statuses[0].zone is not None else None
         self.owner_ids = _read_owner_ids(stored_zone)
         self.registry_import = ImportState.parse(stored_zone.state.get(IMPORT_KEY))
-        self.record_sets = {item.key: state_format.load_record_set(item, self._stored(item)) for item in self.items}
+        self.record_sets = {item.key: self._load_record_set(item) for item in self.items}
         self.ttl_adjustments = {
             item.key: adjustment
             for item in self.items
@@ -228,6 +228,17 @@ class StatusStore:
         entry = self._entries.get(item.key)
         return _read_stored(entry.provider if entry is not None else None)
 
+    def _load_record_set(self, item: Item) -> RecordSetState:
+        stored = self._stored(item)
+        if stored.state == ERASED_STATE:
+            return RecordSetState(was_erased=True)
+        return self._format.load_record_set(item, stored)
+
+    def _dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
+        if state.is_empty:
+            return Stored(state=ERASED_STATE) if state.was_erased else Stored()
+        return self._format.dump_record_set(item, replace(state, was_erased=False))
+
     def _dump_zone(self) -> StoredZone:
         data = dict(self._public_data)
         if self._view.parts[0].spec.zone.is_private:
@@ -244,7 +255,7 @@ class StatusStore:
         return replace(stored, state=state)
 
     def _item_result(self, item: Item, result: Result, accepted: ConditionResult) -> ItemResult:
-        stored = Stored() if result.state.is_empty else self._format.dump_record_set(item, result.state)
+        stored = self._dump_record_set(item, result.state)
         if (adjustment := self.ttl_adjustments.get(item.key)) is not None and not result.deleted:
             stored = replace(stored, data={**stored.data, TTL_ADJUSTMENT: adjustment.dump()})
         # A terminating RecordSet need not be valid; it reports what delays its deletion.

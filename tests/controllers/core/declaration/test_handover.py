@@ -15,9 +15,15 @@ GENERATED = {"labels": {OWNER_NAME_LABEL: "web"}}
 OF_A, OF_B = {"a shop A", "a shop AAAA"}, {"b shop A", "b shop AAAA"}
 
 
+def within_time_limit() -> SharedZone:
+    zone = SharedZone()
+    zone.overrides["replacement_cutoff"] = "2000-01-01T00:00:00Z"
+    return zone
+
+
 @pytest.mark.parametrize("is_announced", [True, False], ids=["announced", "namespace deleted"])
 def test_first_deletion_waits_for_the_last(is_announced: bool) -> None:
-    zone = SharedZone()
+    zone = within_time_limit()
     for each in sorted(OF_A | OF_B):
         zone.add(each, **(LEAVING if is_announced else {}))
     zone.overrides["terminating_namespaces"] = frozenset(() if is_announced else ["a"])
@@ -29,7 +35,7 @@ def test_first_deletion_waits_for_the_last(is_announced: bool) -> None:
 
 
 def test_only_the_holder_can_delay_its_deletion() -> None:
-    zone = SharedZone()
+    zone = within_time_limit()
     zone.add("team shop A")
     zone.add("team shop HTTPS")
     zone.add("b shop A", **LEAVING)
@@ -39,7 +45,7 @@ def test_only_the_holder_can_delay_its_deletion() -> None:
 
 
 def test_namespace_without_a_grant_cannot_delay_its_deletion() -> None:
-    zone = SharedZone()
+    zone = within_time_limit()
     for each in sorted(OF_A):
         zone.add(each, **LEAVING)
     zone.spec["allowedRecordSets"] = [grant("b")]

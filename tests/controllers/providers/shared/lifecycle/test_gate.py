@@ -7,10 +7,21 @@ from typing import Any
 import pytest
 
 from controllers.api.condition import Reason
+from controllers.api.derived import DELEGATION_PREFIX
+from controllers.api.zone_unit import ERASED_STATE
 from controllers.providers.shared.lifecycle.model import Item
+from ownership.errors import UnavailableError
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, OTHER_ADDRESS, TARGET, Record, a, cname, item
 from tests.controllers.providers.shared.lifecycle.harness import published
-from tests.controllers.providers.shared.lifecycle.test_ownership import SHOP, listed, rebuild, tracked
+from tests.controllers.providers.shared.lifecycle.test_ownership import (
+    SHOP,
+    allow_writes,
+    check_drift,
+    listed,
+    rebuild,
+    refuse_writes,
+    tracked,
+)
 from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
 
 
@@ -84,3 +95,33 @@ def test_records_of_other_items_are_left_to_the_core() -> None:
 @pytest.mark.parametrize("orphan", [a(**SHOP), cname(**SHOP)])
 def test_own_orphan_is_not_someone_elses(orphan: Item) -> None:
     assert rebuild(tracked(orphan), aaaa(**SHOP)).condition("v6").reason == Reason.PROGRAMMED
+
+
+def test_restored_item_keeps_its_name_while_its_creation_is_delayed() -> None:
+    cluster, restored = tracked(), aaaa(**SHOP)
+    cluster.service.records.append(foreign("www", "A"))
+    cluster.apply(restored)
+    cluster.manifest["status"]["recordSets"][0]["provider"] = {"state": dict(ERASED_STATE)}
+    cluster.restart()
+    refuse_writes(cluster, UnavailableError("down"))
+    cluster.apply(restored)
+    allow_writes(cluster)
+    check_drift(cluster)
+    assert cluster.condition("v6").reason == Reason.PROGRAMMED
+
+
+@pytest.mark.parametrize(
+    ("claim", "existing", "is_blocked"),
+    [
+        (DELEGATION_PREFIX, foreign("www.dev", "A"), True),
+        (DELEGATION_PREFIX, foreign("dev", "MX"), True),
+        (DELEGATION_PREFIX, foreign("www.dev", "TXT"), False),
+        (DELEGATION_PREFIX, foreign("webdev", "A"), False),
+        ("by-hand", foreign("www.dev", "A"), False),
+    ],
+)
+def test_generated_delegation_hides_no_foreign_record(claim: str, existing: Record, is_blocked: bool) -> None:
+    cluster = SearchingCluster(a("own.dev"))
+    cluster.service.records.append(existing)
+    cluster.apply(a("own.dev"), item(claim, name="dev", type="NS", ns={"nameServers": [TARGET]}))
+    assert cluster.condition(claim).reason == (Reason.PROVIDER_INVALID_REQUEST if is_blocked else Reason.PROGRAMMED)

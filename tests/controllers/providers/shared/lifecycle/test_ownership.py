@@ -139,6 +139,11 @@ def lose_pages(cluster: Cluster, owner: OwnerID) -> None:
         del cluster.service.ownership.content.texts[name]
 
 
+def add_competing_history(cluster: Cluster, owner: OwnerID) -> None:
+    rival = next_snapshot(None, owner, [entry(owner, "198.51.100.2")], 3500)
+    cluster.service.ownership.content.put(owner_state_name(DOMAIN, owner), rival.encoded.value)
+
+
 def confirm_removal(cluster: Cluster, token: str | None) -> None:
     cluster.manifest["spec"]["zone"]["removeOrphans"] = token
     cluster.manifest["metadata"]["generation"] += 1
@@ -382,11 +387,34 @@ def test_share_is_still_known_after_its_page_is_lost() -> None:
 def test_competing_histories_stop_the_zone(owner: OwnerID) -> None:
     cluster = tracked(a(), a("old"))
     publish_as(cluster, OTHER, entry(OTHER, "198.51.100.1"))
-    rival = next_snapshot(None, owner, [entry(owner, "198.51.100.2")], 3500)
-    cluster.service.ownership.content.put(owner_state_name(DOMAIN, owner), rival.encoded.value)
+    add_competing_history(cluster, owner)
     cluster.apply(a("www", OTHER_ADDRESS), a("old", deleting=True), a("new"))
     assert (values(cluster), fault(cluster)) == ([ADDRESS, ADDRESS], TrackingFault.COMPETING_HISTORIES)
     assert "own ownerID" in cluster.condition("new").message
+
+
+def test_pending_revision_is_not_written_while_histories_compete() -> None:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER, "198.51.100.1"))
+    cluster.apply(a("www", OTHER_ADDRESS))
+    add_competing_history(cluster, OTHER)
+    cluster.apply(a("www", OTHER_ADDRESS), a("new"))
+    check_drift(cluster)
+    assert listed(cluster) == {f"www {ADDRESS}"}
+
+
+@pytest.mark.parametrize("items", [[], [a()], [a(deleting=True)]], ids=["orphan", "live", "terminating"])
+def test_entry_stays_while_the_absence_of_its_record_is_unverified(
+    monkeypatch: pytest.MonkeyPatch, items: list[Item]
+) -> None:
+    cluster = tracked(a())
+    listing = run(cluster.service.list_records(cast("Any", None), ()))
+    doubtful = Listing([each for each in listing.records if each.name != WWW], unverified_sets=[(WWW, "A")])
+    monkeypatch.setattr(cluster.service, "list_records", AsyncMock(return_value=doubtful))
+    cluster.apply(*items)
+    for _ in range(4):
+        cluster.reconcile(2 * Intervals().resync_s)
+    assert listed(cluster) == {f"www {ADDRESS}"}
 
 
 def test_unlisted_records_are_not_abandoned_while_ownership_is_unreadable() -> None:
