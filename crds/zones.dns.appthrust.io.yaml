@@ -483,8 +483,8 @@ spec:
                     description: Whether to leave out hosts that an Ingress has only in spec.tls.
                   coverChildZones:
                     type: boolean
-                    description: Whether to also publish hostnames that belong to a child Zone of another ZoneClass. Set this
-                      in a view that lacks the child zones of another view.
+                    description: Whether to publish the hostnames of this namespace's child Zones of other ZoneClasses too,
+                      instead of delegating to them. Set this in a view that lacks the child zones of another view.
                   defaults:
                     type: object
                     description: Settings that annotations override.

@@ -446,6 +446,16 @@ def other_place(zone: Zone) -> Place | None:
     return zone.spec.places[count_switched(zone.spec, zone.status) - 1] if has_switched else pending
 
 
+def covers_child(parent: Zone | None, child: Zone | None) -> bool:
+    """Return whether a Zone answers for the names of one below it itself, because that belongs to another view."""
+    if parent is None or child is None or parent.spec.sources is None or not parent.spec.sources.cover_child_zones:
+        return False
+    namespace = parent.meta.namespace
+    if child.meta.namespace != namespace:
+        return False  # The names are another tenant's.
+    return parent.spec.zone_class_ref.resolve_key(namespace) != child.spec.zone_class_ref.resolve_key(namespace)
+
+
 def place_key_of(zone: Zone) -> ObjectKey:
     """Return the key of the first ZoneUnit, and of any HostedZone, at a Zone's active place."""
     place = zone.status.move.place if zone.status.move is not None else 0

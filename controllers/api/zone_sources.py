@@ -214,8 +214,8 @@ class ZoneSources(Model):
     cover_child_zones: Annotated[
         bool | None,
         Field(
-            description="Whether to also publish hostnames that belong to a child Zone of another ZoneClass. "
-            "Set this in a view that lacks the child zones of another view."
+            description="Whether to publish the hostnames of this namespace's child Zones of other ZoneClasses too, "
+            "instead of delegating to them. Set this in a view that lacks the child zones of another view."
         ),
     ] = None
     defaults: Annotated[SourceDefaults | None, Field(description="Settings that annotations override.")] = None

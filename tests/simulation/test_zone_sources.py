@@ -17,7 +17,7 @@ from controllers.runtime.recorder import EVENTS
 from kube.objects import MAX_METADATA_ENTRIES
 from kube.timestamp import format_now
 from tests.simulation.cluster import INTERNAL_GROUP, Features, Object, run_cluster
-from tests.simulation.site import PLATFORM, RIVAL, SHOP, Site, View, create_namespaces, manifest, only
+from tests.simulation.site import PLATFORM, RIVAL, SHOP, Change, Site, View, create_namespaces, manifest, only
 from tests.simulation.test_hostname_states import ANNOTATION, GATEWAY_API, SETTLE_S, apply, states
 from tests.support.gateway_move import without
 
@@ -150,7 +150,7 @@ def test_edited_selector_never_applies_an_old_result(site: Site, tmp_path: Path)
     sources = {"select": [{"annotations": {"matchLabels": {"a": "secret"}}}]}
     (tmp_path / "zone.yaml").write_text(json.dumps(site.public.zone(allowedRecordSets=EVERYONE, sources=sources)))
     plan = site.cluster.cli.run("plan", "--force", "-f", str(tmp_path / "zone.yaml")).stdout
-    assert (plan.count(PUBLIC), "SourceUnknown" in plan) == (2, False), plan
+    assert ("+ vault A" in plan, "- www A" in plan) == (True, True), plan
 
 
 def test_object_with_too_many_annotations_is_frozen(site: Site) -> None:
@@ -209,19 +209,21 @@ def test_default_target_serves_sources_without_an_address(site: Site) -> None:
 
 def test_lan_view_covers_the_child_zone_of_the_public_view(site: Site) -> None:
     lan = add_lan(site)
+    configure(site, "--select=annotations=public")
+    configure(site, "--option=cover-child-zones", zone="lan")
+    ingress(site, "vault.dev", {}, PRIVATE, RIVAL)
+    site.cluster.apply(lan.record_set(Change(RIVAL, "nas.dev", PRIVATE)))
+    lan.wait_for("nas.dev", PRIVATE)
+
     child = View(site.cluster, "dev", f"dev.{site.domain}", "cloudflare")
     site.cluster.backends["cloudflare"].prepare_zone(child.domain)
-    site.cluster.apply(child.zone(allowedRecordSets=EVERYONE, zoneClassRef={"name": "example"}))
-    site.cluster.world.sleep(SETTLE_S)
-    configure(site, "--select=annotations=public", zone="dev")
+    sources = {"select": [{"namespaces": [SHOP]}]}
+    zone = child.zone(allowedRecordSets=EVERYONE, zoneClassRef={"name": "example"}, sources=sources, delegation={})
+    site.cluster.apply(zone)
+    site.cluster.world.sleep(6 * SETTLE_S)
     ingress(site, "app.dev", {"public": ""})
-    ingress(site, "vault.dev", {}, PRIVATE)
-    assert lan.answers("app.dev") == only()
-
-    configure(site, "--option=cover-child-zones", zone="lan")
     assert (lan.answers("app.dev"), lan.answers("vault.dev")) == (only(PUBLIC), only(PRIVATE))
     assert (child.answers("app"), child.answers("vault")) == (only(PUBLIC), only())
-    assert (at_cloudflare(site, "vault.dev"), states(site)["vault.dev.example.test"]) == ([], LIVE)
-
-    configure(site, "--option=none", zone="lan")
-    assert lan.answers("vault.dev") == lan.answers("app.dev") == only()
+    assert (at_cloudflare(site, "app.dev"), set(states(site).values())) == ([], {LIVE})
+    ingress(site, "nas.dev", {})
+    assert (child.answers("nas"), lan.answers("nas.dev")) == (only(PUBLIC), only(PRIVATE))

@@ -25,7 +25,7 @@ from controllers.api.endpoint import (
 )
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.pattern import PatternError
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_sources import ALL_SOURCES, SourceKind, SourceSelector, ZoneSources, unsupported_defaults
 from controllers.apps.endpoint.defaults import apply_defaults, default_targets, defaults_of, is_of_allowed_family
 from controllers.apps.endpoint.matching import Match, SourceMetadata, allows_hostname, match_origin
@@ -81,15 +81,9 @@ def deciding_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zon
     if not found:
         return []
     for domain in islice(domain_suffixes(found[0].spec.domain_name), 1, None):
-        covering = [each for each in zones_for_domain(domain) if _sources_of(each).cover_child_zones]
-        classes_below = set(map(_class_key, found))
-        covering.sort(key=lambda each: each.key)
-        found += [each for each in covering if is_usable(each) and _class_key(each) not in classes_below]
+        covering = [each for each in zones_for_domain(domain) if all(covers_child(each, child) for child in found)]
+        found += sorted(filter(is_usable, covering), key=lambda each: each.key)
     return found[:MAX_ZONES_PER_DOMAIN]
-
-
-def _class_key(zone: Zone) -> ObjectKey:
-    return zone.spec.zone_class_ref.resolve_key(zone.meta.namespace)
 
 
 def is_usable(zone: Zone) -> bool:

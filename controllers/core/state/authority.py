@@ -26,7 +26,7 @@ from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import MOVE_TO
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.state.grant import evaluate_grants, evaluate_zone_grant, is_granted_to_anyone
@@ -108,7 +108,7 @@ class ZoneDirectory:
         unit = self.unit_of(zone)
         refs = (unit.spec.zone.parent_refs or ()) if unit is not None else self._ancestor_refs(domain)
         denials = self._missing_consent(zone, refs) if unit is not None else self._admission_errors(zone, refs)
-        children, moved_from = self._children(domain), self._moved_from(zone)
+        children, moved_from = self._children(zone), self._moved_from(zone)
         earlier = frozenset(name for name in children if not self._is_parent_of(zone, moved_from, f"{name}.{domain}"))
         relatives = self._find_relatives(zone, refs, children)
         result = AuthorityResult(next(denials, ACCEPTED), refs, children, moved_from, earlier, relatives=relatives)
@@ -119,6 +119,7 @@ class ZoneDirectory:
         trusted = {zone.meta.namespace, *(ref.namespace for ref in refs)}
         above = (unit for domain in ancestors(zone.spec.domain_name) for unit in self.units_at(domain))
         parents = [unit for unit in above if unit.meta.namespace in trusted]
+        parents = [unit for unit in parents if not covers_child(self.zone(_zone_key(unit)), zone)]
         if not parents and not children:
             return None
         return Relatives(zone, parents, children, self.units_at, self.zone, self.record_set)
@@ -289,6 +290,8 @@ class ZoneDirectory:
 
     def _conflicting_items(self, child: Zone, parent: ZoneUnit) -> Iterator[UnitRecordSet]:
         """Yield other namespaces' records that the child would hide, and their delegations that it would bypass."""
+        if covers_child(self.zone(_zone_key(parent)), child):
+            return
         name = _relative(child.spec.domain_name, parent.spec.zone.domain_name)
         is_delegated = self._delegation(parent, name) is not None
         owns_parent = child.meta.namespace == parent.meta.namespace
@@ -351,8 +354,10 @@ class ZoneDirectory:
                 return successors
         return []
 
-    def _children(self, domain: str) -> dict[str, str]:
-        below = {unit.spec.zone.domain_name for unit in self.units_at(f".{domain}")}
+    def _children(self, zone: Zone) -> dict[str, str]:
+        domain = zone.spec.domain_name
+        units = (each for each in self.units_at(f".{domain}") if not covers_child(zone, self.zone(_zone_key(each))))
+        below = {unit.spec.zone.domain_name for unit in units}
         direct = (name for name in below if below.isdisjoint(ancestors(name)))
         return {_relative(name, domain): self._holders(name)[0].meta.namespace for name in direct}
 

@@ -13,7 +13,7 @@ from controllers.api.derived import CHILD_DS, INCLUDED, derivation_of, is_genera
 from controllers.api.group import CONFIRM_CHANGE, GROUP, KEEP_RECORDS, MOVE_TO
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, items_of
 from controllers.core.state.inputs import DOMAIN_INDEX, ZONE_INDEX, CoreInformers
@@ -170,7 +170,7 @@ class Child:
 
     def is_in_view_of(self, parent: Parent) -> bool:
         """Return whether a parent may learn of this Zone. The name servers of an internal view stay in that view."""
-        return self.view in (parent.group, DEFAULT_SERVER_GROUP)
+        return self.view in (parent.group, DEFAULT_SERVER_GROUP) and not covers_child(parent.zone, self.zone)
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,6 +13,7 @@ from typing import Final
 import dns.exception
 import dns.name
 
+from controllers.api.condition import Reason
 from controllers.api.endpoint import HostnameState
 from controllers.audit.findings import AuditFinding
 from controllers.probe.address import Address
@@ -232,6 +233,9 @@ def _list_policies(end: Lookup) -> Iterator[tuple[Record, Status]]:
 def _conclude(walk: Walk, requests: Sequence[RequestedHostname], *, may_be_absent: bool) -> list[Finding]:
     """Return the last steps: why a name has no records, or why a source's records may be out of date."""
     pending = [each for each in requests if not each.is_live]
+    for each in pending:
+        if each.reason == Reason.TUNNEL_NOT_PROXIED:  # The records are published, but cannot work.
+            return [Finding(Status.PROBLEM, f"{each.hostname} is {each.summary}", each.source, _advise(each))]
     if (absence := walk.absence) is None:
         # Anyone can request a name that is refused, but only its holder can have it frozen.
         frozen = (each for each in pending if each.state == HostnameState.FROZEN)

@@ -524,10 +524,15 @@ def test_hostname_patterns_tell_views_apart_and_an_invalid_one_keeps_the_records
     assert views.targets("public") == {"outside": [], "inside": "Ambiguous"}
 
 
-@pytest.mark.parametrize(("child_class", "expected"), [("class", ["child"]), ("other", ["child", "parent"])])
-def test_zone_covers_only_the_children_of_other_classes(views: Views, child_class: str, expected: Any) -> None:
+@pytest.mark.parametrize(
+    ("namespace", "child_class", "expected"),
+    [(NAMESPACE, "class", ["child"]), (NAMESPACE, "other", ["child", "parent"]), ("tenant", "other", ["child"])],
+)
+def test_zone_covers_only_the_children_of_other_classes(
+    views: Views, namespace: str, child_class: str, expected: Any
+) -> None:
     views.view("parent", coverChildZones=True)
-    views.zone("child", spec={"domainName": HOSTNAME, "zoneClassRef": {"name": child_class}})
+    views.zone("child", spec={"domainName": HOSTNAME, "zoneClassRef": {"name": child_class}}, namespace=namespace)
     assert list(views.targets("public")) == expected
 
 
