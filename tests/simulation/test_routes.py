@@ -19,6 +19,7 @@ from kube.timestamp import format_now
 from tests.simulation.cluster import Features, Object, run_cluster
 from tests.simulation.site import OUTSIDER, PLATFORM, SHOP, Site, create_namespaces, only
 from tests.simulation.test_hostname_states import SETTLE_S, events, findings, gauge, states
+from tests.simulation.test_migration import DOMAIN, Migration
 from tests.support.gateway_move import (
     EDGE,
     NEW_ADDRESS,
@@ -270,3 +271,14 @@ def test_zone_can_leave_out_the_routes_of_listener_sets(site: Site) -> None:
     create(site, route({"namespace": SHOP, "name": "api"}, "api.example.test"))
     site.cluster.world.sleep(EXPIRY_S)
     assert (site.public.answers("www"), site.public.answers("api")) == (only(), only(OLD_ADDRESS))
+
+
+def test_trial_evaluates_listener_sets_and_does_without_their_crd(site: Site) -> None:
+    zone, flags = Migration(site.cluster, "route53"), ("--source=gateway-httproute", "--gateway-listener-sets")
+    zone.add("ls", OLD_ADDRESS, "blue")
+    create(site, *with_listener_set(gateway(NEW_ADDRESS), route(WEB, f"ls.{DOMAIN}")))
+    create(site, route({"namespace": SHOP, "name": "api"}, f"api.{DOMAIN}"))
+    assert zone.outcomes(flags=flags)["ls"] == "would change"
+    site.cluster.delete(crd_of(site, LISTENER_SETS))
+    site.cluster.world.sleep(SETTLE_S)
+    assert zone.outcomes(flags=flags)["api"] == "would be created"
