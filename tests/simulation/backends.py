@@ -73,6 +73,11 @@ class Route53Backend(Route53Driver):
         """Return how many more record sets the quota allows."""
         return self._zone(domain).quota - len(self._zone(domain).records)
 
+    def add_record(self, domain: str, name: str, rdtype: str, value: str, **more: Any) -> None:
+        """Create a record set out of band. `more` are other fields of the ResourceRecordSet."""
+        with self._aws.lock:
+            self._zone(domain).apply([("CREATE", route53.api_record_set(name, rdtype, value, ttl=TTL, **more))])
+
     def delete_text(self, domain: str, name: str) -> None:
         """Delete the TXT records of a name out of band."""
         with self._aws.lock:
@@ -117,6 +122,10 @@ class CloudflareBackend(CloudflareDriver):
 
     def class_spec(self, policy: str) -> Object:
         return super().class_spec(policy) | {"identityRef": {"name": self.name}}
+
+    def add_record(self, domain: str, name: str, rdtype: str, value: str) -> None:
+        """Create a record out of band."""
+        self._state.add_record(self._zone_id(domain), type=rdtype, name=name, content=value.removesuffix("."), ttl=TTL)
 
     def set_quota(self, _domain: str, records: int) -> None:
         self._state.quotas[self._state.plan] = records

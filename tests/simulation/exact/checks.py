@@ -27,6 +27,7 @@ from tests.simulation.exact.content import (
     Reply,
     RRset,
     cut_above,
+    is_at_or_below,
     look_up,
     proven_types,
 )
@@ -75,9 +76,21 @@ class Observations:
         return int(self._cluster.query(SERVERS[zone.group], zone.domain, "SOA").answer[0][0].serial)
 
     def listing(self, zone: Zone) -> Content:
+        """Return the records that resolvers reach at a provider, following the delegation to the zone's `child`."""
+        content = self.records_at(zone)
+        return self.through_child(zone, content) if zone.child and (CHILD, "NS") in content else content
+
+    def through_child(self, zone: Zone, content: Content) -> Content:
+        """Return a zone's content as a resolver sees it that knows the delegation."""
+        assert zone.child is not None
+        outside = {key: each for key, each in content.items() if not is_at_or_below(key[0], CHILD)}
+        inside = self.records_at(zone.child).items()
+        return outside | {(zone.relative(zone.child.absolute(name)), rdtype): each for (name, rdtype), each in inside}
+
+    def records_at(self, zone: Zone) -> Content:
         """Return the records at a provider, except for its own and those for ownership tracking."""
         content: Content = {}
-        for owner, rdtype, ttl_s, text in dict(self._cluster.backends[zone.provider].zones())[zone.domain]:
+        for owner, rdtype, ttl_s, text in dict(self._cluster.backends[zone.provider].zones()).get(zone.domain, ()):
             key = (zone.relative(owner), rdtype)
             if key in ((APEX, "SOA"), (APEX, "NS")) or any(each in owner for each in _OWNERSHIP_LABELS):
                 continue
@@ -109,6 +122,8 @@ class Observations:
         for each in self._cluster.list(RECORD_SETS):
             metadata, spec = each["metadata"], each["spec"]
             found = (metadata["namespace"], spec["zoneRef"]["name"], spec["name"], spec["type"])
+            if zone.child is not None and spec["zoneRef"]["name"] == CHILD:
+                found = (metadata["namespace"], zone.name, f"{spec['name']}.{CHILD}", spec["type"])
             if found == (namespace, zone.name, *claim.key) and claim.object_name in ("", metadata["name"]):
                 yield each
 

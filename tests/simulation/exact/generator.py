@@ -12,7 +12,7 @@ from tests.simulation.exact.installation import ADDRESSES, SOURCE_NAMES, TENANTS
 from tests.simulation.exact.model import ADDRESS_PREFIX, CHILD, HOSTED, Zone
 from tests.simulation.exact.registry import Registry
 from tests.simulation.exact.run import STEPS, Run
-from tests.simulation.exact.steps import derived, ownership, providers, records, signing
+from tests.simulation.exact.steps import derived, hostnames, ownership, providers, records, signing
 from tests.simulation.generated.dice import Dice, NoCandidateError
 from tests.simulation.site import create_namespaces, wait_until_programmed
 from tests.simulation.world import LOOPBACK
@@ -25,6 +25,9 @@ def set_up(run: Run, dice: Dice) -> None:
     run.note(run.installation.describe())
     create_namespaces(cluster)
     cluster.apply(*map(manifests.namespace, TENANTS))
+    if run.installation.is_contested:
+        hostnames.set_up(run, dice)
+        return
     if run.installation.is_in_use:
         ownership.set_up(run, dice)
         return
@@ -83,7 +86,7 @@ def _add_questions(run: Run) -> None:
 
 def take_step(run: Run, dice: Dice, number: int) -> None:
     """Take the first kind of step that applies, in an order that follows their weights."""
-    all_weights = {name: each.in_use if run.installation.is_in_use else each.weight for name, each in STEPS.items()}
+    all_weights = {name: each.weight_in(run.installation) for name, each in STEPS.items()}
     weights = {name: weight for name, weight in all_weights.items() if weight}
     while True:
         name = dice.pick_weighted("step", weights)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from tests.simulation.cluster import INTERNAL_GROUP, Features
@@ -23,6 +23,10 @@ OUTSIDE_PROVIDERS: Final = ("route53", "cloudflare", "rfc2136", "webhook")
 OWNER_ID: Final = "blue"
 HAND_MADE, SECOND_OWNERS = "manual", "partner"
 """The names at which a zone in use has foreign records from the start."""
+FOREIGN_CUT, FOREIGN_POOL = "office", "pool"
+"""A contested zone also has someone else's delegation and, at Route 53, weighted name."""
+WILDCARD, CANARY = "*.apps", "canary"
+"""In a contested zone, grants list these names for some tenants."""
 
 _HOST: Final = ("A", "AAAA", "CNAME", "TXT", "MX", "HTTPS")
 _NEIGHBORHOODS: Final = {
@@ -49,6 +53,12 @@ class Installation:
     features: Features
     names: dict[str, tuple[str, ...]]
     options: frozenset[str]
+    source_names: tuple[str, ...] = SOURCE_NAMES
+
+    @property
+    def is_contested(self) -> bool:
+        """Whether the sources of several namespaces compete for the hostnames of a zone in use."""
+        return "contested" in self.options
 
     @property
     def is_in_use(self) -> bool:
@@ -97,12 +107,28 @@ def zone_in_use(seed: int) -> Installation:
     provider = OUTSIDE_PROVIDERS[seed % len(OUTSIDE_PROVIDERS)]
     main = Zone("main", DOMAIN, provider, owner_id=OWNER_ID)
     main.tenancy.replaces_in_one_step = provider != "webhook"
-    main.tenancy.grants = [Grant(each, ((r"[a-z0-9-]+", HOST_TYPES),), is_general=True) for each in TENANTS]
+    main.tenancy.grants = [Grant(each, ((r"[a-z0-9.-]+", HOST_TYPES),), is_general=True) for each in TENANTS]
     main.tenancy.grants.append(Grant(CAPPED, ((r"www|notes", (*HOST_TYPES, "TXT")),)))
     names: dict[str, tuple[str, ...]] = dict.fromkeys(("www", "api", "shop", "blog"), HOST_TYPES)
     names |= {"notes": ("TXT",), HAND_MADE: ("A", "CNAME"), SECOND_OWNERS: ("A", "CNAME")}
     features = Features((provider,), frozenset(SOURCE_KINDS), second_manager=True, conversion_apis=False)
     return Installation(Model(main, []), features, names, frozenset({"in use", "ownership"}))
+
+
+def contested_zone(seed: int) -> Installation:
+    """Return a zone in use with few hostnames, two of which a child zone can take."""
+    base = zone_in_use(seed)
+    main = base.model.main
+    # An RFC 2136 server or a webhook that had both zones would not show which of them resolvers reach.
+    main.child = Zone(CHILD, main.absolute(CHILD), "route53" if main.provider == "route53" else "cloudflare")
+    main.child.tenancy.grants = [each for each in main.tenancy.grants if each.is_general]
+    main.tenancy.grants += [
+        Grant(SHOP, ((rf"[*][.]apps|{CANARY}", HOST_TYPES),)),
+        Grant(CAPPED, ((f"{HAND_MADE}|{SECOND_OWNERS}|{CANARY}", HOST_TYPES),)),
+    ]
+    features = replace(base.features, providers=sorted({main.provider, main.child.provider}), second_manager=False)
+    source_names = ("web", WILDCARD, f"web.{CHILD}", f"api.{CHILD}")
+    return Installation(base.model, features, {}, base.options | {"contested"}, source_names)
 
 
 def _draw_names(dice: Dice, main: Zone) -> dict[str, tuple[str, ...]]:

@@ -7,7 +7,7 @@ from typing import Final
 from controllers.apps.source.ingress import INGRESSES
 from tests.conformance.drivers import CloudDriver
 from tests.simulation.cluster import Cluster, Object
-from tests.simulation.exact.model import CHILD, Delegation, Source, Zone
+from tests.simulation.exact.model import CHILD, SHARED_ROUTE, Delegation, Source, Zone
 from tests.simulation.exact.tenancy import OWNER, Claim, Eviction, Grant
 from tests.simulation.paths import PATHS, TARGET
 from tests.simulation.site import Change, Site, View
@@ -16,7 +16,8 @@ from tests.simulation.web_servers import BACKUP, CHECK
 TEAM_LABEL: Final = "team"
 """Grants select a namespace by this label."""
 _CHECK: Final = CHECK | {"intervalSeconds": 8, "failureThreshold": 2, "successThreshold": 2}
-TTL_ANNOTATION: Final = "external-dns.alpha.kubernetes.io/ttl"
+_PREFIX: Final = "external-dns.alpha.kubernetes.io/"
+TTL_ANNOTATION: Final = f"{_PREFIX}ttl"
 
 
 def view_of(cluster: Cluster, zone: Zone) -> View:
@@ -120,12 +121,23 @@ def _body(rdtype: str, values: list[str]) -> Object:
 def source_objects(cluster: Cluster, main: Zone, name: str, source: Source) -> list[Object]:
     """Return the objects of a source. The first has the targets, and the last has the hostname."""
     address = "192.0.2.99" if source.is_declared or source.type == "CNAME" else source.target
-    objects = PATHS[source.kind].objects(Site.of(view_of(cluster, main)), Change(source.author, source.name, address))
+    path = PATHS["gateway" if source.kind == SHARED_ROUTE else source.kind]
+    objects = path.objects(Site.of(view_of(cluster, main)), Change(source.author, source.name, address))
     for each in objects:
         each["metadata"] = {"annotations": {}, **each["metadata"], "name": name}
     first, last = objects[0], objects[-1]
     if first is not last:  # A route and its Gateway.
         last["spec"]["parentRefs"][0]["name"] = name
+    if source.kind == SHARED_ROUTE:
+        shared = {"namespace": OWNER, "name": "shared"}
+        first["metadata"] |= shared
+        first["spec"]["listeners"][0]["allowedRoutes"] = {"namespaces": {"from": "All"}}
+        last["spec"]["parentRefs"][0] |= shared
+    if source.weight is not None:
+        last["metadata"]["annotations"] |= {
+            f"{_PREFIX}set-identifier": name,
+            f"{_PREFIX}aws-weight": str(source.weight),
+        }
     if source.is_declared:
         first["metadata"]["annotations"][TARGET] = source.target
     elif source.type == "CNAME" and first is last:

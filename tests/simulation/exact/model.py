@@ -14,6 +14,8 @@ HOSTED: Final = "hosted"
 ADDRESS_PREFIX: Final = "198.18.0."
 """The addresses that the reverse zone covers."""
 CHILD: Final = "lab"
+SHARED_ROUTE: Final = "shared route"
+"""The kind of a source that is attached to the owner's Gateway."""
 MAX_CHAIN: Final = 8
 _HIDDEN_BY_ADDRESSES: Final = ("A", "AAAA", "HTTPS", "CNAME")
 
@@ -27,6 +29,7 @@ class Zone:
         alias_addresses: The last addresses that each alias has found.
         has_held_records: Whether a source's former records stay, because their replacement is refused.
         owner_id: The ID under which its records are tracked, if they are.
+        child: A zone that can be split off. That must change no answer, so this zone's model keeps its names.
     """
 
     name: str
@@ -43,6 +46,7 @@ class Zone:
     content: Content = field(default_factory=dict)
     has_held_records: bool = False
     owner_id: str | None = None
+    child: Zone | None = None
 
     def __str__(self) -> str:
         return self.name
@@ -70,6 +74,7 @@ class Source:
     ttl_s: int | None = None
     is_declared: bool = False
     is_internal: bool = False
+    weight: int | None = None
 
     @property
     def type(self) -> str:
@@ -118,6 +123,7 @@ class Model:
         first_sources: The object that has had each author's name the longest, and so wins if targets cannot be merged.
         healthy: The answer of a RecordSet with a health check.
         pointees: The name that each address points to.
+        gateway_target: The target of every SHARED_ROUTE.
     """
 
     main: Zone
@@ -130,6 +136,7 @@ class Model:
     first_sources: dict[tuple[str, str], str] = field(default_factory=dict)
     healthy: frozenset[str] = frozenset()
     pointees: dict[str, Pointee] = field(default_factory=dict)
+    gateway_target: str = f"{ADDRESS_PREFIX}1"
 
     @property
     def zones(self) -> list[Zone]:

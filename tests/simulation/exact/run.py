@@ -16,8 +16,9 @@ from tests.simulation.cluster import Cluster, Object
 from tests.simulation.exact import manifests
 from tests.simulation.exact.checks import SERVERS, Observations, gaps
 from tests.simulation.exact.content import APEX, Content, Key, Reply, ancestors
+from tests.simulation.exact.holders import HolderWatch
 from tests.simulation.exact.installation import Installation
-from tests.simulation.exact.model import ADDRESS_PREFIX, HOSTED, Zone
+from tests.simulation.exact.model import ADDRESS_PREFIX, HOSTED, Model, Zone
 from tests.simulation.exact.registry import Registry
 from tests.simulation.exact.snapshots import read_snapshots
 from tests.simulation.exact.tenancy import Claim, Spec
@@ -54,6 +55,7 @@ class Run:
         self.main = self.model.main
         self.seen = Observations(cluster)
         self.monitors = Monitors(cluster)
+        self.holders = HolderWatch(cluster, self.seen, self.main)
         self.registry: Registry | None = None
         self.second_owner: Cluster | None = None
         self.web_servers: dict[str, Process] = {}
@@ -163,6 +165,7 @@ class Run:
                 self._replies.setdefault(zone, []).append(self.seen.replies(zone))
 
     def on_provider_write(self) -> None:
+        self.holders.observe()
         self._replies.setdefault(self.main, []).append(self.seen.replies(self.main))
         for problem in self.seen.changed_foreign_records(self.main):
             self._report("foreign_record_is_unchanged", problem)
@@ -188,10 +191,12 @@ class Run:
         self.world.sleep(QUIET_S)
         while not self._broken and (difference := self._first_difference()):
             if self.world.now > deadline:
+                self._check_holders()
                 raise BrokenPromiseError(f"change_has_its_exact_result: {difference}")
             self.world.sleep(QUIET_S)
         if self._broken:
             raise BrokenPromiseError(self._broken[0])
+        self._check_holders()
         before = {zone: zone.content for zone in self.model.zones}
         old_addresses = self.model.forward_addresses()
         self.model.advance(self.seen)
@@ -212,14 +217,24 @@ class Run:
         if errors := self.world.logged_errors():
             raise BrokenPromiseError(f"nothing_crashes: {errors}")
 
+    def wait_for(self, promise: str, problems: Callable[[], Iterator[str]], within_s: float = PROMPT_S) -> None:
+        """Wait until there are no problems. Raises BrokenPromiseError."""
+        deadline = self.world.now + within_s
+        while problem := next(problems(), None):
+            if self.world.now > deadline:
+                raise BrokenPromiseError(f"{promise}: {problem}")
+            self.world.sleep(2.0)
+
     def _awaits_retry(self) -> bool:
         """Return whether a RecordSet that the provider has refused is now due, which it learns only at its next attempt."""
         refused = {str(each) for each in self.main.tenancy.claims if each.is_refused}
         if not refused:
             return False
-        trial = deepcopy(self.model)
-        trial.advance(self.seen)
-        return any(str(each) in refused for each in trial.main.tenancy.published)
+        return any(str(each) in refused for each in self._predict().main.tenancy.published)
+
+    def _check_holders(self) -> None:
+        if self.holders.is_started and (broken := self.holders.review(self._predict())):
+            raise BrokenPromiseError(broken)
 
     def _check_serials(self, before: dict[Zone, Content]) -> None:
         """A secondary transfers a zone only if its serial has advanced (RFC 1982)."""
@@ -232,10 +247,13 @@ class Run:
                 raise BrokenPromiseError(f"serial_advances: that of {zone} went from {last} to {self._serials[zone]}")
 
     def _first_difference(self) -> str | None:
+        return next(self.seen.differences(self._predict()), None)
+
+    def _predict(self) -> Model:
         # The model adopts choices of the product, so it must not advance while that is still at work.
         trial = deepcopy(self.model)
         trial.advance(self.seen)
-        return next(self.seen.differences(trial), None)
+        return trial
 
 
 @dataclass(frozen=True, slots=True)
@@ -245,12 +263,19 @@ class Step:
     Attributes:
         weight: Its relative frequency.
         in_use: Its relative frequency in a zone that is in use.
+        contested: Its relative frequency where namespaces compete for hostnames.
     """
 
     take: Callable[[Run, Dice], None]
     weight: float
     in_use: float
+    contested: float
     tolerates_faults: bool
+
+    def weight_in(self, installation: Installation) -> float:
+        if installation.is_contested:
+            return self.contested
+        return self.in_use if installation.is_in_use else self.weight
 
 
 STEPS: Final[dict[str, Step]] = {}
@@ -258,12 +283,12 @@ StepFunction = Callable[[Run, Dice], None]
 
 
 def step(
-    weight: float = 0, *, in_use: float = 0, tolerates_faults: bool = False
+    weight: float = 0, *, in_use: float = 0, contested: float = 0, tolerates_faults: bool = False
 ) -> Callable[[StepFunction], StepFunction]:
     """Register a kind of step. It raises NoCandidateError, before it changes anything, if it does not apply."""
 
     def register(take: StepFunction) -> StepFunction:
-        STEPS[take.__name__] = Step(take, weight, in_use, tolerates_faults)
+        STEPS[take.__name__] = Step(take, weight, in_use, contested, tolerates_faults)
         return take
 
     return register

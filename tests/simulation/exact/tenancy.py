@@ -59,7 +59,7 @@ class Claim:
 
     Attributes:
         is_refused: Whether unmanaged records keep it from being published.
-        was_refused: Whether they ever have.
+        may_have_lost_turn: Whether they ever have, or it has been created again in another zone.
     """
 
     author: str
@@ -70,7 +70,7 @@ class Claim:
     object_name: str = ""
     published: Spec | None = None
     is_refused: bool = False
-    was_refused: bool = False
+    may_have_lost_turn: bool = False
 
     def __str__(self) -> str:
         return f"{self.name} {self.type} of {self.author} {self.object_name or self.writer}"
@@ -175,18 +175,26 @@ class Tenancy:
                 self._publish(claim)
         # A namespace keeps a hostname while its records go, so its replacement comes before those of others.
         self._admit_waiting([each for each in self.claims if not self._is_newcomer(each)], is_accepted)
+        self._admit_waiting([each for each in self.claims if self.is_equal_request(each, self.leaving)], is_accepted)
         self._admit_waiting(self.claims, is_accepted)
         self.leaving.clear()
         self._admit_waiting(self.claims, is_accepted)
 
+    def is_equal_request(self, claim: Claim, held: list[Claim]) -> bool:
+        """Return whether the sources of a claim's namespace ask for exactly the answer that `held` gives its name."""
+        own = (each for each in self.claims if (each.author, each.name) == (claim.author, claim.name))
+        requested = {each.type: each.spec.values for each in own}
+        answer = {each.type: each.spec.values for each in held if each.name == claim.name}
+        return claim.writer == "source" and self.is_allowed(claim) and requested == answer
+
     def _admit_waiting(self, claims: list[Claim], is_accepted: Callable[[Claim], bool]) -> None:
         waiting = [each for each in claims if each.published is None]
         # A request that has given way after a refusal may have lost its turn, so the age does not decide at its name.
-        unordered = {each.name for each in waiting if each.was_refused}
+        unordered = {each.name for each in waiting if each.may_have_lost_turn}
         waiting.sort(key=lambda each: each.name in unordered and not is_accepted(each))
         for claim in waiting:
             claim.is_refused = self._is_refused(claim)
-            claim.was_refused |= claim.is_refused
+            claim.may_have_lost_turn |= claim.is_refused
             verdict = not claim.is_refused and self.verdict(claim)
             if verdict and self._conflicts_with_own_refused_request(claim):
                 verdict = None
@@ -210,7 +218,15 @@ class Tenancy:
                 return True
         holders = {self.unmanaged[key].tenant for key in self.orphans if key[0] == claim.name and key[1] in HOST_TYPES}
         is_others_hostname = claim.type in HOST_TYPES and bool(holders) and claim.author not in holders
-        return is_others_hostname and not self.may_adopt(claim)
+        return (is_others_hostname or self._is_held_by_someone_else(claim)) and not self.may_adopt(claim)
+
+    def _is_held_by_someone_else(self, claim: Claim) -> bool:
+        live = (each for each in (*self.published, *self.leaving) if each.type in HOST_TYPES)
+        if any((each.author, each.name) == (claim.author, claim.name) for each in live):
+            return False
+        deciding = {(claim.name, each) for each in HOST_TYPES}
+        deciding |= {(each, "NS") for each in (claim.name, *ancestors(claim.name))}
+        return any(key in deciding and each.tenant is None for key, each in self.unmanaged.items())
 
     def _conflicts_with_own_refused_request(self, claim: Claim) -> bool:
         """A refused request gives way only to another namespace."""

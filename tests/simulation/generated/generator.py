@@ -13,7 +13,7 @@ from typing import Final
 from tests.simulation import faults
 from tests.simulation.cluster import Cluster, run_cluster
 from tests.simulation.exact import generator as exact
-from tests.simulation.exact.installation import Installation, zone_in_use
+from tests.simulation.exact.installation import Installation, contested_zone, zone_in_use
 from tests.simulation.exact.installation import draw_installation as draw_exact_installation
 from tests.simulation.exact.run import BrokenPromiseError
 from tests.simulation.exact.run import Run as ExactRun
@@ -32,7 +32,8 @@ from tests.simulation.web_servers import WEB_ADDRESSES, start_web_server
 OVERLAPPING_STEPS: Final = range(1, 41)
 EXACT_STEPS: Final = range(101, 201)
 IN_USE_STEPS: Final = range(201, 231)
-STEP_NUMBERS: Final = (*OVERLAPPING_STEPS, *EXACT_STEPS, *IN_USE_STEPS)
+CONTESTED_STEPS: Final = range(301, 331)
+STEP_NUMBERS: Final = (*OVERLAPPING_STEPS, *EXACT_STEPS, *IN_USE_STEPS, *CONTESTED_STEPS)
 _LAST_STEP: Final = 250
 """The number of the steps that end every run."""
 
@@ -62,8 +63,13 @@ class Report:
 
 
 def run_seed(seed: int, numbers: Sequence[int] = STEP_NUMBERS) -> Report:
-    """Take the steps with these numbers. Each of the three parts of a run has an installation of its own."""
-    parts = {OVERLAPPING_STEPS: _run_overlapping, EXACT_STEPS: _run_exact, IN_USE_STEPS: _run_in_use}
+    """Take the steps with these numbers. Each part of a run has an installation of its own."""
+    parts = {
+        OVERLAPPING_STEPS: _run_overlapping,
+        EXACT_STEPS: _run_exact,
+        IN_USE_STEPS: _run_in_use,
+        CONTESTED_STEPS: _run_contested,
+    }
     report = None
     for steps, run_part in parts.items():
         if selected := [each for each in numbers if each in steps]:
@@ -92,6 +98,10 @@ def _run_exact(seed: int, numbers: Sequence[int]) -> Report:
 
 def _run_in_use(seed: int, numbers: Sequence[int]) -> Report:
     return _run_one_by_one(seed, numbers, zone_in_use(seed))
+
+
+def _run_contested(seed: int, numbers: Sequence[int]) -> Report:
+    return _run_one_by_one(seed, numbers, contested_zone(seed))
 
 
 def _run_one_by_one(seed: int, numbers: Sequence[int], installation: Installation) -> Report:

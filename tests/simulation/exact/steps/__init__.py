@@ -4,6 +4,7 @@ from tests.simulation.exact.steps import (
     commands,
     copies,
     derived,
+    hostnames,
     ownership,
     policy,
     providers,
@@ -12,4 +13,15 @@ from tests.simulation.exact.steps import (
     sources,
 )
 
-__all__ = ["commands", "copies", "derived", "ownership", "policy", "providers", "records", "signing", "sources"]
+__all__ = [
+    "commands",
+    "copies",
+    "derived",
+    "hostnames",
+    "ownership",
+    "policy",
+    "providers",
+    "records",
+    "signing",
+    "sources",
+]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from base64 import b64encode
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from copy import deepcopy
 from dataclasses import replace
 from random import Random
@@ -16,8 +16,8 @@ from tests.simulation.backends import IMPORTING, CloudflareBackend, Route53Backe
 from tests.simulation.cluster import Cluster, Object
 from tests.simulation.exact import manifests
 from tests.simulation.exact.content import Key, RRset
-from tests.simulation.exact.installation import HAND_MADE, SECOND_OWNERS, SOURCE_NAMES, TENANTS
-from tests.simulation.exact.run import PROMPT_S, QUIET_S, RECOVERY_S, BrokenPromiseError, Run, require, step
+from tests.simulation.exact.installation import HAND_MADE, SECOND_OWNERS, TENANTS
+from tests.simulation.exact.run import QUIET_S, RECOVERY_S, BrokenPromiseError, Run, require, step
 from tests.simulation.exact.snapshots import SNAPSHOT_DELAY_S, read_snapshots, wrong_entries
 from tests.simulation.exact.steps import providers, records, sources
 from tests.simulation.exact.tenancy import HOST_TYPES, OWNER, Claim, Spec, Unmanaged
@@ -35,17 +35,25 @@ _ADOPTION: Final = {"enabled": True}
 
 
 def set_up(run: Run, dice: Dice) -> None:
+    run.second_owner = run.cleanup.enter_context(run_neighbor(run.cluster))
+    adopt_zone(run, dice, run.second_owner)
+    for name, author, rdtype in (("www", SHOP, "A"), ("api", OWNER, "A"), ("shop", SHOP, "CNAME")):
+        run.create(run.main, author, (name, rdtype), records.draw_spec(dice.about(name), rdtype))
+    run.check()
+
+
+def adopt_zone(run: Run, dice: Dice, second_owner: Cluster) -> None:
+    """Create the zone with the records of the other writers, and then our Zone for it."""
     cluster, main = run.cluster, run.main
     view, backend = manifests.view_of(cluster, main), cluster.backends[main.provider]
     create_at_provider(view)
     if isinstance(backend, Route53Backend | CloudflareBackend):
         backend.set_quota(main.domain, QUOTA)
-    for name in (*run.installation.names, *SOURCE_NAMES):
+    for name in (*run.installation.names, *run.installation.source_names):
         run.ask_for(main, name, "AAAA")
     _set_by_hand(run, HAND_MADE, _FOREIGN)
-    run.second_owner = run.cleanup.enter_context(run_neighbor(cluster))
-    _install(run, run.second_owner, SECOND_OWNER_ID)
-    _publish_elsewhere(run, run.second_owner, SECOND_OWNERS, _FOREIGN)
+    _install(run, second_owner, SECOND_OWNER_ID)
+    _publish_elsewhere(run, second_owner, SECOND_OWNERS, _FOREIGN)
     # external-dns has left www to the shop. The later entry must give nothing, even to a rebuilt cluster.
     _set_by_hand(run, "www", _FOREIGN)
     main.tenancy.unmanaged["www", "A"] = replace(main.tenancy.unmanaged["www", "A"], tenant=SHOP)
@@ -54,9 +62,6 @@ def set_up(run: Run, dice: Dice) -> None:
     _register(run, HAND_MADE, dice.pick("forger", (SHOP, RIVAL)))
     run.monitors.watch(Site.of(view))
     providers.watch_writes(run)
-    for name, author, rdtype in (("www", SHOP, "A"), ("api", OWNER, "A"), ("shop", SHOP, "CNAME")):
-        run.create(main, author, (name, rdtype), records.draw_spec(dice.about(name), rdtype))
-    run.check()
 
 
 def _install(run: Run, cluster: Cluster, owner_id: str) -> None:
@@ -124,7 +129,7 @@ def _await_programmed(run: Run, other: Cluster, record_set: Object) -> None:
         if not is_programmed(stored):
             yield f"{other.folder.name} reports {condition(stored, 'Programmed')}"
 
-    _await(run, "other_owner_controls_its_names", problems)
+    run.wait_for("other_owner_controls_its_names", problems)
 
 
 def _delete_elsewhere(run: Run, other: Cluster, record_set: Object) -> None:
@@ -134,18 +139,10 @@ def _delete_elsewhere(run: Run, other: Cluster, record_set: Object) -> None:
 
     run.note(f"  {other.folder.name} deletes {record_set['spec']['name']}")
     other.delete(record_set)
-    _await(run, "other_owner_controls_its_names", problems)
+    run.wait_for("other_owner_controls_its_names", problems)
 
 
 # Checks
-
-
-def _await(run: Run, promise: str, problems: Callable[[], Iterator[str]], within_s: float = PROMPT_S) -> None:
-    deadline = run.world.now + within_s
-    while problem := next(problems(), None):
-        if run.world.now > deadline:
-            raise BrokenPromiseError(f"{promise}: {problem}")
-        run.world.sleep(2.0)
 
 
 def _await_snapshot(run: Run) -> None:
@@ -154,7 +151,7 @@ def _await_snapshot(run: Run) -> None:
     def problems() -> Iterator[str]:
         return wrong_entries(read_snapshots(run.cluster, run.main), run.main)
 
-    _await(run, "snapshot_follows_the_zone", problems, SNAPSHOT_DELAY_S - QUIET_S)
+    run.wait_for("snapshot_follows_the_zone", problems, SNAPSHOT_DELAY_S - QUIET_S)
 
 
 def _request_drift_check(run: Run, cluster: Cluster) -> None:
@@ -179,7 +176,7 @@ def _await_orphans(run: Run) -> None:
         if not wanted - requested <= listed <= wanted:
             yield f"the Zone lists {sorted(listed)}, and not {sorted(wanted)}"
 
-    _await(run, "orphans_are_listed", problems)
+    run.wait_for("orphans_are_listed", problems)
 
 
 def _live(run: Run) -> list[Claim]:
@@ -362,7 +359,7 @@ def _await_repair(run: Run, cluster: Cluster, owner_id: str) -> None:
             yield f"a page of {owner_id} is still missing: {_tracking_status(run, cluster)}"
 
     _request_drift_check(run, cluster)
-    _await(run, "snapshot_follows_the_zone", problems, 2 * SNAPSHOT_DELAY_S)
+    run.wait_for("snapshot_follows_the_zone", problems, 2 * SNAPSHOT_DELAY_S)
 
 
 def _disown_unlisted_orphans(run: Run) -> None:
@@ -408,7 +405,7 @@ def start_twin(run: Run, dice: Dice) -> None:
         theirs = _publish_elsewhere(run, twin, name, _FOREIGN)
         run.check()
         _request_drift_check(run, run.cluster)
-        _await(run, "twin_is_reported", problems)
+        run.wait_for("twin_is_reported", problems)
         _change_live_names(run, dice)
         main.tenancy.unmanaged[name, "A"] = replace(main.tenancy.unmanaged[name, "A"], tenant=OWNER)
         if dice.chance("clean up", 0.5):

@@ -7,7 +7,7 @@ from typing import Final
 
 from tests.simulation.exact import manifests
 from tests.simulation.exact.installation import ADDRESSES, SOURCE_KINDS, SOURCE_NAMES
-from tests.simulation.exact.model import Source
+from tests.simulation.exact.model import SHARED_ROUTE, Source
 from tests.simulation.exact.run import Run, step
 from tests.simulation.exact.tenancy import OWNER
 from tests.simulation.generated.dice import Dice
@@ -32,9 +32,11 @@ def apply_source(run: Run, name: str, source: Source) -> None:
         run.cluster.apply({field: value for field, value in each.items() if field != "spec"}, subresource="status")
 
 
-def _delete(run: Run, name: str) -> None:
+def remove_source(run: Run, name: str) -> None:
     run.note(f"  delete {name}")
-    run.cluster.delete(*manifests.source_objects(run.cluster, run.main, name, run.model.sources.pop(name)))
+    source = run.model.sources.pop(name)
+    objects = manifests.source_objects(run.cluster, run.main, name, source)
+    run.cluster.delete(*(objects[1:] if source.kind == SHARED_ROUTE else objects))
 
 
 def _check(run: Run) -> None:
@@ -72,7 +74,7 @@ def edit_source(run: Run, dice: Dice) -> None:
 
 @step(5, in_use=1)
 def delete_source(run: Run, dice: Dice) -> None:
-    _delete(run, dice.pick("source", run.model.sources))
+    remove_source(run, dice.pick("source", run.model.sources))
     _check(run)
 
 
@@ -82,22 +84,23 @@ def _sole_sources(run: Run) -> list[str]:
     return [name for name, each in run.model.sources.items() if names.count(each.name) == 1]
 
 
-@step(1.5)
+@step(1.5, contested=1)
 def replace_source(run: Run, dice: Dice) -> None:
     """The old object goes first, as in a Helm upgrade, and the name keeps resolving."""
     name = dice.pick("source", _sole_sources(run))
     source = run.model.sources[name]
-    _delete(run, name)
+    remove_source(run, name)
     run.world.sleep(2.0)
     apply_source(run, run.new_name(), source)
     _check(run)
 
 
-@step(0.8)
+@step(0.8, contested=1)
 def lose_load_balancer(run: Run, dice: Dice) -> None:
     """The records outlast a short loss of the address, but not a long one."""
     sources = {name: run.model.sources[name] for name in _sole_sources(run)}
-    name = dice.pick("source", (name for name, each in sources.items() if not each.is_declared))
+    with_own_balancer = (name for name, each in sources.items() if not each.is_declared and each.kind != SHARED_ROUTE)
+    name = dice.pick("source", with_own_balancer)
     manifest = manifests.source_objects(run.cluster, run.main, name, sources[name])[0]
     run.note(f"  {name} loses its address")
     del manifest["spec"]

@@ -1,0 +1,416 @@
+"""Namespaces compete for hostnames, while the zone is split and information about their sources goes missing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from typing import Final
+
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from controllers.api.group import CRDS
+from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES
+from kube.objects import ResourceRef
+from tests.product.harness import condition
+from tests.simulation import faults
+from tests.simulation.backends import CloudflareBackend, Rfc2136Backend, Route53Backend, WebhookBackend
+from tests.simulation.cluster import Object
+from tests.simulation.exact import manifests
+from tests.simulation.exact.content import RRset, is_at_or_below
+from tests.simulation.exact.installation import (
+    ADDRESSES,
+    CANARY,
+    CAPPED,
+    FOREIGN_CUT,
+    FOREIGN_POOL,
+    HAND_MADE,
+    OWNER_ID,
+    SECOND_OWNERS,
+)
+from tests.simulation.exact.model import CHILD, SHARED_ROUTE, Source, Zone
+from tests.simulation.exact.run import RECOVERY_S, Run, require, step
+from tests.simulation.exact.steps import ownership, records
+from tests.simulation.exact.steps.sources import TARGET_GRACE_S, apply_source, remove_source
+from tests.simulation.exact.tenancy import ACME, HOST_TYPES, OWNER, Unmanaged
+from tests.simulation.generated.dice import Dice
+from tests.simulation.neighbor import run_neighbor
+from tests.simulation.site import RIVAL, SHOP, TTL
+from tests.support.gateway_move import without
+
+_AUTHORS: Final = (SHOP, RIVAL, CAPPED)
+_IPV6: Final = "2001:db8::8"
+_TARGETS: Final = (*ADDRESSES[:3], _IPV6, "lb.example.net")
+_ROUTE_KINDS: Final = ("gateway", SHARED_ROUTE)
+
+
+def set_up(run: Run, dice: Dice) -> None:
+    with run_neighbor(run.cluster) as second_owner:  # Only its records matter here.
+        ownership.adopt_zone(run, dice, second_owner)
+    if _child(run).provider != run.main.provider:
+        run.cleanup.enter_context(faults.after_provider_write(run.cluster, _child(run).provider, run.on_provider_write))
+    _add_foreign(run, FOREIGN_CUT, "NS", "ns.example.net.")
+    if run.main.provider == "route53":
+        _add_foreign(run, FOREIGN_POOL, "A", "192.0.2.20", SetIdentifier="theirs", Weight="1")
+    run.check(allows_gaps=True)
+    run.holders.is_started = True
+    for name in run.installation.source_names[:-1]:
+        apply_source(run, run.new_name(), _draw_source(run, dice.about(name), SHOP, name))
+    _check(run)
+
+
+def _add_foreign(run: Run, name: str, rdtype: str, value: str, **more: str) -> None:
+    main, backend = run.main, run.cluster.backends[run.main.provider]
+    if isinstance(backend, Route53Backend | CloudflareBackend):
+        backend.add_record(main.domain, main.absolute(name), rdtype, value, **more)
+    else:
+        assert isinstance(backend, Rfc2136Backend | WebhookBackend)
+        backend.backend.set_records(main.domain, main.absolute(name), rdtype, TTL, value)
+    main.tenancy.unmanaged[name, rdtype] = Unmanaged(RRset(TTL, frozenset({value})))
+
+
+def _draw_source(run: Run, dice: Dice, author: str, name: str, *, has_routes: bool = True) -> Source:
+    kinds = {"ingress": 4, "service": 1} | ({"gateway": 1, SHARED_ROUTE: 3} if has_routes else {})
+    kind = dice.pick_weighted("kind", kinds)
+    target = run.model.gateway_target if kind == SHARED_ROUTE else dice.pick("target", _TARGETS)
+    return Source(author, kind, name, target, dice.pick("TTL", (None, 60, 70)))
+
+
+def _add(run: Run, source: Source) -> str:
+    name = run.new_name()
+    apply_source(run, name, source)
+    return name
+
+
+def _holding(run: Run) -> dict[str, Source]:
+    """Return the sources whose namespace holds their hostname."""
+    held = {(each.author, each.name) for each in run.main.tenancy.published}
+    return {name: each for name, each in run.model.sources.items() if (each.author, each.name) in held}
+
+
+def _siblings(run: Run, source: Source) -> list[str]:
+    """Return all sources that the namespace of a source has for its hostname."""
+    return [
+        name for name, each in run.model.sources.items() if (each.author, each.name) == (source.author, source.name)
+    ]
+
+
+def _draw_rival(dice: Dice, held: Source) -> str:
+    return dice.pick("rival", set(_AUTHORS) - {held.author})
+
+
+# Checks
+
+
+def _check_answers(run: Run) -> None:
+    # A step can change several sources, so `HolderWatch` judges the answers in between.
+    run.check(allows_gaps=True)
+
+
+def _check(run: Run) -> None:
+    """Check the answers, and that only holders and equal requests are told that they are live."""
+    _check_answers(run)
+    tenancy = run.main.tenancy
+    for claim in (each for each in tenancy.claims if each.writer == "source"):
+        is_live = claim.published is not None or tenancy.is_equal_request(claim, tenancy.published)
+        _await_state(run, claim.author, claim.name, "Live" if is_live else "Refused")
+
+
+def _await_state(run: Run, author: str, name: str, state: str) -> None:
+    """Wait until one of the sources that a namespace has for a name reports a state."""
+
+    def problems() -> Iterator[str]:
+        endpoints = (each for each in run.cluster.list(ENDPOINT_RECORD_SETS) if each["metadata"]["namespace"] == author)
+        entries = (entry for each in endpoints for entry in each.get("status", {}).get("hostnames", ()))
+        found = [each.get("publication", {}) for each in entries if each["hostname"] == run.main.absolute(name)]
+        if all(each.get("state") != state for each in found):
+            yield f"{name} of {author} is not {state}: {found}"
+
+    run.wait_for("hostname_state_is_true", problems)
+
+
+# Requests
+
+
+@step(contested=9, tolerates_faults=True)
+def request_hostname(run: Run, dice: Dice) -> None:
+    name = dice.pick("name", run.installation.source_names)
+    _add(run, _draw_source(run, dice, dice.pick("author", _AUTHORS), name))
+    _check(run)
+
+
+@step(contested=6, tolerates_faults=True)
+def make_equal_request(run: Run, dice: Dice) -> None:
+    held = run.model.sources[dice.pick("source", _holding(run))]
+    for name in _siblings(run, held):
+        _add(run, replace(run.model.sources[name], author=_draw_rival(dice, held), ttl_s=61))
+        _check(run)
+
+
+def _retarget(run: Run, dice: Dice, names: Iterable[str]) -> None:
+    name = dice.pick("source", (each for each in names if run.model.sources[each].kind != SHARED_ROUTE))
+    source = run.model.sources[name]
+    apply_source(run, name, replace(source, target=dice.pick("new target", set(_TARGETS) - {source.target})))
+
+
+@step(contested=6, tolerates_faults=True)
+def change_target(run: Run, dice: Dice) -> None:
+    _retarget(run, dice, _holding(run) if dice.chance("holder", 0.7) else run.model.sources)
+    _check(run)
+
+
+@step(contested=3, tolerates_faults=True)
+def withdraw_request(run: Run, dice: Dice) -> None:
+    remove_source(run, dice.pick("source", run.model.sources))
+    _check(run)
+
+
+@step(contested=7, tolerates_faults=True)
+def leave_hostname_to_others(run: Run, dice: Dice) -> None:
+    wanted = {each.name for each in run.main.tenancy.claims if each.published is None}
+    held = dice.pick("source", (each for each in _holding(run).values() if each.name in wanted))
+    for name in _siblings(run, held):
+        remove_source(run, name)
+        _check(run)
+
+
+@step(contested=2)
+def intrude_with_record_set(run: Run, dice: Dice) -> None:
+    """A RecordSet of any type gets no part of a hostname, and does not keep its holder from changing it."""
+    name = dice.pick("source", (name for name, each in _holding(run).items() if each.name == "web"))
+    rdtype = dice.pick("type", HOST_TYPES)
+    claim = run.create(run.main, ACME, ("web", rdtype), records.draw_spec(dice, rdtype))
+    _check(run)
+    if run.model.sources[name].kind != SHARED_ROUTE:
+        _retarget(run, dice, [name])
+        _check(run)
+    run.delete(run.main, claim)
+    _check(run)
+
+
+@step(contested=4)
+def share_weighted_name(run: Run, dice: Dice) -> None:
+    """Of two namespaces that ask for a share, only the one whose grant lists the name gets it."""
+    require(run.main.provider == "route53", dice)
+    targets = dict(zip(_AUTHORS, ADDRESSES, strict=False))
+    members: dict[str, str] = {}
+    leaving = dice.pick("order", ((CAPPED, RIVAL, SHOP), (SHOP, RIVAL, CAPPED)))
+    for author in (*_AUTHORS, *leaving):
+        if author in members:
+            remove_source(run, members.pop(author))
+        else:
+            members[author] = _add(run, Source(author, "ingress", CANARY, targets[author], TTL, weight=255))
+        granted = frozenset(targets[each] for each in members if each != RIVAL)
+        run.main.at_provider[CANARY, "A"] = RRset(TTL, granted) if granted else None
+        _check_answers(run)
+    run.main.at_provider.clear()
+
+
+# The gate
+
+
+@step(contested=6)
+def intrude_on_someone_else(run: Run, dice: Dice) -> None:
+    """The request needs no change to a foreign record, so only the gate stops it. It then reserves nothing."""
+    requests = {Source(RIVAL, "ingress", each, _IPV6): 1 for each in (HAND_MADE, SECOND_OWNERS, f"x.{FOREIGN_CUT}")}
+    if run.main.provider == "route53":
+        requests[Source(RIVAL, "ingress", FOREIGN_POOL, ADDRESSES[0], weight=255)] = 2
+    request = replace(dice.pick_weighted("request", requests), kind=dice.pick("kind", ("ingress", "gateway")))
+    intruder = _add(run, request)
+    _check(run)
+    if request.name in (HAND_MADE, SECOND_OWNERS):
+        author = dice.pick("author", (OWNER, CAPPED, SHOP))
+        claim = run.create(run.main, author, (request.name, "AAAA"), records.draw_spec(dice, "AAAA"))
+        _check(run)
+        run.delete(run.main, claim)
+        _check(run)
+    remove_source(run, intruder)
+    _check(run)
+
+
+# The shared Gateway
+
+
+@step(contested=5)
+def move_to_shared_gateway(run: Run, dice: Dice) -> None:
+    old = dice.pick("source", (name for name, each in _holding(run).items() if each.kind == "ingress"))
+    new, route = run.new_name(), replace(run.model.sources[old], kind=SHARED_ROUTE, target=run.model.gateway_target)
+    order = dice.pick("order", ("route first", "Ingress first", "late acceptance"))
+    run.note(f"  {order}")
+    if order == "route first":
+        apply_source(run, new, route)
+        _check(run)
+    elif order == "late acceptance":
+        run.cluster.apply(without(manifests.source_objects(run.cluster, run.main, new, route)[-1], "status"))
+    remove_source(run, old)
+    run.world.sleep(20.0 if order == "late acceptance" else 2.0)
+    apply_source(run, new, route)
+    _check(run)
+
+
+@step(contested=3, tolerates_faults=True)
+def change_gateway_target(run: Run, dice: Dice) -> None:
+    """The requests of several namespaces change at once, and each name keeps its holder."""
+    model = run.model
+    routes = [name for name, each in model.sources.items() if each.kind == SHARED_ROUTE]
+    require(routes, dice)
+    model.gateway_target = dice.pick("target", set(_TARGETS) - {model.gateway_target})
+    for name in routes:
+        apply_source(run, name, replace(model.sources[name], target=model.gateway_target))
+    _check(run)
+    _forget_turns(run, {model.sources[name].name for name in routes})
+
+
+def _forget_turns(run: Run, names: set[str]) -> None:
+    """The RecordSets for these names were all created at once, so their order is not defined."""
+    for claim in run.main.tenancy.claims:
+        claim.may_have_lost_turn |= claim.name in names
+
+
+# Splits
+
+
+def _child(run: Run) -> Zone:
+    assert run.main.child is not None
+    return run.main.child
+
+
+def _stored_child(run: Run) -> Object | None:
+    return run.cluster.get(manifests.view_of(run.cluster, _child(run)).zone())
+
+
+def _names_in_child(run: Run) -> set[str]:
+    return {each for each in run.installation.source_names if is_at_or_below(each, CHILD)}
+
+
+def _await_child(run: Run, reason: str | None) -> None:
+    """Wait for a reason of the Delegated condition, or with None until the Zone is gone."""
+
+    def problems() -> Iterator[str]:
+        run.holders.observe()  # The deletion of a zone is no batch.
+        stored = _stored_child(run)
+        found = stored and (condition(stored, "Delegated") or {}).get("reason", "")
+        if found != reason:
+            yield f"the child has {stored and stored.get('status')}"
+
+    run.wait_for("split_ends", problems, RECOVERY_S)
+    _check_answers(run)
+    _forget_turns(run, _names_in_child(run))
+
+
+def _contest(run: Run, dice: Dice, held: list[Source]) -> None:
+    """Perhaps let another namespace ask for one of these names, at a bad moment."""
+    if held and dice.chance("contest", 0.7):
+        victim = dice.pick("victim", held)
+        run.world.sleep(dice.pick("moment", (0.0, 0.1, 1.0, 5.0)))
+        _add(run, _draw_source(run, dice, _draw_rival(dice, victim), victim.name, has_routes=False))
+
+
+def _held_in_child(run: Run) -> dict[str, Source]:
+    return {name: each for name, each in _holding(run).items() if each.name in _names_in_child(run)}
+
+
+@step(contested=7, tolerates_faults=True)
+def add_child(run: Run, dice: Dice) -> None:
+    """The child is delegated at once or later, or it is deleted before that."""
+    require(_stored_child(run) is None, dice)
+    child, fate = _child(run), dice.pick("fate", ("delegated", "delegated later", "never delegated"))
+    run.note(f"  add the child, which is {fate}")
+    view = manifests.view_of(run.cluster, child)
+    zone_class, zone = view.zone_class(), view.zone(allowedRecordSets=manifests.grants(child))
+    zone_class["spec"]["ttl"] = {"default": child.default_ttl_s}
+    zone_class["spec"]["parameters"] |= manifests.tracking(OWNER_ID)
+    run.send(run.cluster.apply, zone_class)
+    if fate != "delegated":
+        run.send(run.cluster.apply, zone)
+        _use_undelegated_child(run, dice.about("undelegated"))
+    if fate == "never delegated":
+        delete_child(run, dice)
+        return
+    zone["spec"]["delegation"] = {"ttl": TTL}
+    run.send(run.cluster.apply, zone)
+    _contest(run, dice, list(_held_in_child(run).values()))
+    _await_child(run, "Delegated")
+    _check(run)
+
+
+def _use_undelegated_child(run: Run, dice: Dice) -> None:
+    """The holders still control their names in the parent. A new name waits."""
+    held = _held_in_child(run)
+    _contest(run, dice, list(held.values()))
+    _await_child(run, "NotDelegated")
+    if any(each.kind != SHARED_ROUTE for each in held.values()):
+        _retarget(run, dice, held)
+        _check_answers(run)
+    for name in sorted(_names_in_child(run) - {each.name for each in held.values()}):
+        _add(run, _draw_source(run, dice.about(name), SHOP, name))
+        _await_state(run, SHOP, name, "Waiting")
+
+
+@step(contested=5, tolerates_faults=True)
+def delete_child(run: Run, dice: Dice) -> None:
+    require(_stored_child(run), dice)
+    run.note("  delete the child")
+    run.send(run.cluster.delete, manifests.view_of(run.cluster, _child(run)).zone())
+    _contest(run, dice, list(_held_in_child(run).values()))
+    _await_child(run, None)
+    _check(run)
+
+
+# Accidents
+
+
+def _outlast_expiry(run: Run, dice: Dice, frozen: list[Source]) -> None:
+    _contest(run, dice, frozen)
+    run.world.sleep(TARGET_GRACE_S + 30.0)
+    _check_answers(run)
+    for each in frozen:
+        if len(_siblings(run, each)) == 1:  # Otherwise, it may have had no part in the answer.
+            _await_state(run, each.author, each.name, "Frozen")
+
+
+def _crd_of(run: Run, ref: ResourceRef) -> Object:
+    stored = run.cluster.find(CRDS, name=f"{ref.plural}.{ref.group}")
+    assert stored is not None
+    return without(stored, "status") | {
+        "metadata": {each: stored["metadata"][each] for each in ("name", "annotations")}
+    }
+
+
+@step(contested=3)
+def lose_kind(run: Run, dice: Dice) -> None:
+    """Routes or Gateways cannot be listed, or go with their CRD. Later they are back."""
+    cluster = run.cluster
+    frozen = [each for each in _holding(run).values() if each.kind in _ROUTE_KINDS]
+    require(frozen, dice)
+    crd = _crd_of(run, HTTP_ROUTES if dice.chance("routes", 0.6) else GATEWAYS)
+    is_deleted, restarts = dice.chance("deleted", 0.5), dice.chance("restart", 0.4)
+    run.note(f"  lose {crd['metadata']['name']}: {is_deleted=}, {restarts=}")
+    if is_deleted:
+        cluster.delete(crd)
+    else:
+        cluster.patch(crd, {"spec": {"versions": [crd["spec"]["versions"][0] | {"served": False}]}})
+    if restarts:
+        cluster.remove_managers()
+        cluster.restore_managers()
+    _outlast_expiry(run, dice, frozen)
+    cluster.apply(crd)
+    for name, source in run.model.sources.items():
+        if is_deleted and source.kind in _ROUTE_KINDS:
+            apply_source(run, name, source)
+    _check(run)
+
+
+@step(contested=1.5)
+def restore_sources_without_addresses(run: Run, dice: Dice) -> None:
+    """A restore gives every source another UID and no status."""
+    cluster, restored = run.cluster, dict(run.model.sources)
+    require(_holding(run), dice)
+    run.note("  restore the sources")
+    objects = [each for item in restored.items() for each in manifests.source_objects(cluster, run.main, *item)]
+    cluster.remove_managers()
+    cluster.delete(*objects)
+    cluster.apply(*(without(each, "status") for each in objects))
+    cluster.restore_managers()
+    _outlast_expiry(run, dice, list(_holding(run).values()))
+    for name, source in restored.items():
+        apply_source(run, name, source)
+    _check(run)
