@@ -13,6 +13,8 @@ from typing import Final
 
 from controllers.api.condition import Reason, condition_false
 from controllers.api.derived import is_generated_delegation
+from controllers.api.equal_requests import is_answered_by
+from controllers.api.ownership import TRACKING_BLOCKED
 from controllers.providers.shared.lifecycle.inheritance import Inheritance
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
 from controllers.providers.shared.lifecycle.plan import Plan, States
@@ -55,6 +57,7 @@ def block_intruders(
         for plan in plans
         if plan.held and plan.item.source.type in _HOST_TYPES
     }
+    leaving = {plan.item.name_and_type: plan.item.source for plan in plans if plan.held and plan.item.deleting}
 
     def check(plan: Plan) -> Plan:
         item = plan.item
@@ -62,6 +65,9 @@ def block_intruders(
             return plan
         if not is_gated(item, saved[item.key], zone_namespace):
             return plan
+        old = leaving.get(item.name_and_type)
+        if old is not None and old.allowed and is_answered_by(item.source, old):
+            return plan  # An equal request was live too, and changes no answer.
         for record in _find_deciding(item, listing):
             if record.id not in held_ids and not is_tenants(item, record):
                 message = f"Someone else has {record.type} records at {record.name}. {_FIX}"
@@ -137,8 +143,30 @@ def block_hiding_cuts(plans: Sequence[Plan], saved: States, listing: Listing) ->
     return list(map(check, plans))
 
 
+def detach_refused(plans: Sequence[Plan], zone_namespace: str) -> list[Plan]:
+    """Keep a request that cannot be published from delaying another tenant's deletion, unless a grant lists its name.
+
+    The old records would otherwise wait for their replacement, and so stay for as long as a stranger likes.
+    """
+    leaving = {(plan.item.source.tenant, plan.item.name) for plan in plans if plan.item.deleting}
+
+    def check(plan: Plan) -> Plan:
+        source = plan.item.source
+        may_delay = (source.tenant, plan.item.name) in leaving or source.may_adopt_in(zone_namespace)
+        return plan if may_delay or not _is_refused(plan) else replace(plan, stands_alone=True)
+
+    return list(map(check, plans))
+
+
 def _is_new(item: Item, saved: RecordSetState) -> bool:
     return not item.deleting and not saved.may_own_records and not saved.was_erased
+
+
+def _is_refused(plan: Plan) -> bool:
+    """Return whether a plan is blocked because of what it asks for, and not by a problem of the zone."""
+    if plan.blocked is None or plan.blocked.message.startswith(TRACKING_BLOCKED):
+        return False
+    return plan.blocked.reason in (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
 
 
 def _find_deciding(item: Item, listing: Listing) -> list[RemoteRecord]:

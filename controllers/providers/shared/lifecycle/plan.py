@@ -72,7 +72,7 @@ class Plan:
         awaits_creation: An earlier request with an unknown outcome may still create records.
         is_atomic: The change is part of a replacement, which is sent in one batch.
         replaced_by: For the old side of such a replacement, a RecordSet of the new side.
-        stands_alone: The deletion is part of no replacement, whoever else asks for its name.
+        stands_alone: The item is part of no replacement, whoever else asks for its name.
     """
 
     item: Item

@@ -29,6 +29,7 @@ from controllers.providers.shared.lifecycle.gate import (
     block_intruders,
     block_registry_entry,
     block_reserved,
+    detach_refused,
     is_new_cut,
 )
 from controllers.providers.shared.lifecycle.inheritance import Inheritance
@@ -287,7 +288,7 @@ class RecordSetSyncer:
             planner, items, self.store.record_sets, self.zone_namespace, tracker, paused, heirs
         )
         plans = self.backoff.hold_back(plans, planner.listing)
-        plans = planner.couple_replacements(plans)
+        plans = planner.couple_replacements(detach_refused(plans, self.zone_namespace))
         if tracker is None:
             return plans
         # A failure to publish blocks plans, and must then also block the other side of their replacements.
