@@ -130,6 +130,8 @@ async def find_unserved(
 
     A server that lacks the records is asked again with `key`, which may select another view.
     """
+    # No query shows a hidden record set. The deletion of a child zone waits for such records, so they must not wait for it.
+    items = [item for item in items if not _is_hidden(listing, domain, item.desired)]
     client = BoundedDnsClient(network, budget_s=BUDGET_S)
     clients = [client]
     if key is not None:
@@ -184,6 +186,15 @@ def _find_cut(listing: Listing, domain: str, desired: RRset) -> str | None:
         if any(each.type is RecordType.NS for each in _rrsets(listing, name)):
             return name
     return None
+
+
+def _is_hidden(listing: Listing, domain: str, desired: RRset) -> bool:
+    """Return whether a record set is at or below a delegation, and is no part of its referral."""
+    cut = _find_cut(listing, domain, desired)
+    if cut is None or desired.type is RecordType.NS:
+        return False
+    is_glue = desired.type in (RecordType.A, RecordType.AAAA) and desired.name in apex_name_servers(listing, cut)
+    return not is_glue
 
 
 async def _has_zone(clients: Sequence[DnsClient], address: Address, domain: str) -> bool:

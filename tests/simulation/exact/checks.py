@@ -165,7 +165,8 @@ class Observations:
             is_current = claim.published is not None and zone.tenancy.is_allowed(claim)
             has_failed = claim.key in zone.at_provider or (claim.spec.alias and not model.resolve(claim.spec.alias))
             is_live = _is_accepted(stored) and is_programmed(stored)
-            if zone.provider == "rfc2136" and cut_above(zone.content, claim.name) not in (None, claim.name):
+            is_below_cut = cut_above(zone.content, claim.name) not in (None, claim.name)
+            if zone.provider == "rfc2136" and claim.type == "NS" and is_below_cut:
                 has_failed = not is_live  # It waits for an answer, which a delegation hides unless it came later.
             # A request that the provider refuses is accepted, until another one needs its name.
             is_acceptance_wrong = _is_accepted(stored) != is_current and not claim.is_refused
