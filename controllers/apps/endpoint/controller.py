@@ -65,6 +65,7 @@ from controllers.apps.endpoint.plan import (
     HostnamePlan,
     HostnameRequest,
     Plans,
+    awaits_delegation,
     build_request,
     build_requests,
     hosted_zone_id,
@@ -221,8 +222,11 @@ class EndpointController:
             first, *others = [await plan(each) for each in requests]
             previous: list[GeneratedRecordSet] = []
             for zone in previous_zones(hostname, inputs):
-                previous += (await plan(build_request(inputs.placement(hostname, zone), hostname, inputs))).desired
-            return [replace(first, previous=tuple(each for each in previous if each.existing is not None)), *others]
+                old = await plan(build_request(inputs.placement(hostname, zone), hostname, inputs))
+                # A parent can answer for an undelegated child indefinitely, so it must get new types too.
+                is_answering = awaits_delegation(first.zone, zone, inputs)
+                previous += (each for each in old.desired if each.existing is not None or is_answering)
+            return [replace(first, previous=tuple(previous)), *others]
 
         # Conversion requests wait in one queue, which a few endpoints with many hostnames must not fill.
         generated = await map_concurrently(plan_all_zones, endpoint.spec.hostnames, MAX_CONCURRENT_HOSTNAMES)

@@ -602,6 +602,8 @@ def _is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[Hostnam
     for plan in plans:
         if zone is not None and plan.zone is not None and plan.zone.key == zone.key:
             return plan.resolved
+    if _has_dropped_type(existing, plans):
+        return True
     if not all(plan.resolved for plan in plans):
         return False
     if zone is not None and find_zone_rejection(zone) is not None:
@@ -609,10 +611,16 @@ def _is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[Hostnam
         return not inputs.context.is_published(existing)
     if all(_obstructs_delegation(existing, plan, inputs) for plan in plans):
         return True  # The delegation is generated once the child has the name, and replaces it in one step.
-    return all(plan.programmed and not _awaits_delegation(plan.zone, zone, inputs) for plan in plans)
+    return all(plan.programmed and not awaits_delegation(plan.zone, zone, inputs) for plan in plans)
 
 
-def _awaits_delegation(new: Zone | None, old: Zone | None, inputs: EndpointInputs) -> bool:
+def _has_dropped_type(existing: RecordSet, plans: Sequence[HostnamePlan]) -> bool:
+    """Return whether other types have taken the place of a RecordSet in a Zone that its hostname is moving out of."""
+    wanted = [each for plan in plans for each in plan.previous if each.spec.zone_ref == existing.spec.zone_ref]
+    return bool(wanted) and all(each.up_to_date and each.spec.type != existing.spec.type for each in wanted)
+
+
+def awaits_delegation(new: Zone | None, old: Zone | None, inputs: EndpointInputs) -> bool:
     """Return whether `new` is a child zone whose names are still answered from its parent `old`."""
     if new is None or old is None or old.spec.domain_name not in ancestors(new.spec.domain_name):
         return False

@@ -337,9 +337,7 @@ def _by_name(record_sets: Iterable[RecordSet]) -> list[list[RecordSet]]:
 
 def _retained(previous: Iterable[GeneratedRecordSet], to_delete: Iterable[RecordSet]) -> list[GeneratedRecordSet]:
     gone = {each.key for each in to_delete}
-    return [
-        each for each in previous if each.key not in gone and each.existing is not None and not each.existing.deleting
-    ]
+    return [each for each in previous if each.key not in gone and (each.existing is None or not each.existing.deleting)]
 
 
 def _rejection_message(desired: GeneratedRecordSet, error: KubeError) -> str:

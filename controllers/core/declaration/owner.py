@@ -123,8 +123,8 @@ class OcclusionIndex:
     def _cuts_above(self, item: UnitRecordSet) -> Iterator[str]:
         """Yield a conflict for each delegation or child Zone of another namespace at or above the item's name."""
         for name in (item.name, *ancestors(item.name)):
-            if name in self._children and self._inputs.authority.is_returning(item):
-                continue  # The record must be here before the child goes.
+            if name in self._children and self._inputs.authority.is_needed_in_parent(item):
+                continue  # Resolvers still ask this zone, or will when the child has gone.
             cut = self._cuts.get(name)
             if cut is not None and _replaces(item, cut):
                 cut = None

@@ -60,9 +60,9 @@ class AuthorityResult:
     inherited_names: Mapping[str, set[str]] = field(default_factory=dict)
     relatives: Relatives | None = field(default=None, compare=False)
 
-    def is_returning(self, item: UnitRecordSet) -> bool:
-        """Return whether a new item continues a name that its tenant holds in a terminating child."""
-        return self.relatives is not None and self.relatives.is_returning(item)
+    def is_needed_in_parent(self, item: UnitRecordSet) -> bool:
+        """Return whether a new item continues a name that its tenant holds in a terminating or undelegated child."""
+        return self.relatives is not None and self.relatives.is_needed_in_parent(item)
 
     def check_inherited(self, item: UnitRecordSet, zone: Zone) -> ConditionResult:
         """Keep a tenant from getting a name by being the first to ask the Zone that replaces another."""

@@ -13,7 +13,15 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Final
 
-from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false
+from controllers.api.condition import (
+    ACCEPTED,
+    AdvisoryType,
+    ConditionResult,
+    ConditionStatus,
+    Reason,
+    condition_false,
+    find_condition,
+)
 from controllers.api.derived import gives_way
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
@@ -78,13 +86,13 @@ class Relatives:
                 return _conflict(name, max(absent))
         return ACCEPTED
 
-    def is_returning(self, item: UnitRecordSet) -> bool:
-        """Return whether a new item continues a name that its tenant holds in a terminating child."""
+    def is_needed_in_parent(self, item: UnitRecordSet) -> bool:
+        """Return whether a new item continues a name that its tenant holds in a terminating or undelegated child."""
         cut = self._find_child(item.name)
         if cut is None or item.type in (RecordType.NS, RecordType.DS, RecordType.DNAME):
             return False
         zones = (self.zone_of(unit.spec.zone.ref.key) for unit in self._units_of_child(cut))
-        if not any(zone is not None and zone.deleting for zone in zones):
+        if not any(zone is not None and (zone.deleting or _is_undelegated(zone)) for zone in zones):
             return False
         holders = self._find_holders(cut)
         return any(item.tenant in holders.get(name, ()) for name in claimed_names(item.name, item.type))
@@ -153,6 +161,11 @@ class Relatives:
             return covered
         # The parent has given these names away, so what it has left there must not bind the child's owner.
         return (item for item in covered if item.tenant == namespace)
+
+
+def _is_undelegated(zone: Zone) -> bool:
+    delegated = find_condition(zone.status.conditions, AdvisoryType.DELEGATED)
+    return delegated is not None and delegated.status is not ConditionStatus.TRUE
 
 
 def _conflict(name: str, holder: str) -> ConditionResult:
