@@ -13,10 +13,15 @@ from tests.simulation.site import TTL
 
 
 class HolderWatch:
-    """Collects what resolvers could see during a change, and compares it with the model before and after."""
+    """Collects what resolvers could see during a change, and compares it with the model before and after.
+
+    Attributes:
+        lapsing: The names that may be without records during this change.
+    """
 
     def __init__(self, cluster: Cluster, seen: Observations, zone: Zone) -> None:
         self.is_started = False
+        self.lapsing: set[str] = set()
         self._world = cluster.world
         self._seen = seen
         self._zone = zone
@@ -44,6 +49,7 @@ class HolderWatch:
         names = sorted({name for _, content in self._history for name, _ in (*content, *self._zone.content)})
         broken = next((each for name in names for each in self._find_broken(name, after)), None)
         self._history = []
+        self.lapsing.clear()
         self._holders = {name: _holders_of(after.main, name) for name in names}
         return broken
 
@@ -54,7 +60,7 @@ class HolderWatch:
         own = {each.target for each in after.sources.values() if each.name == name and each.author in holders}
         has_same_holder = holders == self._holders.get(name)
         is_replaced = not has_same_holder or _types(self._zone.content, name) != _types(after.main.content, name)
-        may_lapse = is_replaced and not self._zone.tenancy.replaces_in_one_step
+        may_lapse = name in self.lapsing or (is_replaced and not self._zone.tenancy.replaces_in_one_step)
         for time, content in self._history:
             found = _answer(content, name)
             problem = f"at {time:.3f}, {name} was {sorted(found)} between {sorted(old)} and {sorted(new)}"

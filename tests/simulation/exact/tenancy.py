@@ -224,6 +224,8 @@ class Tenancy:
         live = (each for each in (*self.published, *self.leaving) if each.type in HOST_TYPES)
         if any((each.author, each.name) == (claim.author, claim.name) for each in live):
             return False
+        if self.replaces_in_one_step and self.is_equal_request(claim, self.leaving):
+            return False
         deciding = {(claim.name, each) for each in HOST_TYPES}
         deciding |= {(each, "NS") for each in (claim.name, *ancestors(claim.name))}
         return any(key in deciding and each.tenant is None for key, each in self.unmanaged.items())

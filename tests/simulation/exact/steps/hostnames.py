@@ -29,6 +29,7 @@ from tests.simulation.exact.installation import (
 from tests.simulation.exact.model import CHILD, SHARED_ROUTE, Source, Zone
 from tests.simulation.exact.run import RECOVERY_S, Run, require, step
 from tests.simulation.exact.steps import ownership, records
+from tests.simulation.exact.steps.providers import REJECTED
 from tests.simulation.exact.steps.sources import TARGET_GRACE_S, apply_source, remove_source
 from tests.simulation.exact.tenancy import ACME, HOST_TYPES, OWNER, Unmanaged
 from tests.simulation.generated.dice import Dice
@@ -186,6 +187,30 @@ def intrude_with_record_set(run: Run, dice: Dice) -> None:
     _check(run)
 
 
+@step(contested=2)
+def wait_with_unusable_request(run: Run, dice: Dice) -> None:
+    """A successor that cannot be published does not keep the records of the holder that has left."""
+    name, target = "old", dice.pick("target", (REJECTED, run.main.absolute("missing")))
+    holder = _add(run, Source(SHOP, "ingress", name, ADDRESSES[0]))
+    _check(run)
+    successor = _add(run, Source(RIVAL, "ingress", name, target))
+    _check(run)
+    remove_source(run, holder)
+
+    def problems() -> Iterator[str]:
+        if (name, "A") in run.seen.listing(run.main):
+            yield f"{name} keeps the address of a source that is gone"
+
+    run.wait_for("holder_decides_the_answer", problems)
+    run.main.at_provider[name, "A"] = None
+    # A CNAME that leads nowhere is published only once it replaces nothing, so the name may lapse.
+    run.holders.lapsing.add(name)
+    _check_answers(run)
+    run.main.at_provider.clear()
+    remove_source(run, successor)
+    _check(run)
+
+
 @step(contested=4)
 def share_weighted_name(run: Run, dice: Dice) -> None:
     """Of two namespaces that ask for a share, only the one whose grant lists the name gets it."""
@@ -207,7 +232,7 @@ def share_weighted_name(run: Run, dice: Dice) -> None:
 # The gate
 
 
-@step(contested=6)
+@step(contested=4)
 def intrude_on_someone_else(run: Run, dice: Dice) -> None:
     """The request needs no change to a foreign record, so only the gate stops it. It then reserves nothing."""
     requests = {Source(RIVAL, "ingress", each, _IPV6): 1 for each in (HAND_MADE, SECOND_OWNERS, f"x.{FOREIGN_CUT}")}
@@ -224,6 +249,19 @@ def intrude_on_someone_else(run: Run, dice: Dice) -> None:
         _check(run)
     remove_source(run, intruder)
     _check(run)
+
+
+@step(contested=1.5)
+def inherit_beside_someone_else(run: Run, dice: Dice) -> None:
+    """An equal request is live, so the gate lets it inherit."""
+    granted = Source(CAPPED, "ingress", dice.pick("name", (HAND_MADE, SECOND_OWNERS)), _IPV6)
+    added = []
+    for each in (granted, replace(granted, author=RIVAL)):
+        added.append(_add(run, each))
+        _check(run)
+    for name in added:
+        remove_source(run, name)
+        _check(run)
 
 
 # The shared Gateway
