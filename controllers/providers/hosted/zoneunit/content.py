@@ -72,6 +72,13 @@ class Restrictions:
 
     frozen: bool = False
     name_servers: frozenset[OwnerName] = frozenset()
+    zone_namespace: str = ""
+
+    def may_delay(self, replacement: DesiredRecordSet, replaced: DesiredRecordSet) -> bool:
+        """Return whether a deletion can wait for a replacement. Another tenant's invalid one needs a listed grant."""
+        is_invalid = bool(replacement.error) and not replacement.unresolved
+        is_same_tenant = replacement.source.tenant == replaced.source.tenant
+        return not is_invalid or is_same_tenant or replacement.source.may_adopt_in(self.zone_namespace)
 
     def blocks(self, item: DesiredRecordSet) -> bool:
         """Return whether a problem of the RecordSet itself keeps it from being published. Nothing blocks a deletion."""
@@ -206,7 +213,8 @@ def _delayed_deletions(
     for replaced, replacements in _pair_replacements(items):
         if replaced.record_key not in published:
             continue  # There is nothing to keep.
-        blocker = _blocking_replacement(replacements, published, restrictions)
+        awaited = (each for each in replacements if restrictions.may_delay(each, replaced))
+        blocker = _blocking_replacement(awaited, published, restrictions)
         if blocker is not None:
             yield replaced, blocker
 

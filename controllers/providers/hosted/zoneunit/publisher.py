@@ -533,6 +533,7 @@ def _select_content(
     restrictions = Restrictions(
         frozen=decision.action is not PublishAction.SERVE,
         name_servers=in_zone_name_servers(decision.header) if decision.header is not None else frozenset(),
+        zone_namespace=main.meta.namespace,
     )
     if state.cname_replacements.has_any(items):
         items = reject_dangling_replacements(items, published or {}, Fqdn(main.spec.zone.domain_name), restrictions)
