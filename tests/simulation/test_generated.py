@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from unittest.mock import patch
 
 import pytest
 
 from ownership.view import ZoneOwnership
 from tests.effort import SEED, effort, vary_seed
 from tests.rules.source import ROOT
+from tests.simulation.exact.run import STEPS as EXACT_STEPS
 from tests.simulation.generated import coverage
-from tests.simulation.generated.generator import IN_USE_STEPS, reduce_steps, run_seed
+from tests.simulation.generated.generator import CONTESTED_STEPS, IN_USE_STEPS, reduce_steps, run_seed
 from tests.simulation.generated.run import STEPS
 
 SIGNED_SEED = 10
@@ -49,6 +51,26 @@ def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pyt
     outcomes = (run_seed(vary_seed(number), IN_USE_STEPS).outcome for number in range(10))
     symptoms = ("foreign_record_is_unchanged", "sharing_needs_an_adoption", "orphans_are_listed")
     assert any(each in symptoms for each in outcomes)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("function", "result", "step", "promise"),
+    [
+        ("providers.shared.lifecycle.gate.is_gated", False, "intrude_on_someone_else", "holder_decides_the_answer"),
+        (
+            "providers.shared.lifecycle.gate._is_refused",
+            False,
+            "wait_with_unusable_request",
+            "holder_decides_the_answer",
+        ),
+        ("apps.endpoint.plan._is_replaced", True, "add_child", "requested_name_resolves"),
+    ],
+)
+def test_contested_zone_catches_a_planted_fault(function: str, result: bool, step: str, promise: str) -> None:
+    only_this_step = patch.dict(EXACT_STEPS, {step: EXACT_STEPS[step]}, clear=True)
+    with only_this_step, patch(f"controllers.{function}", return_value=result):
+        assert run_seed(PROVIDER_SEED, CONTESTED_STEPS[:1]).outcome == promise
 
 
 @pytest.mark.slow

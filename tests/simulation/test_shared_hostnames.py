@@ -263,6 +263,33 @@ def test_refused_request_does_not_keep_the_owner_from_adopting(site: Site) -> No
     assert site.public.answers(FOREIGN) == only(FOREIGN_ADDRESS)
 
 
+@pytest.mark.parametrize(("provider", "target"), [(HOSTED, "missing"), ("cloudflare", "missing"), ("cloudflare", RED)])
+def test_unusable_request_does_not_keep_the_holders_records(
+    provider: str, target: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with run_shared_site(provider) as site:
+        if target == RED:
+            site.cluster.backends[provider].intercept_batches(monkeypatch, RED, lambda: None)
+        first = request(site, SHOP, BLUE)
+        request(site, RIVAL, RED if target == RED else f"{target}.{site.domain}")
+
+        site.cluster.delete(first)
+
+        site.cluster.world.sleep(2 * SETTLE_S)
+        assert (site.public.answers(LABEL), in_namespace(site, RECORD_SETS, SHOP)) == (only(), [])
+
+
+@pytest.mark.parametrize(("requested", "left"), [(BLUE_V6, [BLUE_V6]), ("2001:db8::2", [])])
+def test_only_an_equal_request_inherits_beside_a_foreign_record(site: Site, requested: str, left: list[str]) -> None:
+    first = request(site, PLATFORM, BLUE_V6, label=FOREIGN)
+    request(site, RIVAL, requested, label=FOREIGN)
+
+    site.cluster.delete(first)
+
+    site.cluster.world.sleep(2 * SETTLE_S)
+    assert site.public.answers(FOREIGN, "AAAA") == only(*left)
+
+
 # Weighted members
 
 

@@ -223,6 +223,30 @@ def test_request_that_lost_to_a_foreign_record_needs_a_listed_grant_in_the_child
         child.wait_for("web", request.value)
 
 
+def test_parent_follows_a_type_change_and_takes_the_name_back_from_another_provider() -> None:
+    with run_shared_site("rfc2136") as site:
+        cluster = site.cluster
+        web = hold_against_rival(site)
+        child = child_of(site, PLATFORM)
+        cluster.apply(child.zone_class(), child.zone(allowedRecordSets=GRANTS))
+        wait_for_reason(child, "NotDelegated")
+
+        ingress = INGRESS.objects(site, web)[0]
+        del ingress["spec"]
+        cluster.apply(
+            ingress | {"status": {"loadBalancer": {"ingress": [{"ip": "2001:db8::1"}]}}}, subresource="status"
+        )
+        site.public.wait_for(WEB, "2001:db8::1", rdtype="AAAA")
+        site.public.wait_for(WEB)
+
+        cluster.patch(child.zone(), {"spec": {"delegation": {"ttl": TTL}}})
+        site.public.wait_for(WEB, rdtype="AAAA")
+        cluster.world.sleep(SETTLE_S)
+        cluster.delete(child.zone())
+        wait_until_gone(child)
+        assert site.public.answers(WEB, "AAAA") == only("2001:db8::1")
+
+
 def test_name_is_live_only_in_a_zone_that_resolvers_reach() -> None:
     with run_tracked_site("route53") as site:
         cluster = site.cluster

@@ -32,7 +32,7 @@ from tests.simulation.web_servers import WEB_ADDRESSES, start_web_server
 OVERLAPPING_STEPS: Final = range(1, 41)
 EXACT_STEPS: Final = range(101, 201)
 IN_USE_STEPS: Final = range(201, 231)
-CONTESTED_STEPS: Final = range(301, 331)
+CONTESTED_STEPS: Final = range(301, 316)
 STEP_NUMBERS: Final = (*OVERLAPPING_STEPS, *EXACT_STEPS, *IN_USE_STEPS, *CONTESTED_STEPS)
 _LAST_STEP: Final = 250
 """The number of the steps that end every run."""

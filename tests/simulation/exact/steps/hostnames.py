@@ -131,7 +131,7 @@ def _await_state(run: Run, author: str, name: str, state: str) -> None:
 # Requests
 
 
-@step(contested=9, tolerates_faults=True)
+@step(contested=7, tolerates_faults=True)
 def request_hostname(run: Run, dice: Dice) -> None:
     name = dice.pick("name", run.installation.source_names)
     _add(run, _draw_source(run, dice, dice.pick("author", _AUTHORS), name))
@@ -383,7 +383,7 @@ def _use_undelegated_child(run: Run, dice: Dice) -> None:
         _await_state(run, SHOP, name, "Waiting")
 
 
-@step(contested=5, tolerates_faults=True)
+@step(contested=8, tolerates_faults=True)
 def delete_child(run: Run, dice: Dice) -> None:
     require(_stored_child(run), dice)
     run.note("  delete the child")
