@@ -17,6 +17,7 @@ from controllers.api.equal_requests import is_answered_by
 from controllers.api.ownership import TRACKING_BLOCKED
 from controllers.providers.shared.lifecycle.inheritance import Inheritance
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
+from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan
 from controllers.providers.shared.lifecycle.plan import Plan, States
 from controllers.providers.shared.lifecycle.registry import HERITAGE
 from controllers.providers.shared.lifecycle.state import RecordSetState
@@ -149,10 +150,12 @@ def detach_refused(plans: Sequence[Plan], zone_namespace: str) -> list[Plan]:
     The old records would otherwise wait for their replacement, and so stay for as long as a stranger likes.
     """
     leaving = {(plan.item.source.tenant, plan.item.name) for plan in plans if plan.item.deleting}
+    # Nobody has asked to delete an orphan. It goes only together with its replacement.
+    orphaned = {plan.item.name for plan in plans if is_orphan(plan)}
 
     def check(plan: Plan) -> Plan:
-        source = plan.item.source
-        may_delay = (source.tenant, plan.item.name) in leaving or source.may_adopt_in(zone_namespace)
+        source, name = plan.item.source, plan.item.name
+        may_delay = (source.tenant, name) in leaving or name in orphaned or source.may_adopt_in(zone_namespace)
         return plan if may_delay or not _is_refused(plan) else replace(plan, stands_alone=True)
 
     return list(map(check, plans))

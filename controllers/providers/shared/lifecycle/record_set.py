@@ -388,6 +388,11 @@ class RecordSetSyncer:
         # An accepted change must be confirmed, and one that was not selected must be sent.
         if any(plan.change is not None and plan.key not in submission.rejected for plan in plans):
             waits_s.append(intervals.change_poll_s)
+        # A deletion that was rejected together with another tenant's request may be sent alone while that backs off.
+        rejected = {plan.key: plan for plan in plans if plan.key in submission.rejected}
+        handovers = ((old, rejected[old.replaced_by]) for old in rejected.values() if old.replaced_by in rejected)
+        if any(old.item.source.tenant != new.item.source.tenant for old, new in handovers):
+            waits_s.append(intervals.change_poll_s)
         if any(plan.blocked is UNVERIFIED for plan in plans):
             waits_s.append(intervals.change_poll_s)
         if any(plan.awaits_creation for plan in plans):
