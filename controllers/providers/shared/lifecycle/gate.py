@@ -80,8 +80,10 @@ def block_intruders(
 
 def block_reserved(plan: Plan, inheritance: Inheritance) -> Plan:
     """Block a new item at a name that was imported for another namespace, even if a grant lists the name."""
-    is_request = plan.change is not None or bool(plan.foreign)
-    if not is_request or plan.item.deleting or plan.owned or plan.state.may_own_records:
+    is_request = plan.change is not None or plan.adopts or bool(plan.foreign)
+    if not is_request or plan.item.deleting or plan.state.may_own_records:
+        return plan
+    if plan.adopts and inheritance.may_take(plan.item, plan.owned):
         return plan
     record = inheritance.find_reservation(plan.item)
     if record is None:

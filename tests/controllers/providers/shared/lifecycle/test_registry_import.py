@@ -297,6 +297,44 @@ def test_heir_adds_another_type_beside_its_waiting_record(mode: Mode) -> None:
     assert answers(cluster) == [ADDRESS, "2001:db8::1"]
 
 
+def test_result_is_saved_before_the_first_snapshot() -> None:
+    cluster = imported(TRACKED, owner="default")
+    before_tracking = [each for each in cluster.writes if each.status.zone and not each.status.zone.ownership]
+    cluster.manifest["status"] = before_tracking[-1].status.dump()
+    cluster.restart()
+    assert request(cluster, a(**SHOP)) == "Programmed"
+
+
+def test_adoption_without_the_right_to_it_overrides_nothing() -> None:
+    assert request(imported({}), a(adoption={}, tenant_namespace="rival")) == "ProviderConflict"
+
+
+def test_released_entries_do_not_return() -> None:
+    cluster = imported(TRACKED)
+    publish_as(cluster, ME)
+    check_drift(cluster)
+    assert listed(cluster) == set()
+
+
+def test_record_that_one_item_takes_is_not_deleted_for_another() -> None:
+    cluster = imported({})
+    cluster.apply(a(**SHOP), cname("alias", name="www", **SHOP))
+    assert cluster.service.batches == []
+
+
+def test_reading_other_names_forgets_no_record(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def list_names(_zone: object, names: set[str], _expected: object) -> Listing:
+        return Listing([each for each in cluster.service.records if each.name in names])
+
+    cluster = imported({})
+    monkeypatch.setattr(cluster.service, "list_names", list_names)
+    cluster.provider = replace(cluster.provider, records_per_page=100)
+    cluster.restart()
+    cluster.settle()
+    assert request(cluster, a("other", **SHOP)) == "Programmed"
+    assert request(cluster, a(**SHOP)) == "Programmed"
+
+
 def test_record_that_another_owner_lists_is_neither_listed_nor_changed() -> None:
     cluster = unconnected(TRACKED)
     publish_as(cluster, OTHER, entry(OTHER))
