@@ -158,6 +158,22 @@ def test_only_our_member_of_a_weighted_name_is_migrated() -> None:
         zone.cluster.world.poll_until(lambda: zone.addresses("api") == {THEIRS}, lambda: "only the other member")
 
 
+def test_namespaces_that_share_a_weighted_name_keep_their_members() -> None:
+    def member(namespace: str, address: str) -> Object:
+        return ingress("api", address, namespace, set_identifier=namespace, aws_weight="50")
+
+    with migrating() as zone:
+        for namespace, address in ((SHOP, OLD), (RIVAL, THEIRS)):
+            routing: Object = {"SetIdentifier": namespace, "Weight": 50}
+            zone.add("api", address, **routing)
+            zone._add_record(f"a-api.{DOMAIN}", "TXT", entry("blue", "api").replace(SHOP, namespace), routing)
+            zone.apply(member(namespace, address))
+        assert zone.outcomes() == {f"api {SHOP}": "identical", f"api {RIVAL}": "identical"}
+        zone.switch()
+        zone.apply(member(SHOP, NEW))
+        assert zone.addresses("api") == {NEW, THEIRS}
+
+
 def test_members_are_adopted_even_if_their_sources_are_reconciled_apart() -> None:
     def member(name: str, address: str) -> Object:
         return ingress(name, address, hostname=f"api.{DOMAIN}", set_identifier=name, aws_weight="50")

@@ -10,7 +10,9 @@ import asyncio
 import json
 import os
 import re
+import signal
 import subprocess
+import urllib.request
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import AsyncExitStack, ExitStack
@@ -31,8 +33,10 @@ from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.interop.external_dns import workloads as make
 from tests.interop.external_dns.scenario import TIMEOUT_S, Cluster, install_source_crds, run_moto
+from tests.support.name_servers import wait_for
 from tests.support.objects import new_namespace
 from tools.chart import CHART, NAMESPACE, Manifest, helm
+from tools.process import ManagedProcess
 
 pytestmark = pytest.mark.real_process
 
@@ -44,6 +48,21 @@ PROTOCOLS = {"HTTPRoute": "HTTP", "GRPCRoute": "HTTP", "TLSRoute": "TLS", "TCPRo
 ANNOTATION_VALUES = {"controller": "dns-controller", "target": "edge.example.test", "ttl": "120", "exclude": "false"}
 SERVICE_TTLS_S = {"unifi": 0, "adguard": 0, "ovh": 3600}
 """What the stand-in lists for a record without a TTL. Otherwise, it is 300."""
+OTHER_FLAGS = {
+    "names": "aws --regex-domain-filter=com$ --regex-domain-exclusion=^plain-d --txt-suffix=-x --txt-wildcard-replacement=any",
+    "private": "aws --aws-zone-type=private --aws-prefer-cname --min-ttl=1m --ignore-ingress-tls-spec --label-filter=!x",
+    "types": "aws --managed-record-types=A --managed-record-types=CNAME --managed-record-types=MX",
+    "comment": "cloudflare --cloudflare-record-comment=k8s --exclude-target-net=10.0.0.0/8 --exclude-domains=plain.example.com",
+    "networks": "pdns --target-net-filter=10.0.0.0/8 --service-type-filter=LoadBalancer --ingress-class=none",
+}
+"""Invented installations, for common flags that the real ones lack."""
+
+
+def invent(name: str) -> Manifest:
+    provider, *flags = OTHER_FLAGS[name].split()
+    sources = ["service", "ingress", "crd", "gateway-httproute"]
+    instance = {"provider": provider, "sources": sources, "flags": ["--policy=sync", *flags], "zones": [make.DOMAIN]}
+    return {"id": name, "annotations": [], "instances": [instance | {"private_zone": None}]}
 
 
 class StandIn:
@@ -70,6 +89,10 @@ class StandIn:
         return web.Response(body=json.dumps(body).encode(), headers=headers)
 
 
+def namespace_of(parent: str) -> str:
+    return "lan" if parent == INTERNAL else "network"
+
+
 def listeners(protocols: set[str], first_port: int) -> list[Manifest]:
     found = []
     for port, protocol in enumerate(sorted(protocols), first_port):
@@ -81,7 +104,7 @@ def listeners(protocols: set[str], first_port: int) -> list[Manifest]:
 
 def infrastructure(public_address: str) -> Iterator[Manifest]:
     for name, address in ((PUBLIC, public_address), (INTERNAL, "10.0.0.1")):
-        gateway = make.gateway(f"network/{name}", address)
+        gateway = make.gateway(f"{namespace_of(name)}/{name}", address)
         gateway["spec"]["listeners"] = listeners(set(PROTOCOLS.values()), 80)
         gateway["spec"]["allowedListeners"] = {"namespaces": {"from": "All"}}
         yield make.with_metadata(gateway, labels={"gateway.example.com/traffic-policy": name.removeprefix("envoy-")})
@@ -95,7 +118,7 @@ def infrastructure(public_address: str) -> Iterator[Manifest]:
 def route(name: str, kind: str, *parents: str, parent_kind: str = "Gateway") -> Manifest:
     obj = make.route(name, *parents, kind=kind)
     for each in obj["spec"]["parentRefs"]:
-        each.update(namespace="network", kind=parent_kind)
+        each.update(namespace=namespace_of(each["name"]), kind=parent_kind)
     if kind in ("TCPRoute", "UDPRoute"):
         (obj["metadata"]["annotations"][f"{LEGACY}hostname"],) = obj["spec"].pop("hostnames")
     return obj
@@ -213,11 +236,11 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         product.plane.start()
         cluster = Cluster(product)
         install_source_crds(cluster.kubectl)
-        cluster.apply(*map(new_namespace, ("shop", "blog", "network", "external-dns")))
+        cluster.apply(*map(new_namespace, ("shop", "blog", "network", "lan", "external-dns")))
         yield cluster
 
 
-@pytest.mark.parametrize("installation", INSTALLATIONS, ids=[each["id"] for each in INSTALLATIONS])
+@pytest.mark.parametrize("installation", [*INSTALLATIONS, *map(invent, OTHER_FLAGS)], ids=lambda each: each["id"])
 async def test_values_publish_what_external_dns_does(cluster: Cluster, installation: Manifest, tmp_path: Path) -> None:
     route53_backends["123456789012"]["aws"].zones.clear()
     cluster.product.plane.request("DELETE", "/apis/apps/v1/namespaces/network/deployments")
@@ -242,3 +265,17 @@ async def test_values_publish_what_external_dns_does(cluster: Cluster, installat
     assert rendered.returncode == 0, rendered.stderr
     sidecars = sum(each["provider"] not in ("aws", "cloudflare") for each in installation["instances"])
     assert len(re.findall("image: (example.test|registry.k8s.io/external-dns)/", rendered.stdout)) == sidecars
+    for each in report["values"]["providers"]["webhook"].get("endpoints", ()):
+        if "--provider=pdns" in each["sidecar"].get("args", ()):
+            check_sidecar_starts(each, tmp_path)
+
+
+def check_sidecar_starts(endpoint: Manifest, folder: Path) -> None:
+    """The provider for PowerDNS is the one that starts without reaching its service."""
+    command = [os.environ["DNS_API_EXTERNAL_DNS"], *endpoint["sidecar"]["args"]]
+    process = ManagedProcess(command, folder / "sidecar.log", {"EXTERNAL_DNS_PDNS_API_KEY": "key"})
+    process.start()
+    try:
+        wait_for(lambda: urllib.request.urlopen(endpoint["url"]).close() is None, process)
+    finally:
+        process.stop(signal.SIGKILL)

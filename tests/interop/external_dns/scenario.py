@@ -104,7 +104,10 @@ class Cluster:
 
     def apply(self, *manifests: Manifest) -> None:
         self.send(
-            ({key: each[key] for key in each.keys() - {"status"}} for each in manifests), "apply", "--server-side"
+            ({key: each[key] for key in each.keys() - {"status"}} for each in manifests),
+            "apply",
+            "--server-side",
+            "--force-conflicts",
         )
         self.set_status(*manifests)
 
