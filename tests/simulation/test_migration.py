@@ -292,6 +292,18 @@ def test_private_zone_is_migrated() -> None:
         assert zone.addresses("www") == {NEW}
 
 
+def test_role_is_assumed_to_read_another_account() -> None:
+    with migrating() as zone:
+        account = zone.backend._zone(DOMAIN).account = "210987654321"
+        role = f"arn:aws:iam::{account}:role/dns"
+        flags = (f"--aws-assume-role={role}",)
+        assert "ones that may assume it" in zone.run(flags=flags).stderr
+        zone.backend._aws.identities.add_role(role)
+        assert (
+            yaml.safe_load(zone.run("-o", "values", flags=flags).stdout)["zones"][0]["identity"]["accountID"] == account
+        )
+
+
 def test_default_proxy_is_carried_over() -> None:
     with migrating("cloudflare") as zone:
         zone.add("old", OLD, proxied=True)

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import AsyncIterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
 from controllers.providers.route53.backend import describe_provider, to_remote
 from controllers.providers.route53.client import HostedZone, Route53Api
 from controllers.providers.route53.config import REQUESTS_PER_S, Intervals
+from controllers.providers.route53.identity.resource import IdentitySpec
 from controllers.providers.route53.ownership_backend import Route53Backend, user_credentials
 from controllers.providers.route53.session import SessionCache
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, ListedZone, SettingError
@@ -30,6 +33,9 @@ async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator
     limiters = KeyedRateLimiter(RateLimitPolicy(REQUESTS_PER_S))
     account_id = await asyncio.to_thread(sessions.get_caller_account, chain)
     identity = _build_identity(flags, account_id, chain.spec.region)
+    if identity["accountID"] != account_id:
+        # The role can write, so the trial assumes it only to reach another account.
+        chain = replace(chain, spec=IdentitySpec.model_validate(identity))
     zone_type, tags = flags.get("aws-zone-type"), flags.get_all("aws-zone-tags")
     with ThreadPoolExecutor(1, thread_name_prefix="route53") as executor:
         client = Route53Api(chain, sessions, limiters.for_key(account_id), executor)
@@ -48,13 +54,12 @@ def _build_identity(flags: ExternalDnsFlags, account_id: str, region: str) -> di
     role_arn = flags.get("aws-assume-role")
     if not role_arn:
         return identity
-    # The role can write, so the trial does not assume it.
-    if f":{account_id}:" not in role_arn:
-        raise SettingError(f"external-dns assumes {role_arn}; use credentials for that account instead of {account_id}")
+    if (found := re.fullmatch(r"arn:[\w-]+:iam::(\d{12}):role/\S+", role_arn)) is None:
+        raise SettingError("--aws-assume-role must be the ARN of an IAM role")
     role = {"roleARN": role_arn}
     if external_id := flags.get("aws-assume-role-external-id"):
         role["externalID"] = external_id
-    return identity | {"assumeRoleChain": [role]}
+    return identity | {"accountID": found[1], "assumeRoleChain": [role]}
 
 
 async def _has_tags(client: Route53Api, zone: HostedZone, filters: Sequence[str]) -> bool:

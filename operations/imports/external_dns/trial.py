@@ -268,7 +268,9 @@ def _naming_instance(settings: Settings) -> Iterator[None]:
     except ProviderError as error:
         provider = settings.flags.get("provider")
         fix = "check your credentials"
-        if provider == WEBHOOK:
+        if role_arn := settings.flags.get("aws-assume-role"):
+            fix = f"use credentials for the account of {role_arn}, or ones that may assume it"
+        elif provider == WEBHOOK:
             fix = f"forward the port of {_webhook_url(settings)} to its webhook"
         elif settings.provider == WEBHOOK:
             command = f"external-dns --webhook-server --source=fake --policy=sync --provider={provider}"

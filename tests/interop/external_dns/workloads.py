@@ -228,7 +228,11 @@ SAME = [
     istio_balancer("dns/istio", "192.0.2.80"),
     istio_gateway("edge/east", f"shop/{hosts('*.mesh')}", hosts("istio"), ttl="60"),
     istio_gateway("edge/any", "*", target="192.0.2.81"),
-    istio_gateway("behind", hosts("behind"), ingress="blog/www"),
+    with_metadata(
+        istio_gateway("behind", hosts("behind")),
+        # For this key, external-dns uses the default prefix of its version whatever --annotation-prefix says.
+        annotations={f"external-dns.{each}kubernetes.io/ingress": "blog/www" for each in ("", "alpha.")},
+    ),
     istio_gateway("blog/own", hosts("own")),
     virtual_service("blog/own", "own"),
     virtual_service("a.mesh", "edge/east", "mesh", hostname=hosts("b.mesh")),
