@@ -221,7 +221,8 @@ def _as_resolvers_see_it(
         # A child stops reporting its delegation before the parent has removed that.
         if is_child and zone.deleting and (not state.is_live or find_undelegated(zone, inputs) is None):
             message = f"The hostname keeps its records until the zone {zone.spec.domain_name} has been deleted."
-            return explain(HostnameState.FROZEN, EndpointReason.ZONE_DELETING, message)
+            frozen = explain(HostnameState.FROZEN, EndpointReason.ZONE_DELETING, message)
+            return frozen.model_copy(update={"fix": _WAIT})  # The parent takes the hostname over.
     undelegated = find_undelegated(plan.zone, inputs)
     in_parent = (each.programmed or find_answering(each, plan, inputs) is not None for each in plan.previous)
     is_live_in_parent = bool(plan.previous) and all(in_parent)
