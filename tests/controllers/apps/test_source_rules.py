@@ -8,6 +8,7 @@ import pytest
 
 from controllers.api.endpoint import MAX_PROPERTIES, EndpointRecordSet, EndpointRecordSetSpec, HostnameSpec
 from controllers.api.group import SERVICES
+from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.source.annotations import (
@@ -23,6 +24,7 @@ from controllers.apps.source.dns_endpoint import parse_dns_endpoint, plan_dns_en
 from controllers.apps.source.ingress import parse_ingress, plan_ingress
 from controllers.apps.source.plan import KEEP
 from controllers.apps.source.service import ServicePlanner, parse_service
+from controllers.apps.source.traefik import parse_ingress_route, plan_ingress_route
 from controllers.apps.source.writer import EndpointWriter, _owner_labels, _status_warnings, endpoint_key
 from kube.informer import Change
 from kube.objects import ObjectKey
@@ -212,3 +214,19 @@ def test_source_is_requeued_only_for_an_edit_or_a_new_state_of_its_endpoint() ->
 @pytest.mark.parametrize(("generation", "reasons"), [(2, ["EndpointPrivateAddress"]), (3, [])])
 def test_source_repeats_only_the_current_warnings_of_its_endpoint(generation: int, reasons: list[str]) -> None:
     assert [each.reason for each in _status_warnings(service_endpoint(Caches(), "NotSelected", generation))] == reasons
+
+
+@pytest.mark.parametrize(("record_type", "takes_default"), [("CNAME", True), ("TXT", False)])
+def test_only_an_address_entry_without_targets_takes_the_default(record_type: str, takes_default: bool) -> None:
+    entry = {"dnsName": HOSTNAME, "recordType": record_type, "recordTTL": 60}
+    parsed = parse_dns_endpoint({"metadata": {"name": "one"}, "spec": {"endpoints": [entry]}})
+    desired = plan_dns_endpoint(parsed, {}).hostnames[HOSTNAME]
+    assert (desired.lacks_only_address, desired.options.ttl == 60) == (takes_default, takes_default)
+
+
+@pytest.mark.parametrize(("target", "takes_default"), [("", True), ("10.0.0.256", False)])
+def test_traefik_route_takes_the_default_unless_its_target_is_invalid(target: str, takes_default: bool) -> None:
+    metadata = {"name": "one", "annotations": {"external-dns.kubernetes.io/target": target}}
+    parsed = parse_ingress_route({"metadata": metadata, "spec": {"routes": [{"match": f"Host(`{HOSTNAME}`)"}]}})
+    desired = plan_ingress_route(SourceKind.INGRESS_ROUTE, parsed, {}).hostnames[HOSTNAME]
+    assert desired.lacks_only_address is takes_default
