@@ -433,7 +433,7 @@ def test_record_that_excludes_the_delegation_changes_places_with_it(provider: st
         assert gaps == []
 
 
-def test_equal_request_is_live_in_the_parent_of_an_undelegated_child() -> None:
+def test_equal_request_inherits_in_the_parent_of_an_undelegated_child() -> None:
     with run_tracked_site("route53") as site:
         web = publish(site, "ingress", site.change(SHOP, WEB))
         INGRESS.publish(site, equal := replace(web, author=RIVAL))
@@ -442,3 +442,18 @@ def test_equal_request_is_live_in_the_parent_of_an_undelegated_child() -> None:
             add_child(site, delegates=False)
             site.cluster.world.sleep(SETTLE_S)
             assert state_of(site, equal) == ("Live", "Programmed")
+            INGRESS.remove(site, web)
+        assert_holds(site, "ingress", equal)
+
+
+@pytest.mark.parametrize("provider", [HOSTED, "route53"])
+def test_equal_request_does_not_inherit_from_a_holder_that_moves_to_the_child(provider: str) -> None:
+    with run_tracked_site(provider) as site:
+        web = publish(site, "ingress", site.change(SHOP, WEB))
+        INGRESS.publish(site, replace(web, author=RIVAL))
+        site.cluster.world.sleep(SETTLE_S)
+        child = add_child(site, delegates=provider != HOSTED)
+        site.cluster.world.sleep(2 * SETTLE_S)
+        site.cluster.delete(child.zone())
+        wait_until_gone(child)
+        assert_holds(site, "ingress", web)

@@ -97,6 +97,19 @@ class Relatives:
         holders = self._find_holders(cut)
         return any(item.tenant in holders.get(name, ()) for name in claimed_names(item.name, item.type))
 
+    def is_answered_for_child(self, name: str) -> bool:
+        """Return whether this zone still answers for a name in a child, which it does not delegate."""
+        cut = self._find_child(name)
+        if cut is None:
+            return False
+        children = [self.zone_of(unit.spec.zone.ref.key) for unit in self._units_of_child(cut)]
+        return all(child is not None and self._answers_for(child) for child in children)
+
+    def _answers_for(self, child: Zone) -> bool:
+        # A name server that has both zones answers from the child without a delegation.
+        are_hosted = child.spec.provider.name == self.zone.spec.provider.name == HOSTED
+        return _is_undelegated(child) and not are_hosted
+
     def _find_child(self, name: str) -> str | None:
         return next((each for each in (name, *ancestors(name)) if each in self.children), None)
 

@@ -736,12 +736,19 @@ class _ZoneComposer:
         self, claim: RecordSet, item: UnitRecordSet, local_holders: Callable[[], Holders]
     ) -> ConditionResult:
         relatives = self.draft.inputs.authority.relatives
-        if relatives is None or derivation_of(claim) is not None:
+        if relatives is None or derivation_of(claim) is not None or self._inherits_above_child(claim, item):
             return ACCEPTED
         # The owner writes a RecordSet for one Zone on purpose. Its sources follow their hostname like anyone's.
         if item.tenant == self.zone.meta.namespace and not is_generated(claim):
             return ACCEPTED
         return relatives.check(item, local_holders)
+
+    def _inherits_above_child(self, claim: RecordSet, item: UnitRecordSet) -> bool:
+        """Return whether an equal request inherits a name that resolvers still get here. It cannot wait for the child."""
+        relatives = self.draft.inputs.authority.relatives
+        if relatives is None or not is_heir(self.draft, claim, item):
+            return False
+        return relatives.is_answered_for_child(item.name)
 
     def _index_holders(self) -> Holders:
         holders = defaultdict(set)
@@ -775,7 +782,8 @@ class _ZoneComposer:
             for key in refused:
                 hostnames.remove(draft.items[key])
                 occlusion.remove(draft.items[key])
-            result = owners.admit(evaluated, occlusion, hostnames, usage, capacity, displaced=displaced)
+            hiding = () if self._inherits_above_child(claim, evaluated) else (occlusion,)
+            result = owners.admit(evaluated, *hiding, hostnames, usage, capacity, displaced=displaced)
             draft.results[claim.key] = result
             if not result.accepted:
                 for key in refused:  # They give way only to a request that takes their place.
