@@ -13,6 +13,8 @@ import pytest
 import yaml
 
 from controllers.api.group import ZONES
+from controllers.apps.source.writer import EndpointWriter
+from kube.errors import KubeError
 from kube.objects import ObjectKey
 from operations.read.tracking import derive_owner_id
 from tests.cli.command import Cli, Result
@@ -302,6 +304,25 @@ def test_role_is_assumed_to_read_another_account() -> None:
         assert (
             yaml.safe_load(zone.run("-o", "values", flags=flags).stdout)["zones"][0]["identity"]["accountID"] == account
         )
+
+
+def test_imported_name_waits_for_all_of_its_sources(monkeypatch: pytest.MonkeyPatch) -> None:
+    sync, failing = EndpointWriter.sync, {"late"}
+
+    async def sync_unless_failing(writer: EndpointWriter, owner: Any, *args: Any) -> Any:
+        if owner.name in failing:
+            raise KubeError("unavailable")
+        return await sync(writer, owner, *args)
+
+    monkeypatch.setattr(EndpointWriter, "sync", sync_unless_failing)
+    with migrating() as zone:
+        zone.add("www", OLD, "blue")
+        zone.apply(ingress("www", NEW), ingress("late", OLD, hostname=f"www.{DOMAIN}"), ingress("other", NEW))
+        zone.switch()
+        assert (zone.addresses("www"), zone.addresses("other")) == ({OLD}, {NEW})
+        failing.clear()
+        zone.apply(ingress("late", OLD, hostname=f"www.{DOMAIN}", ttl="300"))
+        assert zone.addresses("www") == {OLD, NEW}
 
 
 def test_default_proxy_is_carried_over() -> None:

@@ -75,7 +75,7 @@ from controllers.apps.endpoint.plan import (
     without_removed,
 )
 from controllers.apps.endpoint.portable import convert_for_all_places
-from controllers.apps.endpoint.selection import SOURCE_MANAGERS
+from controllers.apps.endpoint.selection import SOURCE_MANAGERS, deciding_zones
 from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, build_status, find_private_addresses
 from controllers.apps.endpoint.weights import add_other_members
 from controllers.apps.endpoint.writer import AddressRetirer, RecordSetWriter
@@ -92,6 +92,7 @@ from kube.timestamp import format_time, parse_time
 
 WORKERS: Final = 16
 MAX_CONCURRENT_HOSTNAMES: Final = 4
+BACKLOG_RETRY_S: Final = 2.0
 DENIED_RETRY_S: Final = 60.0
 REJECTED_RETRY_S: Final = 60.0
 REJECTION_REASONS: Final = frozenset({EndpointReason.RECORD_SET_REJECTED, EndpointReason.RECORD_SET_NOT_OWNED})
@@ -171,6 +172,8 @@ class EndpointController:
         if inputs.endpoint is None and key in self._informers.endpoints.undecodable:
             return None  # The object still exists, so keep its records.
         endpoint = inputs.live_endpoint
+        if endpoint is not None and self._awaits_other_sources(endpoint, inputs):
+            return Requeue(BACKLOG_RETRY_S)
         plans, delays_s = await self._plan(endpoint, inputs) if endpoint is not None else ({}, [])
         kept = self._delay.remaining_s(key, removed_hostnames(inputs), self._context.clock())
         delays_s += kept.values()
@@ -184,6 +187,19 @@ class EndpointController:
         elif inputs.endpoint is not None and not inputs.by_hostname:
             await self._remove_go_finalizer(inputs.endpoint.meta)
         return Requeue(min(delays_s)) if delays_s else None
+
+    def _awaits_other_sources(self, endpoint: EndpointRecordSet, inputs: EndpointInputs) -> bool:
+        """Return whether a new endpoint could replace imported records with the targets of only some of their sources."""
+        hostnames = endpoint.spec.hostnames
+        if inputs.by_hostname or not any(
+            each.may_request(endpoint.meta.namespace, hostnames) for each in self._context.backlogs
+        ):
+            return False
+        zones = (zone for each in hostnames for zone in deciding_zones(each, inputs.zones_for_domain))
+        classes = (
+            self._context.zone_classes.get(each.spec.zone_class_ref.resolve_key(each.meta.namespace)) for each in zones
+        )
+        return any((each.spec.parameters or {}).get("importRegistries") for each in classes if each is not None)
 
     async def _remove_go_finalizer(self, meta: ObjectMeta) -> None:
         if GO_ENDPOINT_FINALIZER in meta.finalizers:

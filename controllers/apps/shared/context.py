@@ -16,6 +16,7 @@ from controllers.api.record_withdrawal import RecordWithdrawal
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit, is_published, items_of
+from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EventRecorder
@@ -44,6 +45,7 @@ class AppContext:
     `scheduler` shares the CPU between the namespaces whose objects the apps plan.
     `local_conversions` are those of the built-in providers that run without their conversion API.
     `disabled_managers` holds the managed-by labels of the EndpointRecordSets that no enabled source updates.
+    `backlogs` are those of the sources that are running.
     """
 
     client: Client
@@ -65,6 +67,7 @@ class AppContext:
     scheduler: FairScheduler = field(default_factory=FairScheduler)
     local_conversions: Sequence[EndpointConversion] = ()
     disabled_managers: frozenset[str] = frozenset()
+    backlogs: list[SourceBacklog] = field(default_factory=list)
 
     def is_published(self, record_set: RecordSet) -> bool:
         """Return whether a RecordSet has records in its ZoneUnit. This scans the zone, so test other things first."""

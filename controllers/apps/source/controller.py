@@ -14,10 +14,11 @@ from controllers.apps.endpoint.inputs import SUFFIX_INDEX
 from controllers.apps.endpoint.matching import ANNOTATIONS, LABELS
 from controllers.apps.endpoint.selection import is_usable
 from controllers.apps.endpoint.status import find_private_addresses
+from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.context import AttachedApp, SourceContext
 from controllers.apps.source.plan import KEEP, AllAnnotations, DesiredEndpoint, Published, freeze_unreadable
 from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner, recorded_source, source_kind
-from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new, own_key
+from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new
 from kube.errors import NotFound
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
@@ -116,8 +117,10 @@ class SourceController(Generic[T]):
         self.controller: Controller[ObjectKey] = Controller(
             f"endpoint-{source_kind(source.ref).lower()}", self.reconcile, workers=WORKERS, batch_delay_s=BATCH_DELAY_S
         )
+        self._backlog = SourceBacklog((source.objects, *source.related))
+        context.app.backlogs.append(self._backlog)
         self._watches = Watches()
-        self._watches.watch(source.objects, own_key, self.controller)
+        self._watches.watch(source.objects, self._map_object, self.controller)
         self._watches.watch(context.endpoints, self._map_endpoint, self.controller)
         self._watches.watch(context.app.zones, self._map_zone, self.controller)
         for informer, affected_keys in source.related.items():
@@ -125,6 +128,7 @@ class SourceController(Generic[T]):
         self._unsubscribes = [
             each.subscribe_unlistable(self._enqueue_all) for each in (source.objects, *source.related)
         ]
+        self._unsubscribes.append(lambda: context.app.backlogs.remove(self._backlog))
 
     def close(self) -> None:
         """Unsubscribe from the informers."""
@@ -136,6 +140,7 @@ class SourceController(Generic[T]):
         """Create, update, freeze or delete an object's EndpointRecordSet."""
         source = self._source
         if source.objects.is_unlistable:
+            self._backlog.remove(key)
             existing = self._endpoints.get(endpoint_key(source.ref, key))
             return await self._writer.freeze(key, existing, _describe_unlistable(source.objects))
         if not source.objects.synced.is_set():
@@ -146,15 +151,34 @@ class SourceController(Generic[T]):
             is_deleted = obj is None or obj.meta.deleting
             desired = None
             if obj is not None and not is_deleted:
-                desired = source.plan_object(obj, existing)
+                desired = self._plan(obj, existing)
         if obj is not None and desired is not None:
-            return await self._writer.sync(obj.meta, desired, existing)
+            return await self._write(obj.meta, desired, existing)
+        self._backlog.remove(key)
         if key in source.objects.undecodable:
             return None
         if is_deleted and existing is not None and await self._was_deleted_with_crd(recorded_source(key, existing)):
             return await self._writer.freeze(key, existing, f"The {source.ref.kind} was deleted together with its CRD.")
         await self._writer.delete(key, existing)
         return None
+
+    def _plan(self, obj: T, existing: EndpointRecordSet | None) -> DesiredEndpoint:
+        try:
+            return self._source.plan_object(obj, existing)
+        except Exception:
+            self._backlog.remove(obj.meta.key)  # It must fail alone.
+            raise
+
+    async def _write(
+        self, owner: ObjectMeta, desired: DesiredEndpoint, existing: EndpointRecordSet | None
+    ) -> Requeue | None:
+        is_provisional = self._backlog.is_listing and desired.requeue_after_s == CACHE_SYNC_RETRY_S
+        if is_provisional:
+            return await self._writer.sync(owner, desired, existing)
+        self._backlog.narrow(owner.key, desired.hostnames)
+        requeue = await self._writer.sync(owner, desired, existing)
+        self._backlog.remove(owner.key)
+        return requeue
 
     async def _was_deleted_with_crd(self, owner: ObjectMeta) -> bool:
         """Return whether the CRD that an object was created under is terminating or gone. Raises KubeError.
@@ -177,6 +201,11 @@ class SourceController(Generic[T]):
         owners = [find_owner(self._source.ref, each.meta) for _, each in self._endpoints.items()]
         for key in (*cached, *filter(None, owners)):
             self.controller.enqueue(key)
+
+    def _map_object(self, change: Change[T]) -> tuple[ObjectKey]:
+        if change.old is None and self._endpoints.get(endpoint_key(self._source.ref, change.key)) is None:
+            self._backlog.add(change.key)
+        return (change.key,)
 
     def _map_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
         """Yield the objects with hostnames in a Zone whose source settings have changed or taken effect."""
