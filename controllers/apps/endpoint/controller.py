@@ -149,6 +149,7 @@ class EndpointController:
             "endpoint", self.reconcile, workers=WORKERS, batch_delay_s=BATCH_DELAY_S, follow_ups=FOLLOW_UPS
         )
         self._gauges = UnprogrammedGauges(lambda: context.wall_clock().timestamp())
+        self._uncached_statuses: dict[ObjectKey, EndpointRecordSetStatus] = {}
         self._watches = Watches()
         watches, controller = self._watches, self.controller
         watches.watch(informers.endpoints, self._map_endpoint, controller)
@@ -259,8 +260,11 @@ class EndpointController:
                 return DENIED_RETRY_S
 
     async def _patch_status(self, endpoint: EndpointRecordSet, status: EndpointRecordSetStatus) -> None:
-        if status == endpoint.status:
+        # A status update causes no reconcile. So a write that the cache has yet to show must be corrected now.
+        last_written = self._uncached_statuses.get(endpoint.key, status)
+        if status == endpoint.status and status == last_written:
             return
+        self._uncached_statuses[endpoint.key] = status
         try:
             await self._context.client.patch_merge(
                 ENDPOINT_RECORD_SETS,
@@ -270,6 +274,7 @@ class EndpointController:
                 subresource="status",
             )
         except NotFound:
+            self._uncached_statuses.pop(endpoint.key, None)
             return
         self._emit_events(endpoint, status)
 
@@ -306,6 +311,8 @@ class EndpointController:
 
     def _map_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
         old, new = change.old, change.new
+        if new is None or new.status == self._uncached_statuses.get(change.key):
+            self._uncached_statuses.pop(change.key, None)
         if old is None or new is None or _metadata_fingerprint(old.meta) != _metadata_fingerprint(new.meta):
             yield change.key
             yield from self._sharing({name for each in old_and_new(change) for name in endpoint_hostnames(each)})
