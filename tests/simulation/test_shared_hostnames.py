@@ -290,6 +290,18 @@ def test_only_an_equal_request_inherits_beside_a_foreign_record(site: Site, requ
     assert site.public.answers(FOREIGN, "AAAA") == only(*left)
 
 
+def test_state_returns_to_live_although_the_cache_has_not_seen_it_change(site: Site) -> None:
+    request(site, SHOP, BLUE)
+    (record_set,) = in_namespace(site, RECORD_SETS, SHOP)
+
+    with faults.delayed_watch(site.cluster, site.cluster.leader, ENDPOINT_RECORD_SETS.plural):
+        site.cluster.patch(record_set, {"spec": {"ttl": 77}})
+        site.cluster.world.sleep(2 * SETTLE_S)
+
+    site.cluster.world.sleep(SETTLE_S)
+    assert states(site, SHOP) == [LIVE]
+
+
 # Weighted members
 
 

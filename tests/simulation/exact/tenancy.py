@@ -175,9 +175,11 @@ class Tenancy:
                 self._publish(claim)
         # A namespace keeps a hostname while its records go, so its replacement comes before those of others.
         self._admit_waiting([each for each in self.claims if not self._is_newcomer(each)], is_accepted)
-        self._admit_waiting([each for each in self.claims if self.is_equal_request(each, self.leaving)], is_accepted)
+        heirs = [each for each in self.claims if self.is_equal_request(each, self.leaving)]
+        self._admit_waiting(heirs, is_accepted)
         self._admit_waiting(self.claims, is_accepted)
         self.leaving.clear()
+        self._admit_waiting(heirs, is_accepted)
         self._admit_waiting(self.claims, is_accepted)
 
     def is_equal_request(self, claim: Claim, held: list[Claim]) -> bool:
