@@ -165,8 +165,8 @@ class SourceController(Generic[T]):
     def _plan(self, obj: T, existing: EndpointRecordSet | None) -> DesiredEndpoint:
         try:
             return self._source.plan_object(obj, existing)
-        except Exception:
-            self._backlog.remove(obj.meta.key)  # It must fail alone.
+        except Exception:  # The other sources of its namespace must not wait for this one.
+            self._backlog.remove(obj.meta.key)
             raise
 
     async def _write(

@@ -85,11 +85,14 @@ CLASS_NAMESPACE: Final = "appthrust.io/zone-class-namespace"
 CLASS_NAME: Final = "appthrust.io/zone-class-name"
 RESERVED_TAGS: Final = frozenset({MANAGED_BY, ZONE_NAMESPACE, ZONE_NAME, CLASS_NAMESPACE, CLASS_NAME})
 
+_ADOPTION_ONLY: Final = (
+    "spec.parameters: private hosted zones can only be adopted. Remove zoneCreationPolicy and zoneDeletionPolicy."
+)
 PRIVATE_ZONE_RULE: Final = ValidationRule(
     rule="!has(self.spec.parameters) || self.spec.parameters.?zoneType.orValue('') != 'Private'"
     " || (self.spec.parameters.?zoneCreationPolicy.orValue('') != 'Create'"
     " && self.spec.parameters.?zoneDeletionPolicy.orValue('') != 'Delete')",
-    message="spec.parameters: private hosted zones can only be adopted. Remove zoneCreationPolicy and zoneDeletionPolicy.",
+    message=_ADOPTION_ONLY,
 )
 
 
@@ -180,7 +183,7 @@ def _restrict_to_adoption(parameters: Parameters) -> Parameters | ConditionResul
     is_explicit = "zone_creation_policy" in parameters.model_fields_set
     asks_to_create = is_explicit and parameters.zone_creation_policy is CreationPolicy.CREATE
     if asks_to_create or parameters.zone_deletion_policy is DeletionPolicy.DELETE:
-        return condition_false(Reason.INVALID_PARAMETERS, PRIVATE_ZONE_RULE.message)
+        return condition_false(Reason.INVALID_PARAMETERS, _ADOPTION_ONLY)
     return parameters.model_copy(update={"zone_creation_policy": CreationPolicy.DENY})
 
 

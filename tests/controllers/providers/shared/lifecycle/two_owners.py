@@ -173,6 +173,7 @@ def next_request(inputs: Inputs, replies: tuple[object, ...]) -> Request:
         items=items,
         record_sets={item.key: inputs.state for item in items},
         ownership=None,
+        registry_import=None,
         ttl_adjustments={},
         observe_ttls=lambda _: None,
         was_programmed=lambda _: inputs.was_programmed,
