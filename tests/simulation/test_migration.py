@@ -351,7 +351,9 @@ def test_unsupported_flag_withholds_the_values_until_it_is_waived() -> None:
 def deploy(monkeypatch: pytest.MonkeyPatch, version: str, **arguments: list[str]) -> None:
     """Stand in for Deployments, which the simulated cluster does not have."""
     image = f"external-dns:{version}"
-    found = [(ObjectKey("dns", name), {}, {"image": image, "args": args}) for name, args in arguments.items()]
+    found: list[object] = [
+        (ObjectKey("dns", name), {}, {"image": image, "args": args}) for name, args in arguments.items()
+    ]
     monkeypatch.setattr("operations.imports.external_dns.instances._find_containers", AsyncMock(return_value=found))
 
 

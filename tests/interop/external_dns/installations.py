@@ -70,7 +70,7 @@ class StandIn:
 
     def __init__(self, instance: Manifest) -> None:
         self._domains = instance["zones"]
-        self._ttl_s = SERVICE_TTLS_S.get(instance.get("service", instance["provider"]), 300)
+        self._ttl_s = SERVICE_TTLS_S.get(instance.get("service") or instance["provider"], 300)
         apexes = [] if instance["provider"] == "webhook" else self._domains
         self.records = [{"dnsName": each, "recordType": "NS", "targets": ["ns.example.test"]} for each in apexes]
 
