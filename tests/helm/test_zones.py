@@ -217,6 +217,7 @@ def test_internal_child_is_not_delegated_in_a_public_parent(tmp_path: Path) -> N
         ("provider: route53, domains: [{name: a.test}]", WEBHOOK, "an entry that has a name"),
         ("", "name: b", "zones[1].domains[0].zoneID: zones[0].domains[0] has this ID too"),
         ("", "name: b, domains: [{name: example.com}]", "set sources.select in both"),
+        ("", "name: b, parameters: {zoneType: Private}, domains: [{name: a.test}]", "zoneID: is required"),
     ],
 )
 def test_entries_that_collide_are_rejected(tmp_path: Path, first: str, second: str, message: str) -> None:

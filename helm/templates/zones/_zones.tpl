@@ -156,6 +156,9 @@ annotations:
 {{- fail (printf "%s.allowedRecordSets: must say who may publish in %s; use [{namespaces: {from: All}}] for every namespace, or [] for only %s" $path $domain.name $root.Release.Namespace) }}
 {{- end }}
 {{- include "dns-api.check-grants" (list (printf "%s.domains[%d]" $path $index) $domain) }}
+{{- if and (eq (dig "parameters" "zoneType" "" $entry) "Private") (not $domain.zoneID) }}
+{{- fail (printf "%s.domains[%d].zoneID: is required, because dns-api does not create private hosted zones" $path $index) }}
+{{- end }}
 {{- if eq $provider "hosted" }}
 {{- range $entry.parameters.nameServers }}
 {{- if and (hasSuffix (print "." $domain.name) (print "." .name)) (not .addresses) }}
