@@ -49,8 +49,12 @@ def sources_command(
         list[str] | None, _list_option("NETWORK|private", "Addresses that sources cannot publish.")
     ] = None,
     *,
-    include_hostname: Annotated[list[str] | None, _list_option("PATTERN", "RE2 pattern of names to publish.")] = None,
-    exclude_hostname: Annotated[list[str] | None, _list_option("PATTERN", "RE2 pattern of names to leave out.")] = None,
+    include_hostname: Annotated[
+        list[str] | None, _list_option("PATTERN", "RE2 pattern of full names to publish.")
+    ] = None,
+    exclude_hostname: Annotated[
+        list[str] | None, _list_option("PATTERN", "RE2 pattern of full names to leave out.")
+    ] = None,
     default: Annotated[
         list[str] | None,
         _list_option("NAME=VALUE", "Default for proxied, targets, override-addresses, ttl, address-families or alias."),

@@ -11,7 +11,7 @@ from controllers.api.zone_sources import AddressFamily, ParentKind, ServiceType,
 from controllers.apps.shared.filters import format_selector, parse_selector
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
-from operations.read.values import InputError
+from operations.read.values import InputError, parse_ttl
 from operations.read.views import NONE
 
 ALL: Final = "all"
@@ -110,9 +110,7 @@ def _parse_default(text: str) -> tuple[str, Any]:
     if field in ("targets", "addressFamilies"):
         return field, _parse_list(field, value)
     if field == "ttl":
-        if not value.isdecimal():
-            raise ValueError(f"ttl must be a number of seconds, got {value!r}")
-        return field, int(value)
+        return field, parse_ttl(value)
     if value not in ("true", "false"):
         raise ValueError(f"{name} must be true or false, got {value!r}")
     return field, value == "true"
@@ -145,7 +143,7 @@ def build_sources_patch(zone: StoredZone, edits: Mapping[str, Sequence[str]]) ->
             continue  # Keep the form that the author chose.
         try:
             patch |= _replace_field(stored | patch, name, entries)
-        except ValueError as error:
+        except (ValueError, InputError) as error:
             raise InputError(name, str(error)) from error
     if "hostnames" in patch and not any(patch["hostnames"].values()):
         patch["hostnames"] = None
@@ -153,7 +151,7 @@ def build_sources_patch(zone: StoredZone, edits: Mapping[str, Sequence[str]]) ->
 
 
 def _replace_field(sources: Mapping[str, Any], name: str, entries: list[str]) -> dict[str, Any]:
-    """Return a merge patch for `sources`. Raises ValueError."""
+    """Return a merge patch for `sources`. Raises ValueError or InputError."""
     if name in _HOSTNAME_LISTS:
         return {"hostnames": {**sources.get("hostnames", {}), _HOSTNAME_LISTS[name]: entries or None}}
     if name == "options":

@@ -104,7 +104,7 @@ def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views)
     assert answer(views.outside, "app") == answer(views.inside, "app") == []
 
     form = {"select": "ingress-class=internal", "fallback": "", "excludeNetworks": "", "include": ""}
-    form |= {"defaults": "ttl=60\nalias=false", "excludeHostnames": "test-.*"}
+    form |= {"defaults": "ttl=1m\nalias=false", "excludeHostnames": "test-.*"}
     assert views.browse("/zones/default/internal/sources", form | {"select": "class=x"})[0] == 422
     status, page = views.browse("/zones/default/internal/sources", form)
     assert (status, ">ingress-class=internal</textarea>" in page) == (200, True)

@@ -86,7 +86,8 @@ def validate_provider_defaults(spec: Field) -> Iterator[FieldError]:
     providers = [each.at("provider.name").text or "" for each in (spec, *spec.child("moves").items())]
     for name in unsupported_defaults(providers[0]):
         if defaults.child(name).value and all(name in unsupported_defaults(each) for each in providers):
-            yield defaults.child(name).error(f"no value, because {providers[0]} lacks this", FieldErrorType.FORBIDDEN)
+            expected = f"no value, because {providers[0]} does not support this default"
+            yield defaults.child(name).error(expected, FieldErrorType.FORBIDDEN)
     ttl_s = defaults.child("ttl").integer or AUTOMATIC_TTL
     if set(providers) == {CLOUDFLARE} and ttl_s != AUTOMATIC_TTL and ttl_s not in PORTABLE_TTLS_S:
         allowed = f"{AUTOMATIC_TTL} for automatic, or {PORTABLE_TTLS_S[0]} to {PORTABLE_TTLS_S[-1]} at Cloudflare"
