@@ -211,6 +211,8 @@ def find_problems(zone: StoredZone, records: Sequence[Record], health: Health) -
     if zone_failure is not None:
         problems.append(Problem(zone.domain, zone_failure, path))
     for record in records:
+        if record.is_equal_request:
+            continue
         finding = health.fault_of(record)
         if finding is None and zone_failure is None:  # A record's status usually only repeats that of a failed Zone.
             finding = _explain_status(str(record), record.manifest)

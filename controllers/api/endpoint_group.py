@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Mapping
 from typing import Final
 
-from kube.objects import ResourceRef
+from kube.objects import ObjectKey, ResourceRef
 
 ENDPOINT_GROUP: Final = "endpoint.dns.appthrust.io"
 ENDPOINT_VERSION: Final = "v1alpha1"
@@ -21,6 +23,11 @@ OWNER_NAMESPACE_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-namespace"
 OWNER_NAME_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-name"
 HOSTNAME_ANNOTATION: Final = f"{ENDPOINT_GROUP}/hostname"
 """RecordSet annotation that names the hostname it was generated for."""
+SELECTED_ANNOTATION: Final = f"{ENDPOINT_GROUP}/selected"
+"""RecordSet annotation with the name of an EndpointRecordSet that its Zone publishes, if that is not its owner.
+
+One endpoint owns a hostname's RecordSets in all views. This tells users which object to edit, and decides nothing.
+"""
 LEAVING_ANNOTATION: Final = f"{ENDPOINT_GROUP}/leaving"
 """RecordSet annotation that announces its deletion. The other types of its hostname stay published until then."""
 ADOPTION_ANNOTATION: Final = f"{ENDPOINT_GROUP}/route53-recordset-adoption"
@@ -36,3 +43,12 @@ SOURCE_UID_ANNOTATION: Final = f"{ENDPOINT_GROUP}/source-uid"
 """EndpointRecordSet annotation with the UID of its source, which changes if the source is restored."""
 SOURCE_CREATED_ANNOTATION: Final = f"{ENDPOINT_GROUP}/source-created"
 """EndpointRecordSet annotation with the creationTimestamp of its source."""
+_OBJECT_NAME: Final = re.compile(r"[a-z0-9.-]{1,253}")
+
+
+def source_endpoint(labels: Mapping[str, str], annotations: Mapping[str, str]) -> ObjectKey:
+    """Return the EndpointRecordSet to show as the source of a generated RecordSet."""
+    name = annotations.get(SELECTED_ANNOTATION, "")
+    if not _OBJECT_NAME.fullmatch(name):  # Unlike a label, an annotation can hold any text.
+        name = labels.get(OWNER_NAME_LABEL, "")
+    return ObjectKey(labels.get(OWNER_NAMESPACE_LABEL, ""), name)

@@ -71,9 +71,9 @@ class Health:
         return self.faults.get(record.zone_key, {}).get(record.key)
 
     def record_status(self, record: Record) -> str:
-        """Return Hidden, Broken, or else what the RecordSet's conditions say."""
+        """Return Hidden, Broken, Live for an equal request, or else what the RecordSet's conditions say."""
         if (fault := self.fault_of(record)) is None:
-            return record.status
+            return LIVE if record.is_equal_request else record.status
         return HIDDEN if fault.cause == HIDDEN else BROKEN
 
     def zone_status(self, zone: StoredZone) -> str:

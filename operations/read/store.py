@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import chain
 from typing import Any, Final
 
-from controllers.api.condition import AdvisoryType
+from controllers.api.condition import AdvisoryType, Reason
 from controllers.api.derived import CHILD_DS, DELEGATION, INCLUDED, Derivation, find_derivation
 from controllers.api.endpoint_group import (
     ENDPOINT_GROUP,
@@ -17,7 +17,7 @@ from controllers.api.endpoint_group import (
     ENDPOINT_RECORD_SETS,
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
-    OWNER_NAMESPACE_LABEL,
+    source_endpoint,
 )
 from controllers.api.group import DESCRIPTION, HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.managed_by import find_tool
@@ -124,7 +124,7 @@ def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None =
         return Owner(f"namespace {metadata['namespace']}", "ask its team to change or delete the record", True)
     labels, annotations = metadata.get("labels") or {}, metadata.get("annotations") or {}
     if is_for_source(obj):
-        key = ObjectKey(labels.get(OWNER_NAMESPACE_LABEL, ""), labels.get(OWNER_NAME_LABEL, ""))
+        key = source_endpoint(labels, annotations)
         return Owner((sources or {}).get(key, f"EndpointRecordSet {key}"), "change that object instead", True)
     if derivation := derivation_in(obj):
         return Owner(escape_line(derivation.describe_origin(metadata["namespace"], annotations)), derivation.hint, True)
@@ -181,6 +181,8 @@ class Record:
     manifest: Manifest
     domain: Fqdn
     owner: Owner | None = None
+    has_live_hostname: bool = False
+    """Whether it was generated for a source, which reports the hostname as live."""
 
     def __str__(self) -> str:
         return f"{self.fqdn} {self.type}"
@@ -232,6 +234,11 @@ class Record:
     @property
     def status(self) -> str:
         return summarize_status(self.manifest)
+
+    @property
+    def is_equal_request(self) -> bool:
+        """Whether it waits for a name whose holder publishes what it asks for. That needs no fix."""
+        return self.has_live_hostname and self.status == Reason.RECORD_SET_CONFLICT
 
     @property
     def disabled(self) -> bool:
@@ -316,14 +323,28 @@ async def list_records(
     """Return the records of `zones` that the user can read, in DNS order. `namespace` is the user's own."""
     domains = {zone.key: zone.domain for zone in zones}
     members = await Reader(client, namespace).list_record_sets(list(domains)) if listed is None else listed
-    sources = {}
-    labels = (each["metadata"].get("labels", {}) for each in members)
-    if owners := {each[OWNER_NAME_LABEL] for each in labels if OWNER_NAME_LABEL in each}:
-        with suppress(Forbidden, ResourceNotServed):
-            for each in await Reader(client, namespace).list_visible(ENDPOINT_RECORD_SETS, where=named(owners)):
-                sources[ObjectKey.parse(each)] = describe_source(each)
-    records = [Record(each, domains[ObjectKey(*zone_ref_key(each))], find_owner(each, sources)) for each in members]
+    endpoints = await _list_source_endpoints(Reader(client, namespace), members)
+    sources = {ObjectKey.parse(each): describe_source(each) for each in endpoints}
+    live = set(chain.from_iterable(map(_record_sets_of_live_hostnames, endpoints)))
+    records = [
+        Record(each, domains[ObjectKey(*zone_ref_key(each))], find_owner(each, sources), ObjectKey.parse(each) in live)
+        for each in members
+    ]
     return sorted(records, key=lambda each: (name_order(each.fqdn), each.type))
+
+
+async def _list_source_endpoints(reader: Reader, record_sets: Sequence[Manifest]) -> Sequence[Manifest]:
+    generated = (each["metadata"] for each in record_sets if OWNER_NAME_LABEL in each["metadata"].get("labels", {}))
+    if names := {source_endpoint(each["labels"], each.get("annotations") or {}).name for each in generated}:
+        with suppress(Forbidden, ResourceNotServed):
+            return await reader.list_visible(ENDPOINT_RECORD_SETS, where=named(names))
+    return []
+
+
+def _record_sets_of_live_hostnames(endpoint: Manifest) -> Iterator[ObjectKey]:
+    for hostname in (endpoint.get("status") or {}).get("hostnames", ()):
+        if hostname.get("publication", {}).get("state") == LIVE:
+            yield from (ObjectKey(**each["ref"]) for each in hostname.get("recordSets", ()))
 
 
 def _is_called(zone: StoredZone, text: str) -> bool:

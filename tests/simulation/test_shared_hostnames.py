@@ -143,6 +143,18 @@ def test_oldest_source_keeps_the_name_if_targets_cannot_be_merged(first: str, se
         assert states(site, SHOP) == [LIVE, "Refused/TargetConflict"]
 
 
+def test_record_is_shown_with_a_source_that_the_zone_publishes(site: Site) -> None:
+    def shown() -> str:
+        return site.cluster.cli.run("record", "list", site.domain).stdout
+
+    request(site, SHOP, BLUE, name="older")
+    request(site, SHOP, BLUE, name="newer", target=GREEN)
+    assert f"Ingress {SHOP}/newer" in shown()
+
+    request(site, SHOP, BLUE, name="older", target=GREEN)
+    assert f"Ingress {SHOP}/older" in shown()
+
+
 def test_equal_request_is_live_until_the_holder_changes_its_targets(site: Site) -> None:
     request(site, SHOP, BLUE)
     before = items(site)
@@ -152,6 +164,7 @@ def test_equal_request_is_live_until_the_holder_changes_its_targets(site: Site) 
     assert condition(endpoint, "Stalled") is None
     assert failed_checks(site) == set()
     assert "RecordSetConflict" not in site.cluster.cli.run("trace", f"{LABEL}.{site.domain}").stdout
+    assert "RecordSetConflict" not in site.cluster.cli.run("record", "list", site.domain).stdout
     labels = {"kind": "RecordSet", "reason": "RecordSetConflict"}
     assert not REGISTRY.get_sample_value("dns_api_unprogrammed_objects", labels)
 
@@ -160,6 +173,7 @@ def test_equal_request_is_live_until_the_holder_changes_its_targets(site: Site) 
     assert site.public.answers(LABEL) == only(GREEN)
     assert (states(site, SHOP), states(site, RIVAL)) == ([LIVE], [CONFLICT])
     assert failed_checks(site) == {"hostnames"}
+    assert "RecordSetConflict" in site.cluster.cli.run("record", "list", site.domain).stdout
 
 
 @pytest.mark.parametrize(("held", "requested"), [((BLUE, BLUE_V6), (BLUE,)), ((BLUE,), (BLUE, BLUE_V6))])

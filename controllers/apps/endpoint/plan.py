@@ -45,6 +45,7 @@ from controllers.api.endpoint_group import (
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
     RETIREMENT_ANNOTATION,
+    SELECTED_ANNOTATION,
 )
 from controllers.api.group import KEEP_RECORDS, RECORD_SETS
 from controllers.api.meta import ProviderRef
@@ -82,7 +83,7 @@ from zonemodel.records import RecordType
 
 ALTERNATE_NAMES: Final = 8
 COPIED_ANNOTATIONS: Final = (RETIREMENT_ANNOTATION, PTR_ANNOTATION)
-OPTIONAL_ANNOTATIONS: Final = (*COPIED_ANNOTATIONS, LEAVING_ANNOTATION)
+OPTIONAL_ANNOTATIONS: Final = (*COPIED_ANNOTATIONS, LEAVING_ANNOTATION, SELECTED_ANNOTATION)
 """Annotations that are removed from a RecordSet unless its plan has them."""
 
 
@@ -434,10 +435,18 @@ def _build_record_set(
         },
         annotations={
             HOSTNAME_ANNOTATION: hostname,
+            **_selected_annotation(inputs.placement(hostname, zone), owner.key),
             **{each: owner.annotations[each] for each in COPIED_ANNOTATIONS if each in owner.annotations},
         },
         existing=inputs.record_set(name),
     )
+
+
+def _selected_annotation(placement: Placement, owner: ObjectKey) -> dict[str, str]:
+    published = [key for key, each in placement.verdicts.items() if each.reason in PUBLISHED]
+    if not published or owner in published:
+        return {}
+    return {SELECTED_ANNOTATION: published[0].name}
 
 
 def _find_holder(hostname: str, zone: Zone, spec: RecordSetSpec, inputs: EndpointInputs) -> RecordSet | None:

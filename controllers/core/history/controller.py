@@ -17,7 +17,7 @@ from operator import xor
 from typing import Any, Final
 
 from controllers.api.derived import Derivation, find_derivation
-from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import OWNER_NAME_LABEL, source_endpoint
 from controllers.api.group import API_VERSION, CHANGED_BY_ANNOTATION, DELETED_BY_ANNOTATION, ZONES
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
@@ -453,7 +453,7 @@ def _find_editor(meta: ObjectMeta, old: Content, new: Content) -> str:
 
 def _find_source(meta: ObjectMeta, derivation: Derivation | None) -> str | None:
     if OWNER_NAME_LABEL in meta.labels:
-        return f"EndpointRecordSet {meta.labels.get(OWNER_NAMESPACE_LABEL)}/{meta.labels[OWNER_NAME_LABEL]}"
+        return f"EndpointRecordSet {source_endpoint(meta.labels, meta.annotations)}"
     if DYNAMIC_LABEL in meta.labels:
         return f"update-key/{meta.annotations.get(KEY_ANNOTATION, '')}"
     if derivation is not None:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from itertools import chain
 
 from controllers.api.endpoint import EndpointReason, EndpointRecordSet, parse_endpoint_record_set
+from controllers.api.endpoint_group import source_endpoint
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.apps.endpoint.conversion_client import (
     EndpointConversionClient,
@@ -151,21 +152,29 @@ def _add_plans(
     inputs: EndpointInputs,
     plans: Mapping[str, Sequence[HostnamePlan]],
 ) -> None:
-    meta = endpoint.meta
-    metadata = {**meta.key._asdict(), "labels": meta.labels, "annotations": meta.annotations}
-    source = describe_source({"metadata": metadata})
-    written = [_as_deleted(each) for each in find_orphans(inputs, plans)]
+    source = _describe(endpoint)
+    for orphan in find_orphans(inputs, plans):
+        prediction.record_sets[orphan.key] = _as_deleted(orphan)
+        prediction.sources[orphan.key] = source
+    written: list[GeneratedRecordSet] = []
     for plan in chain.from_iterable(plans.values()):
         if plan.failure is not None:
             _add_failure(prediction, plan.hostname, source, plan.failure, plan.zone.key if plan.zone else None)
         elif inputs.is_writer(plan.hostname):
-            written += [_as_written(each) for each in plan.desired if not each.up_to_date]
+            written += [each for each in plan.desired if not each.up_to_date]
     for each in written:
-        prediction.record_sets[each.key] = each
-        prediction.sources[each.key] = source
+        prediction.record_sets[each.key] = _as_written(each)
+        selected = inputs.informers.endpoints.get(source_endpoint(each.labels, each.annotations))
+        prediction.sources[each.key] = _describe(selected or endpoint)
     for skipped in find_skipped(endpoint, inputs):
         if not is_outside_zones(skipped, inputs):
             _add_failure(prediction, skipped.hostname, source, EndpointFailure(skipped.reason, skipped.message))
+
+
+def _describe(endpoint: EndpointRecordSet) -> str:
+    meta = endpoint.meta
+    metadata = {**meta.key._asdict(), "labels": meta.labels, "annotations": meta.annotations}
+    return describe_source({"metadata": metadata})
 
 
 def _add_failure(
