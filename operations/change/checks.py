@@ -197,6 +197,25 @@ def _follows_source(record: Record, child: StoredZone) -> bool:
     return any(covers(each, name, record.type) for grant in grants for each in grant.granted)
 
 
+async def sources_of_other_views(evidence: Evidence) -> AsyncIterator[Concern]:
+    """Report the hostnames that another view of the parent domain loses, because sources use the closest Zones."""
+    for child in evidence.having(Fate.CREATED):
+        domain = child.zone.domain
+        zones = await evidence.read_zones(with_domain(with_ancestors([domain])))
+        parents = find_parents(child, zones)
+        for view in zones:
+            is_own_view = parents == [view] or view.class_key == child.zone.class_key
+            if is_own_view or view.domain == domain or view.key.namespace != child.zone.key.namespace:
+                continue
+            if view.spec.sources is not None and view.spec.sources.cover_child_zones:
+                continue
+            below = find_answered_below(await evidence.read_records(view), domain)
+            if lost := [each for each in below if is_for_source(each.manifest)]:
+                problem = f"the new zone {domain} takes {format_list(lost, _MAX_LISTED)} out of Zone {view.key.name}"
+                fix = "to prevent that, first turn on the option cover-child-zones in that Zone's sources"
+                yield Concern(f"{problem}; {fix}", Severity.OUTAGE)
+
+
 async def wildcards_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
     """Report a wildcard that stops answering for a new zone's names. Nothing tells whether any of them is in use."""
     for child in evidence.having(Fate.CREATED):
@@ -288,6 +307,7 @@ CHECKS: Final[Sequence[Callable[[Evidence], AsyncIterator[Concern]]]] = (
     name_server_addresses,
     hidden_records,
     names_of_parent,
+    sources_of_other_views,
     wildcards_of_parent,
     likely_mistakes,
     broken_records,

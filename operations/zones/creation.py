@@ -65,7 +65,8 @@ class CreateZone(Step):
     def __str__(self) -> str:
         name, class_name = format_keys([self.zone.key, self.zone.class_key])
         sharing = ", open to all namespaces like its parent" if allows_all_namespaces(self.zone) else ""
-        return f"Zone {name} with {'the new ' if self.creates_class else ''}ZoneClass {class_name}{sharing}"
+        sources = " and its parent's source settings" if self.zone.spec.sources else ""
+        return f"Zone {name} with {'the new ' if self.creates_class else ''}ZoneClass {class_name}{sources}{sharing}"
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, fate=Fate.CREATED, server_group=self.server_group)]

@@ -13,6 +13,8 @@ from typing import Final
 from controllers.api.group import DESCRIPTION, RECORD_SETS
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.server_group import group_in
+from controllers.api.translation import PORTABLE_TTLS_S
+from controllers.api.zone_sources import unsupported_defaults
 from kube.client import Client
 from kube.errors import Forbidden
 from operations.change.builder import record_set_object_name
@@ -80,12 +82,12 @@ async def with_parents_records(reader: Reader, step: CreateZone | AwaitZone) -> 
     """Add a step that takes along the records that the user maintains by hand, if there are any. Raises KubeError.
 
     For a zone that exists, that step continues an interrupted one. A new zone is shared like its parent, so that
-    the records of other namespaces' sources can follow.
+    the records of other namespaces' sources can follow, and selects the same sources.
     """
     taking = None
     with suppress(Forbidden):
         if parent := await _find_parent(reader, step):
-            step = _with_sharing(step, parent) if isinstance(step, CreateZone) else step
+            step = _with_parents_settings(step, parent) if isinstance(step, CreateZone) else step
             taking = await _plan(reader, step, parent)
     if taking is None:
         return [step]
@@ -102,9 +104,25 @@ async def _find_parent(reader: Reader, step: CreateZone | AwaitZone) -> StoredZo
     return parents[0]
 
 
-def _with_sharing(step: CreateZone, parent: StoredZone) -> CreateZone:
+def _with_parents_settings(step: CreateZone, parent: StoredZone) -> CreateZone:
     *others, zone = step.objects
-    return replace(step, objects=[*others, zone | {"spec": zone["spec"] | inherit_sharing(parent, step.zone)}])
+    spec = zone["spec"] | inherit_sharing(parent, step.zone)
+    if sources := _inherit_sources(parent, step.zone):
+        spec["sources"] = sources
+    return replace(step, objects=[*others, zone | {"spec": spec}])
+
+
+def _inherit_sources(parent: StoredZone, child: StoredZone) -> Manifest:
+    """Return `spec.sources` for a new child. Without the filters, it would publish what the parent leaves out."""
+    if parent.key.namespace != child.key.namespace:
+        return {}
+    sources = dict(parent.manifest["spec"].get("sources") or {})
+    defaults, provider = dict(sources.pop("defaults", {})), child.spec.provider.name
+    for name in unsupported_defaults(provider):
+        defaults.pop(name, None)
+    if provider != parent.spec.provider.name and defaults.get("ttl", 0) not in PORTABLE_TTLS_S:
+        defaults.pop("ttl", None)
+    return sources | {"defaults": defaults} if defaults else sources
 
 
 async def _plan(reader: Reader, step: CreateZone | AwaitZone, parent: StoredZone) -> TakeRecords | None:

@@ -24,6 +24,7 @@ from cli.connection import Connection
 from cli.console.cluster import Cluster
 from cli.console.command import VIEWS
 from cli.console.server import Console, Page, Request
+from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import CORE_FINALIZER, NAMESPACES, PROVIDERS, RECORD_SETS
 from controllers.api.switches import HEALTH_CHECKS, UP_SETTINGS_ANNOTATION
 from controllers.providers.hosted.contract import provider_manifest
@@ -178,6 +179,12 @@ SITUATIONS = [
     Situation("add", checks.hidden_records, "is not served", new=content("www.lab"), others=[record_set("lab", CUT)]),
     Situation(
         "create", checks.names_of_parent, "hides db.z.test A", others=other_zone("test", content("db.z"), meta=GITOPS)
+    ),
+    Situation(
+        "create",
+        checks.sources_of_other_views,
+        "takes db.z.test A out of Zone y",
+        others=other_zone("test", content("db.z"), "inner", {"labels": {MANAGED_BY_LABEL: ENDPOINT_MANAGER}}),
     ),
     Situation("create", checks.wildcards_of_parent, "*.test A will no longer", others=other_zone("test", content("*"))),
     Situation(

@@ -207,6 +207,25 @@ def test_default_target_serves_sources_without_an_address(site: Site) -> None:
     assert (site.public.answers("www"), states(site)[WWW]) == (only(), "Waiting/NoTargets")
 
 
+def test_new_child_zone_keeps_internal_names_internal(site: Site) -> None:
+    lan = add_lan(site)
+    configure(site, "--select=annotations=public", "--default=proxied=true", "--default=ttl=1")
+    ingress(site, "vault.dev", {}, PRIVATE, RIVAL)
+    ingress(site, "app.dev", {"public": ""})
+    child = View(site.cluster, "dev", f"dev.{site.domain}")
+    site.cluster.apply(child.zone_class())
+    create = ("zone", "create", child.domain, "-n", PLATFORM, "--name=dev", "--zone-class=dev")
+    assert "vault.dev.example.test A out of Zone lan" in site.cluster.cli.run(*create, "--dry-run").stderr
+    configure(site, "--option=cover-child-zones", zone="lan")
+
+    done = site.cluster.cli.run(*create)
+
+    assert (done.code, "out of Zone" in done.stderr) == (0, False), done
+    assert "Default" not in configure(site, zone="dev")  # Both apply only to Cloudflare.
+    assert (child.answers("app"), child.answers("vault")) == (only(PUBLIC), only())
+    assert lan.answers("vault.dev") == only(PRIVATE)
+
+
 def test_lan_view_covers_the_child_zone_of_the_public_view(site: Site) -> None:
     lan = add_lan(site)
     configure(site, "--select=annotations=public")
