@@ -201,7 +201,7 @@ def test_public_and_lan_instances_switch_and_return(cluster: Cluster, providers:
     move_gateways(cluster, providers, TUNNEL, "10.0.0.1")
     workloads = cluster.kubectl.json("get", "gateways,httproutes", "--all-namespaces")
 
-    token = {"CLOUDFLARE_API_TOKEN": TOKEN, "CLOUDFLARE_API_URL": providers.cloudflare.url}
+    token = {"CLOUDFLARE_API_TOKEN": TOKEN, "CLOUDFLARE_BASE_URL": providers.cloudflare.url}
     forwarded = (f"{EDGE}/external-dns-lan", f"--webhook-provider-url=http://127.0.0.1:{providers.router.port}")
     trial = cluster.cli.run("migrate", "external-dns", "-o", "values", "--", *forwarded, environment=token)
     succeeds(trial)
