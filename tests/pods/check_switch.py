@@ -189,9 +189,14 @@ def scale_external_dns(cluster: Cluster, replicas: int) -> None:
 def move_gateways(cluster: Cluster, providers: Providers, tunnel: str, address: str) -> None:
     """Give both Gateways another target, and wait for whichever program owns the records to follow."""
     apply(cluster, make.gateway("edge/external", "10.0.0.2", target=tunnel), make.gateway("edge/internal", address))
-    expected: Answers = {("public", each): (tunnel, 1, True) for each in ("www", "both")}
-    expected |= {("lan", each): (address, 0) for each in ("vault", "both")}
-    eventually(cluster, lambda: expected.items() <= providers.answers().items(), f"{tunnel} and {address}")
+
+    def have_followed() -> bool:
+        answers = providers.answers()
+        public = {answers.get(("public", each)) for each in ("www", "both")}
+        lan_targets = {answers.get(("lan", each), ())[:-1] for each in ("vault", "both")}
+        return public == {(tunnel, 1, True)} and lan_targets == {(address,)}
+
+    eventually(cluster, have_followed, f"{tunnel} and {address}")
 
 
 def test_public_and_lan_instances_switch_and_return(cluster: Cluster, providers: Providers) -> None:
@@ -219,7 +224,8 @@ def test_public_and_lan_instances_switch_and_return(cluster: Cluster, providers:
     assert cluster.kubectl.json("get", "gateways,httproutes", "--all-namespaces") == workloads
 
     apply(cluster, make.route("meals", "external"), make.route("nas", "internal"))
-    added: Answers = {("public", "meals"): (TUNNEL, 1, True), ("lan", "nas"): ("10.0.0.1", 0)}
+    # dns-api always sends a TTL, whereas external-dns left that to the router.
+    added: Answers = {("public", "meals"): (TUNNEL, 1, True), ("lan", "nas"): ("10.0.0.1", 300)}
     eventually(cluster, lambda: added.keys() <= providers.answers().keys(), "the new routes")
     wait_for_state(cluster, "Live")
     assert providers.answers() == before | added
