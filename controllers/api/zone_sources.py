@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from enum import StrEnum
-from functools import cached_property
+from functools import cached_property, lru_cache
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 from typing import Annotated, Final
 
@@ -11,6 +11,7 @@ from pydantic import Field
 
 from controllers.api.group import GROUP
 from controllers.api.meta import LabelSelector, NamespacedRef
+from controllers.api.pattern import Pattern
 from zonemodel.model import Model
 from zonemodel.records import MAX_TTL_S
 
@@ -33,6 +34,7 @@ CLOUDFLARE: Final = "cloudflare.dns.appthrust.io"
 _DEFAULT_PROVIDERS: Final = {"proxied": ("cloudflare",), "alias": ("route53", "hosted")}
 """The defaults that only some of the built-in providers have."""
 _ATOMIC: Final = {"x-kubernetes-list-type": "atomic"}
+_compile: Final = lru_cache(maxsize=1024)(Pattern)
 
 Network = IPv4Network | IPv6Network
 
@@ -238,6 +240,15 @@ class ZoneSources(Model):
 
 
 ALL_SOURCES: Final = ZoneSources()
+
+
+def allows_hostname(patterns: HostnameFilter | None, hostname: str) -> bool:
+    """Return whether a hostname is included and not excluded. Raises PatternError."""
+    if patterns is None:
+        return True
+    if any(_compile(each).fullmatch(hostname) for each in patterns.exclude or ()):
+        return False
+    return not patterns.include or any(_compile(each).fullmatch(hostname) for each in patterns.include)
 
 
 def unsupported_defaults(provider: str) -> list[str]:

@@ -27,6 +27,7 @@ from controllers.api.server_group import PRIVATE_GROUP, group_of_class, is_priva
 from controllers.api.ttl import TTL_ADJUSTMENT
 from controllers.api.zone import Secondary
 from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_sources import HostnameFilter
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.hosted_zone import GROUP as HOSTED
@@ -114,6 +115,10 @@ class UnitZone(Model):
             description="Set on part 0 just before it is deleted, if the zone and its records must stay at the provider "
             "whatever the deletion policies are."
         ),
+    ] = None
+    source_hostnames: Annotated[
+        HostnameFilter | None,
+        Field(description="The Zone's spec.sources.hostnames. Other names are not imported from external-dns."),
     ] = None
     remove_orphans: Annotated[
         str | None,

@@ -19,6 +19,7 @@ from controllers.providers.route53.records import Route53Records
 from controllers.providers.shared.account import Account, AccountZone, SettingError
 from controllers.providers.shared.lifecycle.registry import Affix, Registry, parse_txt_name, parse_txt_value
 from kube.errors import Forbidden, ResourceNotServed
+from kube.objects import ObjectKey
 from operations.imports.external_dns.instances import Instance, read_instances
 from operations.imports.external_dns.settings import Settings
 from operations.imports.external_dns.sidecars import Sidecars
@@ -71,6 +72,17 @@ async def test_every_deployment_is_read_and_can_get_its_own_flags() -> None:
         {"source": ["crd"], "txt-owner-id": ["blue$(X)"]},
         {"source": ["crd"], "txt-owner-id": ["green"], "txt-prefix": ["x."]},
     ]
+
+
+@pytest.mark.parametrize(("other", "replicas"), [("tenant/b", 0), ("dns/b", 1)])
+async def test_user_must_choose_if_an_instance_may_be_a_tenants_or_retired(other: str, replicas: int) -> None:
+    objects = [deployment(each, controller(*REQUIRED)) for each in ("dns/a", other)]
+    objects[1]["spec"]["replicas"] = replicas
+    client = cluster_with(*objects)
+    with pytest.raises(SettingError, match=f"--deployment dns/a --deployment {other}"):
+        await read_instances(client, (), (), {})
+    client.get = AsyncMock(side_effect=objects)
+    assert len(await read_instances(client, list(map(ObjectKey.parse, objects)), (), {})) == 2
 
 
 async def test_variables_come_from_secrets_but_never_from_the_user() -> None:

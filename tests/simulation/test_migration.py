@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any, cast
 from unittest.mock import AsyncMock
@@ -144,6 +145,43 @@ def test_switch_takes_over_only_what_the_trial_found_to_be_ours(provider: str) -
         assert list(map(zone.addresses, outcomes)) == answers
 
 
+def test_second_switch_imports_once_what_external_dns_wrote_after_the_rollback() -> None:
+    with migrating() as zone:
+        roll_back = partial(zone.cluster.cli.ok, "zone", "delete", DOMAIN, "--keep-records", "--yes")
+        zone.add("changed", OLD, "blue")
+        zone.apply(ingress("changed", OLD), ingress("ours", OLD))
+        zone.switch()
+        roll_back()
+        zone.backend.set_addresses(DOMAIN, f"changed.{DOMAIN}", THEIRS)
+        zone.add("added", OLD, "blue")
+        zone.apply(ingress("changed", THEIRS, ttl="60"), ingress("added", OLD))
+        labels = ("added", "changed", "ours")
+        assert zone.outcomes() == dict.fromkeys(labels, "identical")
+        assert zone.run().code == 0
+        zone.switch()
+        zone.apply(*(ingress(each, NEW) for each in labels))
+        assert list(map(zone.addresses, labels)) == [{NEW}] * 3
+
+        (old,) = zone.cluster.list(ZONES)
+        roll_back()
+        zone.add("forged", OLD, "blue")
+        again = {key: old[key] for key in ("apiVersion", "kind", "spec")}
+        zone.apply(again | {"metadata": {"namespace": PLATFORM, "name": DOMAIN}}, ingress("forged", NEW))
+        zone.apply(ingress("added", OLD))
+        assert zone.addresses("forged") == zone.addresses("added") == {OLD}
+
+
+def test_names_outside_the_domain_filter_are_left_to_the_cluster_that_shares_the_owner_id() -> None:
+    with migrating() as zone:
+        for label in ("www.eu", "www.us"):
+            zone.add(label, OLD, "blue")
+        flags = (f"--domain-filter=eu.{DOMAIN}",)
+        assert zone.outcomes(flags=flags) == {"www.eu": "identical", "www.us": "someone else's"}
+        zone.switch(flags=flags)
+        (migrated,) = zone.cluster.list(ZONES)
+        assert [each["name"] for each in migrated["status"]["ownership"]["orphans"]] == [f"www.eu.{DOMAIN}"]
+
+
 def test_only_our_member_of_a_weighted_name_is_migrated() -> None:
     with migrating() as zone:
         for label, address, owner in (("api", OLD, "blue"), ("api", THEIRS, "green"), ("only", THEIRS, "green")):
@@ -250,9 +288,10 @@ def test_names_are_published_through_a_webhook_that_drops_txt_records(registry: 
         backend.hidden = lambda name: "_" in name
         cluster.apply(ingress("web", OLD))
         flags = ("--provider=webhook", "--source=ingress", f"--domain-filter={DOMAIN}", f"--registry={registry}")
-        options = ("-n", PLATFORM, "--adopt", f"*.{DOMAIN}", "-o", "manifests")
+        adopt = ("--adopt", f"*.{DOMAIN}") if registry == "txt" else ()
+        options = ("-n", PLATFORM, *adopt, "-o", "manifests")
         url = f"--webhook-provider-url=http://127.0.0.1:{WEBHOOK_PORT}"
-        result = cluster.cli.run("migrate", "external-dns", *options, "--", *flags, url)
+        result = cluster.cli.run("migrate", "external-dns", *options, "--", *flags, url, "--policy=upsert-only")
         assert "ownership tracking is off" in result.stderr
 
         cluster.apply(*yaml.safe_load_all(result.stdout))
@@ -260,6 +299,10 @@ def test_names_are_published_through_a_webhook_that_drops_txt_records(registry: 
         cluster.apply(ingress("web", NEW), ingress("new", NEW))
         view.wait_for("web", NEW)
         view.wait_for("new", NEW)
+        cluster.delete(ingress("new", NEW))
+        cluster.world.sleep(600)
+        cluster.apply(ingress("new", OLD))
+        view.wait_for("new", OLD)
         assert "if the service stores TXT values" in cluster.cli.run("doctor").stdout
 
 

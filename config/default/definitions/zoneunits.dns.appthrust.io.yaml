@@ -212,6 +212,22 @@ spec:
                     type: boolean
                     description: Set on part 0 just before it is deleted, if the zone and its records must stay at the provider
                       whatever the deletion policies are.
+                  sourceHostnames:
+                    type: object
+                    description: The Zone's spec.sources.hostnames. Other names are not imported from external-dns.
+                    properties:
+                      include:
+                        type: array
+                        description: Patterns of the hostnames to publish. Defaults to all.
+                        x-kubernetes-list-type: atomic
+                        items:
+                          type: string
+                      exclude:
+                        type: array
+                        description: Patterns of the hostnames to leave out, even if included.
+                        x-kubernetes-list-type: atomic
+                        items:
+                          type: string
                   removeOrphans:
                     type: string
                     description: If this equals status.zone.ownership.removalToken, the provider deletes the listed orphans.

@@ -10,18 +10,15 @@ import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import IntEnum
-from functools import lru_cache
 from typing import Final
 
 from controllers.api.endpoint import Origin
 from controllers.api.meta import LabelSelector, NamespacedRef, selector_matches
-from controllers.api.pattern import Pattern
-from controllers.api.zone_sources import ANY, HostnameFilter, SourceSelector
+from controllers.api.zone_sources import ANY, SourceSelector
 
 LABELS: Final = "labels"
 ANNOTATIONS: Final = "annotations"
 """The subjects of a label selector. The subject for a Gateway's labels is its namespace/name."""
-_compile: Final = lru_cache(maxsize=1024)(Pattern)
 
 
 class Match(IntEnum):
@@ -89,12 +86,3 @@ def match_origin(selector: SourceSelector, zone_namespace: str, origin: Origin, 
 def _names_gateway(ref: NamespacedRef, zone_namespace: str, gateway: str) -> bool:
     namespace, _, name = gateway.partition("/")
     return (ref.namespace or zone_namespace) in (ANY, namespace) and ref.name in (ANY, name)
-
-
-def allows_hostname(patterns: HostnameFilter | None, hostname: str) -> bool:
-    """Return whether a hostname is included and not excluded. Raises PatternError."""
-    if patterns is None:
-        return True
-    if any(_compile(each).fullmatch(hostname) for each in patterns.exclude or ()):
-        return False
-    return not patterns.include or any(_compile(each).fullmatch(hostname) for each in patterns.include)

@@ -26,9 +26,16 @@ from controllers.api.endpoint import (
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.pattern import PatternError
 from controllers.api.zone import Zone, covers_child
-from controllers.api.zone_sources import ALL_SOURCES, SourceKind, SourceSelector, ZoneSources, unsupported_defaults
+from controllers.api.zone_sources import (
+    ALL_SOURCES,
+    SourceKind,
+    SourceSelector,
+    ZoneSources,
+    allows_hostname,
+    unsupported_defaults,
+)
 from controllers.apps.endpoint.defaults import apply_defaults, default_targets, defaults_of, is_of_allowed_family
-from controllers.apps.endpoint.matching import Match, SourceMetadata, allows_hostname, match_origin
+from controllers.apps.endpoint.matching import Match, SourceMetadata, match_origin
 from controllers.apps.endpoint.scopes import find_unusable, without_foreign_routing, without_unusable
 from kube.objects import ObjectKey
 from kube.text import format_list

@@ -35,6 +35,7 @@ def build_empty_part(zone: Zone, inputs: ZoneInputs, payloads: Converted) -> Zon
         place=inputs.place or None,
         catalog=zone.spec.catalog or None,
         awaits=inputs.awaits,
+        source_hostnames=zone.spec.sources.hostnames if zone.spec.sources else None,
     )
     provider = ProviderRef(name=zone.spec.provider.name, version=contracts_of(inputs)[1].version.name)
     return ZoneUnitSpec(provider=provider, zone=unit_zone)

@@ -33,6 +33,7 @@ OWNER_PATTERN: Final = "^[ -+\\--<>-~]+$"
 """Printable ASCII except the comma and the equals sign, which are separators in ownership markers."""
 NAMESPACE_PATTERN: Final = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"
 MAX_REGISTRIES: Final = 16
+MAX_SNAPSHOTS: Final = 1000
 MAX_UNREGISTERED_NAMES: Final = 10_000
 
 
@@ -130,6 +131,14 @@ class ImportRegistry(Payload):
             description=(
                 "Hostnames whose addresses, aliases or CNAME have no entry, or one of this owner without the right namespace."
             ),
+            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+        ),
+    ] = ()
+    after_snapshots: Annotated[
+        tuple[Annotated[str, Field(max_length=64)], ...],
+        Field(
+            max_length=MAX_SNAPSHOTS,
+            description="Digests of the ownership snapshots that a rollback left. They do not prevent an import.",
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
     ] = ()

@@ -101,6 +101,14 @@ spec:
                             type: string
                             description: Namespace that gets the records.
                             pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
+                    afterSnapshots:
+                      type: array
+                      description: Digests of the ownership snapshots that a rollback left. They do not prevent an import.
+                      maxItems: 1000
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        maxLength: 64
     zone:
       schemas:
         adoption:

@@ -101,6 +101,8 @@ async def _find_containers(client: Client, chosen: Sequence[ObjectKey]) -> list[
         deployments = deployments or list((await client.list(DEPLOYMENTS)).items)
     except ResourceNotServed:
         return []
+    if not chosen:
+        _require_one_installation(deployments)
     found = []
     for each in sorted(deployments, key=ObjectKey.parse):
         pod = each["spec"]["template"]["spec"]
@@ -109,6 +111,27 @@ async def _find_containers(client: Client, chosen: Sequence[ObjectKey]) -> list[
             containers = pod["containers"][:1]
         found += [(ObjectKey.parse(each), pod, container) for container in containers]
     return found
+
+
+def _require_one_installation(deployments: Iterable[Manifest]) -> None:
+    """Make the user choose, before anything is read or contacted, if an instance may be a tenant's or retired.
+
+    A Deployment needs no credentials to look like an instance. Its flags would decide what the user's credentials
+    publish, and its image would run in the manager's pods.
+    """
+    replicas = {
+        ObjectKey.parse(each): each["spec"].get("replicas", 1)
+        for each in deployments
+        if any(map(_is_controller, each["spec"]["template"]["spec"]["containers"]))
+    }
+    if len({key.namespace for key in replicas}) > 1:
+        problem = "external-dns is in several namespaces, and a tenant's Deployment must not configure dns-api"
+    elif any(replicas.values()) and not all(replicas.values()):
+        problem = "some Deployments of external-dns are scaled to zero, and dns-api would publish their names too"
+    else:
+        return
+    options = " ".join(f"--deployment {key}" for key in sorted(replicas))
+    raise SettingError(f"{problem}; add those that you want to replace: {options}")
 
 
 def _is_controller(container: Manifest) -> bool:

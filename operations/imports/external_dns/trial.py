@@ -34,6 +34,7 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMe
 from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTracker, Tracking
 from controllers.providers.shared.lifecycle.plan import Plan, Planner
 from controllers.providers.shared.lifecycle.record_set import plan_and_review
+from controllers.providers.shared.lifecycle.registry_import import identify_snapshot
 from controllers.providers.shared.lifecycle.state import RecordSetState
 from controllers.providers.webhook.account import DEFAULT_URL
 from controllers.registry import REGISTRATIONS
@@ -171,6 +172,7 @@ class Trial:
         for name, zone in zones.items():
             record_sets = [each for each in requested.record_sets.values() if each.spec.zone_ref.name == name]
             zone.decide(record_sets, requested.sources, self.adoptions)
+            zone.snapshot = await identify_snapshot(zone.listed.ownership, release.owner(entries[name]))
 
         state = self._install(empty, release.build_values(), zones)
         generated = await predict_record_sets(self.client, state, endpoints, endpoints)
@@ -369,5 +371,10 @@ def _describe_entry(release: Release, entry: Entry) -> Iterator[str]:
         yield f"ownership tracking is off; if the service stores TXT values of 3,500 octets, set ownerID to {owner}"
     else:
         yield f"the owner ID {owner} is for this cluster only; generate the values of each cluster separately"
+    if domains := [each.domain for each in entry.zones if each.snapshot]:
+        yield (
+            f"dns-api has managed {format_list(domains, MAX_LISTED)} before; "
+            "these values import the registry again, provided that you have finished the rollback"
+        )
     if entry.account.preparation:
         yield f"before the switch, {entry.account.preparation}"

@@ -6,11 +6,13 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
+from functools import cached_property
 from typing import Final
 
 from controllers.api.pattern import Pattern
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import HOSTNAMES
+from controllers.api.zone_sources import HostnameFilter, allows_hostname
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.account import Account, AccountZone, ListedZone
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
@@ -59,7 +61,7 @@ class Request:
         return self.record_set.meta.namespace
 
 
-@dataclass(slots=True)
+@dataclass
 class MigratedZone:
     """A zone, and the instances that write to it. `decide` fills in the attributes below.
 
@@ -69,6 +71,8 @@ class MigratedZone:
         defaults: The source defaults that the records show, and no flag does.
         obstacles: By hostname, why a source's request is not carried out.
         rivals: The RecordSets that give way, because their name is imported for another namespace.
+        requested: The hostnames that sources request.
+        snapshot: The digest of the ownership snapshot that an earlier switch has left. The trial sets it.
     """
 
     found: AccountZone
@@ -81,6 +85,8 @@ class MigratedZone:
     defaults: Manifest = field(default_factory=dict)
     obstacles: dict[str, str] = field(default_factory=dict)
     rivals: set[ObjectKey] = field(default_factory=set)
+    requested: set[str] = field(default_factory=set)
+    snapshot: str | None = None
 
     @property
     def domain(self) -> Fqdn:
@@ -94,16 +100,26 @@ class MigratedZone:
     def records(self) -> Sequence[RemoteRecord]:
         return self.listed.listing.records
 
+    @cached_property
+    def hostnames(self) -> HostnameFilter:
+        return HostnameFilter.model_validate(self.writers[0].build_zone_settings(self.domain).get("hostnames", {}))
+
     def owners(self, record: RemoteRecord) -> set[str]:
         return {owner for each in self.readers for owner in each.owners(record)}
 
     def is_ours(self, record: RemoteRecord) -> bool:
         """Return whether the registry or `--adopt` says that a record is this cluster's."""
         own_ids = {each["ownerID"] for writer in self.writers for each in writer.registries}
-        return self.owners(record) <= own_ids and any(each.is_ours(record) for each in self.readers)
+        if not self.owners(record) <= own_ids or not allows_hostname(self.hostnames, record.name):
+            return False
+        # Without a registry, external-dns overwrites whatever a source requests.
+        has_no_registry = all(each.flags.get("registry") == "noop" for each in self.writers)
+        if has_no_registry and record.type in HOST_TYPES and record.name in self.requested:
+            return True
+        return any(each.is_ours(record) for each in self.readers)
 
     def find_heirs(self) -> dict[str, Heir]:
-        return find_imports(self.codec, self.records, self.registries)
+        return find_imports(self.codec, self.records, self.registries, self.hostnames)
 
     @property
     def registries(self) -> list[ImportRegistry]:
@@ -120,6 +136,7 @@ class MigratedZone:
             # The other members of a routing policy are peers, which stay as they are.
             existing = [record for record in matching if not self.codec.is_peer(item, record)]
             by_hostname[item.name].append(Request(each, sources[each.key], existing, len(existing) < len(matching)))
+        self.requested = set(by_hostname)
         registered = self.find_heirs()
         for hostname, requests in by_hostname.items():
             self._assign(hostname, requests, registered, adoptions)
@@ -224,6 +241,8 @@ def build_registries(zones: Sequence[MigratedZone]) -> list[Manifest]:
     registries = [each for writer in zones[0].writers for each in writer.registries]
     if names := sorted(item for zone in zones for item in zone.unregistered.items()):
         registries[0]["unregistered"] = [{"hostname": name, "namespace": namespace} for name, namespace in names]
+    if snapshots := sorted({zone.snapshot for zone in zones if zone.snapshot}):
+        registries[0]["afterSnapshots"] = snapshots
     return registries
 
 

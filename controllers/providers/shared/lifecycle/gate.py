@@ -89,7 +89,7 @@ def block_reserved(plan: Plan, inheritance: Inheritance) -> Plan:
     if record is None:
         return plan
     message = (
-        f"external-dns published {record.type} {record.name} for another namespace, or for none. "
+        f"{record.type} {record.name} was published for another namespace, or for none. "
         "Use another name, or ask the Zone's owner to adopt or remove those records."
     )
     return replace(plan.block(condition_false(Reason.PROVIDER_CONFLICT, message)), foreign=())

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import Final
 
+from controllers.api.zone_sources import HostnameFilter, allows_hostname
 from controllers.providers.shared.lifecycle.model import RemoteRecord
 from controllers.providers.shared.lifecycle.protocol import Codec
 from controllers.providers.shared.ownership import NAMESPACE_PATTERN, ImportRegistry
@@ -67,9 +68,16 @@ class Heir:
 
 
 def find_imports(
-    codec: Codec, records: Sequence[RemoteRecord], registries: Sequence[ImportRegistry]
+    codec: Codec,
+    records: Sequence[RemoteRecord],
+    registries: Sequence[ImportRegistry],
+    hostnames: HostnameFilter | None = None,
 ) -> dict[str, Heir]:
-    """Return the heir of each record that these instances leave, by record ID. `records` are all of one zone."""
+    """Return the heir of each record that these instances leave, by record ID. `records` are all of one zone.
+
+    Clusters can share an owner ID if their domain filters differ, so names outside `hostnames` are left alone.
+    Raises PatternError.
+    """
     readers = [
         Registry(codec, records, Affix(each.txt_prefix, each.txt_suffix, each.txt_wildcard_replacement), each.owner_id)
         for each in registries
@@ -81,7 +89,7 @@ def find_imports(
         if read_entries(codec, record) or codec.unmanageable(record):
             continue
         owners = {owner for reader in readers for owner in reader.owners(record)}
-        if not owners <= owner_ids:
+        if not owners <= owner_ids or not allows_hostname(hostnames, record.name):
             continue
         namespaces = {namespace for reader in readers for namespace in reader.namespaces(record)}
         is_proven = bool(namespaces) and SHARED_OWNER_ID not in owners

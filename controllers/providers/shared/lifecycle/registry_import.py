@@ -13,6 +13,8 @@ from typing import Final
 from pydantic import ValidationError
 
 from controllers.api.condition import Reason, condition_false
+from controllers.api.pattern import PatternError
+from controllers.api.zone_sources import HostnameFilter
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.events import IMPORTED, NOT_IMPORTED, ZoneEvents
 from controllers.providers.shared.lifecycle.model import Listing, RemoteRecord, RemoteZone
@@ -20,7 +22,9 @@ from controllers.providers.shared.lifecycle.protocol import Backend, Codec, Para
 from controllers.providers.shared.lifecycle.registry import Heir, find_imports
 from controllers.runtime.recorder import EventType
 from kube.text import format_list, pluralize
+from ownership.backends.protocol import Backend as OwnershipBackend
 from ownership.errors import OwnershipError
+from ownership.naming import OwnerID, owner_hash, state_hash
 from ownership.state import read_state
 from zonemodel.model import Model
 
@@ -69,9 +73,32 @@ class ImportState(Model):
             heirs |= dict.fromkeys(each.digests.split(), Heir(each.namespace, each.proven))
         return heirs
 
+    def with_retained(self, zone_id: str, tenants: Mapping[str, str]) -> ImportState:
+        """Let records, by ID, wait for their tenants again. `find_waiting` adds their values when it next sees them."""
+        retained = {_compute_digest(zone_id, each): Heir(tenant, is_proven=True) for each, tenant in tenants.items()}
+        return self.from_heirs(self.to_heirs() | retained)
+
 
 DUE: Final = ImportState(phase=ImportPhase.DUE)
 NOTHING_IMPORTED: Final = ImportState(phase=ImportPhase.DONE)
+
+
+def _compute_digest(*parts: str) -> str:
+    return base64.b64encode(hashlib.sha256("\n".join(parts).encode()).digest()).decode()[:_DIGEST_CHARS]
+
+
+async def identify_snapshot(backend: OwnershipBackend, owner: OwnerID | None) -> str | None:
+    """Return a digest of an owner's manifests, even if they are damaged, or None without any. Raises ProviderError."""
+    if owner is None:
+        return None
+    try:
+        state = await read_state(backend, (owner,))
+    except OwnershipError as error:
+        raise ProviderError(str(error)) from error
+    if not state.has_manifest(owner):
+        return None
+    own = [each for each in state.listing if state_hash(each.name, state.zone) in ("", owner_hash(owner))]
+    return _compute_digest(state.zone, *(each.value.hex() for each in own))
 
 
 def _group_by_heir(heirs: Mapping[str, Heir]) -> Iterator[WaitingRecords]:
@@ -112,6 +139,7 @@ class RegistryImporter:
     parameters: Parameters
     memory: ImportMemory
     events: ZoneEvents
+    hostnames: HostnameFilter | None
 
     async def advance(self, state: ImportState | None) -> ImportState | None:
         """Return the next state, which must be saved before anything is written to the zone. Raises ProviderError."""
@@ -129,7 +157,7 @@ class RegistryImporter:
         if self.memory.first_reading is None:
             self.memory.first_reading = reading
             return DUE
-        if await self._has_snapshot():
+        if await self._was_imported():
             return self._skip("the zone already has the ownership records of this owner ID", EventType.NORMAL)
         found = self.memory.first_reading | reading
         self.memory.first_reading = None
@@ -146,35 +174,36 @@ class RegistryImporter:
         An equal record that appears afterwards is not ours.
         """
         waiting = state.to_heirs()
+        retained = {key: each for each in listing.records if (key := _compute_digest(self.zone.id, each.id)) in waiting}
+        for key, record in retained.items():
+            waiting[self._digest(record)] = waiting.pop(key)
         listed = {digest: each.id for each in listing.records if (digest := self._digest(each)) in waiting}
         finished = {digest for digest, record_id in listed.items() if record_id in owned_ids}
         if is_complete and not listing.unverified_sets:
             absent = frozenset(waiting.keys() - listed.keys())
             finished |= absent & self.memory.absent
             self.memory.absent = absent
-        if finished:
+        if finished or retained:
             state = ImportState.from_heirs({each: heir for each, heir in waiting.items() if each not in finished})
         return {record_id: waiting[digest] for digest, record_id in listed.items() if digest not in finished}, state
 
     def _read(self, records: Sequence[RemoteRecord]) -> dict[str, Heir]:
-        heirs = find_imports(self.codec, records, self.parameters.import_registries)
+        try:
+            heirs = find_imports(self.codec, records, self.parameters.import_registries, self.hostnames)
+        except PatternError as error:  # The Zone has bypassed admission.
+            raise ProviderError(f"Correct the pattern in the Zone's spec.sources.hostnames: {error}.") from error
         return {self._digest(record): heirs[record.id] for record in records if record.id in heirs}
 
     def _digest(self, record: RemoteRecord) -> str:
         """Identify a record with its present values."""
-        text = "\n".join((self.zone.id, record.id, record.name, *self.codec.fingerprints(record)))
-        return base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()[:_DIGEST_CHARS]
+        return _compute_digest(self.zone.id, record.id, record.name, *self.codec.fingerprints(record))
 
-    async def _has_snapshot(self) -> bool:
-        """Return whether an earlier cluster or Zone with this owner ID has connected. A damaged snapshot shows that too."""
-        owner = self.parameters.ownership.owner
-        if owner is None:
-            return False
-        try:
-            state = await read_state(self.backend.ownership_backend(self.zone), (owner,))
-        except OwnershipError as error:
-            raise ProviderError(str(error)) from error
-        return state.has_manifest(owner)
+    async def _was_imported(self) -> bool:
+        """Return whether an earlier cluster or Zone with this owner ID has connected, and was not rolled back."""
+        snapshot = await identify_snapshot(self.backend.ownership_backend(self.zone), self.parameters.ownership.owner)
+        # A new Zone always writes a revision, so each digest allows only one import.
+        is_rolled_back = any(snapshot in each.after_snapshots for each in self.parameters.import_registries)
+        return snapshot is not None and not is_rolled_back
 
     def _skip(self, cause: str, kind: EventType) -> ImportState:
         self.memory.first_reading = None

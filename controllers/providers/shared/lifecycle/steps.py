@@ -23,6 +23,7 @@ from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.record_set import DEFERRED, RecordSetSyncer, SyncResult
 from controllers.providers.shared.lifecycle.registry_import import DUE, IMPORTING, ImportMemory, RegistryImporter
 from controllers.providers.shared.lifecycle.selection import Baseline, NameSelector
+from controllers.providers.shared.lifecycle.state import NO_RECORDS
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
 from controllers.providers.shared.lifecycle.zone import DELETING, PAUSED, ZoneManager, ZoneOutcome
 from controllers.providers.shared.view import ItemCache
@@ -150,7 +151,13 @@ class Steps:
 
     def _create_importer(self, manager: ZoneManager, zone: RemoteZone) -> RegistryImporter:
         return RegistryImporter(
-            self.provider.codec, manager.backend, zone, manager.parameters, self.memory.imports, self.events
+            self.provider.codec,
+            manager.backend,
+            zone,
+            manager.parameters,
+            self.memory.imports,
+            self.events,
+            manager.spec.source_hostnames,
         )
 
     async def finalize(self) -> Report | None:
@@ -355,6 +362,21 @@ class Steps:
                     f"Retained the {item.source.type} records of {item.name} because recordDeletionPolicy is Retain."
                 )
                 self.events.on_record_set(item.key, RETAINED, message)
+        if settings.parameters.ownership.owner is None:
+            self._remember_retained()
+
+    def _remember_retained(self) -> None:
+        """In a zone that replaces external-dns, let a source get its records back without tracking, as it did there."""
+        store = self.store
+        if store.registry_import is None or store.zone.zone_id is None:
+            return
+        tenants: dict[str, str] = {}
+        for item in store.items:
+            if item.key in self._completed:
+                tenants |= dict.fromkeys(store.record_sets[item.key].ids, item.source.tenant)
+                store.record_sets[item.key] = NO_RECORDS
+        if tenants:
+            store.registry_import = store.registry_import.with_retained(store.zone.zone_id, tenants)
 
     def _is_retained(self) -> bool:
         if self.main.spec.zone.keep_records:

@@ -180,6 +180,20 @@ def test_record_that_was_changed_afterwards_is_not_ours(mode: Mode) -> None:
     assert request(cluster, a(**SHOP)) == "ProviderConflict"
 
 
+@pytest.mark.parametrize(
+    ("tenant", "address", "reason"),
+    [(SHOP, ADDRESS, "Programmed"), (GRANTED_RIVAL, ADDRESS, "ProviderConflict"), (SHOP, ORIGIN, "ProviderConflict")],
+)
+def test_retained_record_waits_for_its_namespace_without_tracking(tenant: Any, address: str, reason: str) -> None:
+    cluster = imported({})
+    cluster.zone_class = zone_class(recordDeletionPolicy="Retain", zoneDeletionPolicy="Retain")
+    cluster.apply(a(**SHOP))
+    cluster.apply(a(deleting=True, **SHOP))
+    cluster.restart()
+    cluster.service.records[0] = replace(WWW, value=address)
+    assert request(cluster, a("again", OTHER_ADDRESS, name="www", **tenant)) == reason
+
+
 def test_record_is_inherited_once() -> None:
     cluster = imported({})
     cluster.apply(a(**SHOP))
