@@ -18,7 +18,6 @@ from kube.objects import ObjectKey
 from operations.imports.external_dns.instances import read_instances
 from operations.imports.external_dns.report import TrialReport
 from operations.imports.external_dns.trial import Trial
-from operations.imports.external_dns.values import declared_objects
 from operations.imports.external_dns.zones import Adoption
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
@@ -99,7 +98,7 @@ def external_dns_command(
             raise CommandError(escape_line(str(error))) from error
         except ProviderError as error:
             raise CommandError(f"cannot read the zones with your credentials: {error.message}") from error
-        _print_report(report, output, namespace)
+        _print_report(report, output)
         return EXIT_NEEDS_REVIEW if report.needs_review else 0
 
     run_with_client(connect(kubeconfig, context), work)
@@ -117,7 +116,7 @@ def _parse_deployment(text: str) -> ObjectKey:
     return ObjectKey(namespace, name)
 
 
-def _print_report(report: TrialReport, output: TrialFormat, namespace: str) -> None:
+def _print_report(report: TrialReport, output: TrialFormat) -> None:
     if output in (TrialFormat.JSON, TrialFormat.YAML):
         print_data(report.to_json(), output)
         return
@@ -137,4 +136,4 @@ def _print_report(report: TrialReport, output: TrialFormat, namespace: str) -> N
     if output is TrialFormat.VALUES:
         typer.echo(dump_yaml([report.values]), nl=False)
     else:
-        typer.echo(dump_yaml(declared_objects(report.values, namespace)), nl=False)
+        typer.echo(dump_yaml(report.manifests), nl=False)

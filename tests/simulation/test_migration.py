@@ -239,6 +239,14 @@ def test_names_that_external_dns_filters_out_stay_unpublished(flag: str) -> None
         assert list(map(zone.addresses, ("shown", "hidden", "later"))) == [{OLD}, set(), {NEW}]
 
 
+def test_manifests_leave_out_the_other_sources_of_an_existing_installation() -> None:
+    with migrating() as zone:
+        cli = Cli({**zone.cluster.cli.environment, **zone.environment})
+        result = cli.run("migrate", "external-dns", "-o", "manifests", "--", "--provider=aws", "--source=crd")
+        *_, declared = yaml.safe_load_all(result.stdout)
+        assert declared["spec"]["sources"] == {"select": [{"kinds": ["DNSEndpoint"]}]}
+
+
 def test_trial_announces_the_later_sources_that_will_be_refused() -> None:
     with migrating() as zone:
         zone.apply(ingress("first", OLD, hostname=f"*.first.{DOMAIN}"))

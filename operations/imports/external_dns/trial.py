@@ -66,6 +66,7 @@ _GRANT_EVERYTHING: Final = {
     "namespaces": {"from": "All"},
     "records": [{"name": {"pattern": ".*"}, "types": [each.value for each in RecordType]}],
 }
+_DEFAULT_TARGETS: Final = "a Zone's default serves any object without an address, and never replaces a declared target"
 _FILTERED: Final = (EndpointReason.NOT_SELECTED, EndpointReason.ADDRESSES_EXCLUDED)
 
 
@@ -109,7 +110,10 @@ class Trial:
                 advice = f"to accept that, add --waive {gap.name}"
                 errors.append(instance.describe(f"{gap.subject} is not supported: {gap.consequence}; {advice}"))
         values = None if errors else release.build_values()
-        return TrialReport(results, values, list(dict.fromkeys(errors)), self._warnings, list(dict.fromkeys(notes)))
+        manifests = [] if errors else release.build_manifests()
+        return TrialReport(
+            results, values, manifests, list(dict.fromkeys(errors)), self._warnings, list(dict.fromkeys(notes))
+        )
 
     async def _read_zones(self, all_settings: Sequence[Settings], stack: AsyncExitStack) -> list[MigratedZone]:
         """Read each zone once, even if several instances write to it."""
@@ -336,9 +340,7 @@ def _find_causes(settings: Settings, workloads: Workloads) -> Iterator[Gap]:
         problem = f"dns-api also applies the annotations of {format_list(objects, MAX_LISTED)}"
         yield Gap("annotation-prefix", problem, "reading only one annotation prefix")
     if settings.flags.get_all("default-targets"):
-        yield Gap(
-            "default-targets", "a Zone's default applies to every kind of object, and never replaces a declared target"
-        )
+        yield Gap("default-targets", _DEFAULT_TARGETS)
 
 
 def _find_split_by_prefix(all_settings: Sequence[Settings]) -> Iterator[tuple[Instance, Gap]]:
@@ -376,5 +378,7 @@ def _describe_entry(release: Release, entry: Entry) -> Iterator[str]:
             f"dns-api has managed {format_list(domains, MAX_LISTED)} before; "
             "these values import the registry again, provided that you have finished the rollback"
         )
+    if entry.settings.flags.get_all("default-targets"):
+        yield f"--default-targets can differ for later objects: {_DEFAULT_TARGETS}"
     if entry.account.preparation:
         yield f"before the switch, {entry.account.preparation}"

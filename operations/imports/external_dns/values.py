@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.group import ZONE_CLASSES, ZONES
@@ -105,6 +105,12 @@ class Release:
             "endpoint": _source_values(self.apps),
             "zones": zones,
         } | self.sidecars.chart_values
+
+    def build_manifests(self) -> list[Manifest]:
+        """Return the objects for an existing installation, whose other sources the Zones must not publish."""
+        # A selector against ClusterIP Services would also drop those that declare a target, which need no such source.
+        sources = self.apps.sources | {each.name for each in SOURCES if each.name != "clusterip"}
+        return declared_objects(replace(self, apps=replace(self.apps, sources=sources)).build_values(), self.namespace)
 
     def _build_entry(self, entry: Entry, grants: GrantBuilder) -> Manifest:
         values = {
