@@ -214,7 +214,13 @@ class Trial:
             raise CommandError(f"the Zone {diff.key.name} would not be accepted: {diff.result.message}")
         composed = [item for part in (diff.parts or {}).values() for item in part.record_sets]
         carried_out = []
-        for plan in await self._plan_records(zone, composed, owner):
+        plans = await self._plan_records(zone, composed, owner)
+        for plan in plans:
+            # Records that dns-api added before a rollback have no registry entry, but the snapshot recovers them.
+            is_recovered = bool(plan.state.ids) and plan.blocked is None and not is_orphan(plan)
+            if is_recovered and zone.obstacles.get(plan.item.name, "").startswith(f"{sources[plan.key]}: "):
+                del zone.obstacles[plan.item.name]
+        for plan in plans:
             if plan.blocked is None:
                 carried_out.append((plan, sources.get(plan.key, "")))
             elif not is_orphan(plan):
