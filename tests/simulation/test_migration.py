@@ -171,6 +171,26 @@ def test_second_switch_imports_once_what_external_dns_wrote_after_the_rollback()
         assert zone.addresses("forged") == zone.addresses("added") == {OLD}
 
 
+@pytest.mark.parametrize("is_uninstalled", [False, True])
+def test_new_values_make_a_zone_that_stayed_import_once_more(is_uninstalled: bool) -> None:
+    with migrating("cloudflare") as zone:
+        zone.switch()
+        zone.add("late", OLD, "blue")
+        zone.apply(ingress("late", NEW))
+        assert zone.addresses("late") == {OLD}
+        if is_uninstalled:
+            zone.cluster.remove_managers()
+            zone.cluster.cli.ok("uninstall")
+        zone.switch()
+        if is_uninstalled:
+            zone.cluster.restore_managers()
+        zone.cluster.world.sleep(60)
+        assert zone.addresses("late") == {NEW}
+        zone.add("forged", OLD, "blue")
+        zone.apply(ingress("forged", NEW))
+        assert zone.addresses("forged") == {OLD}
+
+
 def test_names_outside_the_domain_filter_are_left_to_the_cluster_that_shares_the_owner_id() -> None:
     with migrating() as zone:
         for label in ("www.eu", "www.us"):

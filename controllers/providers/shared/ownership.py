@@ -33,7 +33,7 @@ OWNER_PATTERN: Final = "^[ -+\\--<>-~]+$"
 """Printable ASCII except the comma and the equals sign, which are separators in ownership markers."""
 NAMESPACE_PATTERN: Final = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"
 MAX_REGISTRIES: Final = 16
-MAX_SNAPSHOTS: Final = 1000
+MAX_REPEAT_TOKENS: Final = 1000
 MAX_UNREGISTERED_NAMES: Final = 10_000
 
 
@@ -134,11 +134,11 @@ class ImportRegistry(Payload):
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
     ] = ()
-    after_snapshots: Annotated[
+    repeat_tokens: Annotated[
         tuple[Annotated[str, Field(max_length=64)], ...],
         Field(
-            max_length=MAX_SNAPSHOTS,
-            description="Digests of the ownership snapshots that a rollback left. They do not prevent an import.",
+            max_length=MAX_REPEAT_TOKENS,
+            description="Set by the trial after a rollback. When they change, each Zone imports once more.",
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
     ] = ()

@@ -101,9 +101,9 @@ spec:
                             type: string
                             description: Namespace that gets the records.
                             pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
-                    afterSnapshots:
+                    repeatTokens:
                       type: array
-                      description: Digests of the ownership snapshots that a rollback left. They do not prevent an import.
+                      description: Set by the trial after a rollback. When they change, each Zone imports once more.
                       maxItems: 1000
                       x-kubernetes-list-type: atomic
                       items:

@@ -39,6 +39,7 @@ from controllers.providers.shared.lifecycle.state import RecordSetState
 from controllers.providers.webhook.account import DEFAULT_URL
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
+from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey
 from kube.text import format_list
 from kube.timestamp import format_now
@@ -176,7 +177,7 @@ class Trial:
         for name, zone in zones.items():
             record_sets = [each for each in requested.record_sets.values() if each.spec.zone_ref.name == name]
             zone.decide(record_sets, requested.sources, self.adoptions)
-            zone.snapshot = await identify_snapshot(zone.listed.ownership, release.owner(entries[name]))
+            zone.repeat_tokens = await self._find_repeat_tokens(name, zone, release.owner(entries[name]))
 
         state = self._install(empty, release.build_values(), zones)
         generated = await predict_record_sets(self.client, state, endpoints, endpoints)
@@ -193,6 +194,17 @@ class Trial:
                 ]
             results += found
         return results, generated
+
+    async def _find_repeat_tokens(self, name: str, zone: MigratedZone, owner: OwnerID | None) -> list[str]:
+        """Return what makes the manager import again, if an earlier switch has left a snapshot or the Zone."""
+        # A Zone that is created again needs the snapshot's token. One that has stayed needs any new token.
+        snapshot = await identify_snapshot(zone.listed.ownership, owner)
+        tokens = [snapshot] if snapshot else []
+        try:
+            await self.client.get(ZONES, namespace=self.namespace, name=name)
+        except (Forbidden, NotFound, ResourceNotServed):
+            return tokens
+        return [*tokens, f"trial-{format_now()}"]
 
     def _install(self, state: ClusterState, values: Manifest, zones: Mapping[str, MigratedZone]) -> ClusterState:
         """Add the objects of the values, as they are once the provider has adopted the zones."""
@@ -379,10 +391,10 @@ def _describe_entry(release: Release, entry: Entry) -> Iterator[str]:
         yield f"ownership tracking is off; if the service stores TXT values of 3,500 octets, set ownerID to {owner}"
     else:
         yield f"the owner ID {owner} is for this cluster only; generate the values of each cluster separately"
-    if domains := [each.domain for each in entry.zones if each.snapshot]:
+    if domains := [each.domain for each in entry.zones if each.repeat_tokens]:
         yield (
             f"dns-api has managed {format_list(domains, MAX_LISTED)} before; "
-            "these values import the registry again, provided that you have finished the rollback"
+            "these values import the registry again, so stop external-dns before you apply them"
         )
     if entry.settings.flags.get_all("default-targets"):
         yield f"--default-targets can differ for later objects: {_DEFAULT_TARGETS}"

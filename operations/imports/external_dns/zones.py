@@ -72,7 +72,7 @@ class MigratedZone:
         obstacles: By hostname, why a source's request is not carried out.
         rivals: The RecordSets that give way, because their name is imported for another namespace.
         requested: The hostnames that sources request.
-        snapshot: The digest of the ownership snapshot that an earlier switch has left. The trial sets it.
+        repeat_tokens: Set by the trial if dns-api has managed the zone before.
     """
 
     found: AccountZone
@@ -86,7 +86,7 @@ class MigratedZone:
     obstacles: dict[str, str] = field(default_factory=dict)
     rivals: set[ObjectKey] = field(default_factory=set)
     requested: set[str] = field(default_factory=set)
-    snapshot: str | None = None
+    repeat_tokens: Sequence[str] = ()
 
     @property
     def domain(self) -> Fqdn:
@@ -241,8 +241,8 @@ def build_registries(zones: Sequence[MigratedZone]) -> list[Manifest]:
     registries = [each for writer in zones[0].writers for each in writer.registries]
     if names := sorted(item for zone in zones for item in zone.unregistered.items()):
         registries[0]["unregistered"] = [{"hostname": name, "namespace": namespace} for name, namespace in names]
-    if snapshots := sorted({zone.snapshot for zone in zones if zone.snapshot}):
-        registries[0]["afterSnapshots"] = snapshots
+    if tokens := sorted({token for zone in zones for token in zone.repeat_tokens}):
+        registries[0]["repeatTokens"] = tokens
     return registries
 
 

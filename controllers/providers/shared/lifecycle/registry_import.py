@@ -50,10 +50,14 @@ class WaitingRecords(Model):
 
 
 class ImportState(Model):
-    """The persisted state of the import. A Zone that first connected without `importRegistries` has none."""
+    """The persisted state of the import. A Zone that first connected without `importRegistries` has none.
+
+    `repeat` is a digest of the `repeatTokens` that have been used.
+    """
 
     phase: ImportPhase
     waiting: tuple[WaitingRecords, ...] = ()
+    repeat: str | None = None
 
     @classmethod
     def parse(cls, stored: object) -> ImportState | None:
@@ -63,9 +67,9 @@ class ImportState(Model):
             return None
 
     @classmethod
-    def from_heirs(cls, heirs: Mapping[str, Heir]) -> ImportState:
+    def from_heirs(cls, heirs: Mapping[str, Heir], repeat: str | None) -> ImportState:
         """Return the state after the import, with as many of these digests as fit."""
-        return cls(phase=ImportPhase.DONE, waiting=tuple(_group_by_heir(heirs)))
+        return cls(phase=ImportPhase.DONE, waiting=tuple(_group_by_heir(heirs)), repeat=repeat)
 
     def to_heirs(self) -> dict[str, Heir]:
         heirs: dict[str, Heir] = {}
@@ -76,15 +80,26 @@ class ImportState(Model):
     def with_retained(self, zone_id: str, tenants: Mapping[str, str]) -> ImportState:
         """Let records, by ID, wait for their tenants again. `find_waiting` adds their values when it next sees them."""
         retained = {_compute_digest(zone_id, each): Heir(tenant, is_proven=True) for each, tenant in tenants.items()}
-        return self.from_heirs(self.to_heirs() | retained)
+        return self.from_heirs(self.to_heirs() | retained, self.repeat)
 
 
 DUE: Final = ImportState(phase=ImportPhase.DUE)
-NOTHING_IMPORTED: Final = ImportState(phase=ImportPhase.DONE)
 
 
 def _compute_digest(*parts: str) -> str:
     return base64.b64encode(hashlib.sha256("\n".join(parts).encode()).digest()).decode()[:_DIGEST_CHARS]
+
+
+def _digest_tokens(parameters: Parameters) -> str | None:
+    tokens = sorted({token for each in parameters.import_registries for token in each.repeat_tokens})
+    return _compute_digest(*tokens) if tokens else None
+
+
+def must_repeat(state: ImportState | None, parameters: Parameters) -> bool:
+    """Return whether the ZoneClass asks a Zone that has finished its import for another."""
+    if state is None or state.phase is not ImportPhase.DONE:
+        return False
+    return _digest_tokens(parameters) not in (None, state.repeat)
 
 
 async def identify_snapshot(backend: OwnershipBackend, owner: OwnerID | None) -> str | None:
@@ -143,7 +158,8 @@ class RegistryImporter:
 
     async def advance(self, state: ImportState | None) -> ImportState | None:
         """Return the next state, which must be saved before anything is written to the zone. Raises ProviderError."""
-        if state is not None and state.phase is ImportPhase.DONE:
+        is_repeat = must_repeat(state, self.parameters)
+        if state is not None and state.phase is ImportPhase.DONE and not is_repeat:
             return state
         if not self.parameters.import_registries:
             return None
@@ -157,11 +173,11 @@ class RegistryImporter:
         if self.memory.first_reading is None:
             self.memory.first_reading = reading
             return DUE
-        if await self._was_imported():
+        if not is_repeat and await self._was_imported():
             return self._skip("the zone already has the ownership records of this owner ID", EventType.NORMAL)
-        found = self.memory.first_reading | reading
+        found = state.to_heirs() | self.memory.first_reading | reading
         self.memory.first_reading = None
-        imported = ImportState.from_heirs(found)
+        imported = ImportState.from_heirs(found, _digest_tokens(self.parameters))
         self._report(imported.to_heirs().values(), len(found))
         return imported
 
@@ -184,7 +200,8 @@ class RegistryImporter:
             finished |= absent & self.memory.absent
             self.memory.absent = absent
         if finished or retained:
-            state = ImportState.from_heirs({each: heir for each, heir in waiting.items() if each not in finished})
+            remaining = {each: heir for each, heir in waiting.items() if each not in finished}
+            state = ImportState.from_heirs(remaining, state.repeat)
         return {record_id: waiting[digest] for digest, record_id in listed.items() if digest not in finished}, state
 
     def _read(self, records: Sequence[RemoteRecord]) -> dict[str, Heir]:
@@ -201,15 +218,15 @@ class RegistryImporter:
     async def _was_imported(self) -> bool:
         """Return whether an earlier cluster or Zone with this owner ID has connected, and was not rolled back."""
         snapshot = await identify_snapshot(self.backend.ownership_backend(self.zone), self.parameters.ownership.owner)
-        # A new Zone always writes a revision, so each digest allows only one import.
-        is_rolled_back = any(snapshot in each.after_snapshots for each in self.parameters.import_registries)
+        # A new Zone always writes a revision, so a token that names a snapshot allows only one import.
+        is_rolled_back = any(snapshot in each.repeat_tokens for each in self.parameters.import_registries)
         return snapshot is not None and not is_rolled_back
 
     def _skip(self, cause: str, kind: EventType) -> ImportState:
         self.memory.first_reading = None
         message = f"Did not import the registry of external-dns, because {cause}. Adopt any records that conflict."
         self.events.on_zone(NOT_IMPORTED, message, kind)
-        return NOTHING_IMPORTED
+        return ImportState.from_heirs({}, _digest_tokens(self.parameters))
 
     def _report(self, heirs: Collection[Heir], found: int) -> None:
         owners = ", ".join(sorted({each.owner_id for each in self.parameters.import_registries}))

@@ -21,7 +21,13 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMe
 from controllers.providers.shared.lifecycle.ownership.tracker import Tracking
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.record_set import DEFERRED, RecordSetSyncer, SyncResult
-from controllers.providers.shared.lifecycle.registry_import import DUE, IMPORTING, ImportMemory, RegistryImporter
+from controllers.providers.shared.lifecycle.registry_import import (
+    DUE,
+    IMPORTING,
+    ImportMemory,
+    RegistryImporter,
+    must_repeat,
+)
 from controllers.providers.shared.lifecycle.selection import Baseline, NameSelector
 from controllers.providers.shared.lifecycle.state import NO_RECORDS
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
@@ -111,6 +117,9 @@ class Steps:
 
     def is_settled(self) -> bool:
         """Return whether `sync` has nothing to do unless something has changed at the service."""
+        settings = self.access.settings
+        if settings is not None and must_repeat(self.store.registry_import, settings.parameters):
+            return False
         return self.access.accepted.accepted and self.access.credentials is not None and self.store.is_settled()
 
     async def sync(self) -> Report:
