@@ -175,11 +175,16 @@ def test_zone_is_migrated_imported_and_edited(up: Installation, kind: str) -> No
     migrate = ("migrate", "external-dns", "-n", "default")
     flags = ("--", f"--provider={kind}", "--source=ingress", "--txt-owner-id=prod", *migrated)
     assert "1 identical, 0 would be created, 0 would change" in up.run(*migrate, *flags)
-    *_, zone = yaml.safe_load_all(up.run(*migrate, "-o", "manifests", *flags))
-    up.apply(zone)  # The installation has the class already.
+    *_, generated, zone = yaml.safe_load_all(up.run(*migrate, "-o", "manifests", *flags))
+    generated["metadata"]["name"] = zone["spec"]["zoneClassRef"]["name"] = class_name = f"{kind}-migrated"
+    generated["spec"]["parameters"].pop("ownership", None)  # A snapshot would count as a write below.
+    if kind == "rfc2136":
+        generated["spec"]["identityRef"]["name"] = "bind"
+        generated["spec"]["parameters"]["nameServers"] = [server]
+    up.apply(generated, zone)
     up.run("wait", "zones", domain)
     up.run("wait", "recordsets")
-    up.run("zone", "import", *imported, "--zone-class", kind, "--apply", "--verify-server", server)
+    up.run("zone", "import", *imported, "--zone-class", class_name, "--apply", "--verify-server", server)
     assert backend.records(domain) == before, "adoption must not write"
 
     publish("192.0.2.2")
