@@ -110,6 +110,7 @@ def infrastructure(public_address: str) -> Iterator[Manifest]:
         yield make.with_metadata(gateway, labels={"gateway.example.com/traffic-policy": name.removeprefix("envoy-")})
     spec = {"parentRef": {"name": PUBLIC}, "listeners": listeners({"HTTP"}, 8080)}
     status = {"conditions": make.route("any", PUBLIC)["status"]["parents"][0]["conditions"]}
+    status["listeners"] = [{"name": "http", "attachedRoutes": 2, "supportedKinds": [], **status}]
     yield make.build(make.GATEWAY_API, "ListenerSet", "network/extra", {}, spec=spec, status=status)
     yield make.istio_balancer("network/istio", public_address)
     yield make.istio_gateway("network/istio", "*")
@@ -259,6 +260,7 @@ async def test_values_publish_what_external_dns_does(cluster: Cluster, installat
     assert not differences, "\n".join(differences)
     assert Counter((each["name"], each["type"]) for each in rows) == run.written
     assert not report["errors"]
+    assert any("-set." in name for name, _ in run.written) == ("--gateway-listener-sets" in str(installation))
 
     (file := tmp_path / "values.yaml").write_text(yaml.safe_dump(report["values"]))
     rendered = helm("template", "dns-api", str(CHART), "-n", NAMESPACE, "-f", str(file))
