@@ -17,6 +17,8 @@ from enum import Enum, auto
 from itertools import chain
 from typing import Final
 
+from controllers.api.condition import Reason
+from controllers.api.equal_requests import is_answered_by
 from controllers.api.replacement import find_replacements, involves_cname
 from controllers.providers.hosted.zoneunit.name_servers import redirecting_keys
 from controllers.providers.hosted.zoneunit.snapshot import (
@@ -75,10 +77,10 @@ class Restrictions:
     zone_namespace: str = ""
 
     def may_delay(self, replacement: DesiredRecordSet, replaced: DesiredRecordSet) -> bool:
-        """Return whether a deletion can wait for a replacement. Another tenant's invalid one needs a listed grant."""
-        is_invalid = bool(replacement.error) and not replacement.unresolved
+        """Return whether a deletion can wait for a replacement. Another tenant's unusable one needs a listed grant."""
+        is_usable = not replacement.error or _is_heir_awaiting_lookup(replacement, replaced)
         is_same_tenant = replacement.source.tenant == replaced.source.tenant
-        return not is_invalid or is_same_tenant or replacement.source.may_adopt_in(self.zone_namespace)
+        return is_usable or is_same_tenant or replacement.source.may_adopt_in(self.zone_namespace)
 
     def blocks(self, item: DesiredRecordSet) -> bool:
         """Return whether a problem of the RecordSet itself keeps it from being published. Nothing blocks a deletion."""
@@ -95,6 +97,12 @@ class Restrictions:
         if key.type not in (RecordType.CNAME, RecordType.DNAME):
             return False
         return any(key in redirecting_keys(name) for name in self.name_servers)
+
+
+def _is_heir_awaiting_lookup(alias: DesiredRecordSet, replaced: DesiredRecordSet) -> bool:
+    """Return whether an equal request awaits its first lookup. Any other could prolong that by changing its target."""
+    is_pending = alias.unresolved is not None and alias.unresolved.reason is Reason.PROVIDER_CHANGE_PENDING
+    return is_pending and is_answered_by(alias.source, replaced.source)
 
 
 def needs_published(parts: Iterable[DesiredRecordSets], restrictions: Restrictions) -> bool:
@@ -131,7 +139,8 @@ def build_content(
     for replaced, blocker in _delayed_deletions(items, published, restrictions):
         entries[replaced.record_key] = published[replaced.record_key]
         blockers[replaced.key] = blocker.key
-    entries |= _cnames_awaiting_aliases(winners.values(), published, entries)
+    cnames = _cnames_awaiting_aliases(winners.values(), published, entries)
+    entries |= {key: entry for key, entry in cnames.items() if key not in terminating}
 
     excess = _excess_types(entries)
     for key in excess:

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from controllers.api.condition import Reason, condition_false
 from controllers.providers.hosted.zoneunit.content import (
     MAX_TYPES_PER_NAME,
     CnameReplacementFinder,
@@ -305,3 +306,29 @@ def test_derived_entries_are_compared_in_full_with_any_version_but_their_parent(
     first = DerivedEntries({}, set(), {www.key: www})
     second = DerivedEntries(first, set(), {mail.key: mail})
     assert (changed_keys(first, second), changed_keys({}, second)) == ([mail.key], [www.key, mail.key])
+
+
+@pytest.mark.parametrize(
+    ("old_type", "target", "reason", "may_adopt", "is_kept"),
+    [
+        ("A", "old.test", Reason.PROVIDER_CHANGE_PENDING, False, True),
+        ("A", "old.test", Reason.PROVIDER_UNAVAILABLE, False, False),
+        ("A", "new.test", Reason.PROVIDER_CHANGE_PENDING, False, False),
+        ("CNAME", "new.test", Reason.PROVIDER_UNAVAILABLE, False, False),
+        ("CNAME", "new.test", Reason.PROVIDER_UNAVAILABLE, True, True),
+    ],
+)
+def test_unresolved_alias_of_another_tenant_delays_a_deletion_only_with_a_right(
+    old_type: str, target: str, reason: Reason, may_adopt: bool, is_kept: bool
+) -> None:
+    assert OLD is not None
+    answer: dict[str, Any] = {"cname": {"target": "old.test"}}
+    if old_type == "A":
+        answer = {"options": {"alias": {"dnsName": "old.test"}}}
+    old = single_item(item("www", type=old_type, a=None, deletionRequested=True, **answer))
+    spec = item("www", a=None, options={"alias": {"dnsName": target}}, recordSetNamespace="rival", mayAdopt=may_adopt)
+    rival = replace(single_item(spec), entry=None, error="unresolved", unresolved=condition_false(reason, "unresolved"))
+
+    content = build_content([(old, rival)], {old.record_key: OLD}, OPEN)
+
+    assert (bool(content.entries), bool(content.blockers)) == (is_kept, is_kept)
