@@ -70,6 +70,7 @@ class HostnameIndex:
         self._claim_of = claim_of
         self._name_servers = name_server_names(zone, inputs.zone_class)
         self._holders: dict[str, list[_Holder]] = defaultdict(list)
+        self._last_tenants: dict[str, set[str]] = defaultdict(set)
         claims = (claim for claim in inputs.record_sets if self._needs_holders(claim, items))
         self._hostnames = {name for claim in claims for name in hostnames_of(claim.spec.name, claim.spec.type)}
         for item in items.values() if self._hostnames else ():
@@ -98,6 +99,11 @@ class HostnameIndex:
         for hostname in self._hostnames.intersection(self._claimed_hostnames(item)):
             self._holders[hostname].append(holder)
 
+    def add_deleted(self, item: UnitRecordSet) -> None:
+        """Add a record set that has just gone. It blocks nothing, but its tenant is no newcomer."""
+        for hostname in self._claimed_hostnames(item):
+            self._last_tenants[hostname].add(item.tenant)
+
     def find_rivals(self, item: UnitRecordSet) -> list[ObjectKey]:
         """Return the items that other tenants have for the hostnames of a new one."""
         holders = (holder for hostname in self._claimed_hostnames(item) for holder in self._current_holders(hostname))
@@ -117,6 +123,7 @@ class HostnameIndex:
         # A challenge has two hostnames. Holding one of them gives no precedence for the other.
         for hostname in self._claimed_hostnames(item):
             tenants = {holder.tenant for holder in self._holders.get(hostname, ()) if not self._is_refused(holder.key)}
+            tenants.update(self._last_tenants.get(hostname, ()))
             if tenants and item.tenant not in tenants:
                 return True
         return False

@@ -75,6 +75,7 @@ from controllers.core.zoneunit.rename import (
 from controllers.core.zoneunit.replacement import (
     AWAITING_DISPLACED,
     find_reserved,
+    find_vacated,
     hold_for_included_records,
     hold_for_other_types,
     hold_in_accepted_zone,
@@ -593,8 +594,10 @@ class _ZoneComposer:
         hostnames = HostnameIndex(
             self.zone, self.draft.inputs, self.draft.items, self._find_claim, reserved, self._refusals.is_refused
         )
+        for item in find_vacated(self.draft, pending):
+            hostnames.add_deleted(item)
         pending += self._admit(additions, hostnames, capacity)
-        held = hold_in_accepted_zone(self.draft, additions)
+        held = hold_in_accepted_zone(self.draft, additions, self._can_be_displaced)
         zone_result = self._add_warnings(hostnames)
         self._evaluate_disabled()
         self._mark_stale_results()
@@ -825,6 +828,9 @@ class _ZoneComposer:
 
     def _find_claim(self, key: ObjectKey) -> RecordSet | None:
         return self.draft.claims.get(key) or self.cache.converged.get(key)
+
+    def _can_be_displaced(self, key: ObjectKey) -> bool:
+        return gives_way(self._find_claim(key)) or self._refusals.is_refused(key)
 
     def _build_owner_index(self, keys: Sequence[ObjectKey]) -> OwnerIndex:
         owners = OwnerIndex(self.cache.pair_validator(), self.draft.inputs.has_atomic_replacement)

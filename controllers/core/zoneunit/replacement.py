@@ -1,7 +1,7 @@
 """Rules that keep a replaced record published until its replacement can be admitted.
 
-They apply only if the Provider sets `zoneUnit.atomicReplacement`. Once both items are in the ZoneUnit, the provider
-swaps them; see `controllers.api.replacement`.
+If the Provider sets `zoneUnit.atomicReplacement`, it swaps the items once both are in the ZoneUnit; see
+`controllers.api.replacement`. Otherwise the old item must go first, and only the records of sources are kept.
 """
 
 from __future__ import annotations
@@ -91,7 +91,18 @@ def is_heir(draft: Draft, claim: RecordSet, item: UnitRecordSet) -> bool:
     return False
 
 
-def hold_in_accepted_zone(draft: Draft, additions: Iterable[RecordSet]) -> set[ObjectKey]:
+def find_vacated(draft: Draft, keys: Iterable[ObjectKey]) -> list[UnitRecordSet]:
+    """Return the items that the draft has dropped, and whose replacements could not be admitted until now."""
+    if draft.inputs.has_atomic_replacement:
+        return []
+    dropped = (draft.stored.items[key] for key in keys if key not in draft.items)
+    # An item that was evicted or has given way leaves its tenant no precedence.
+    return [item for item in dropped if item.allowed]
+
+
+def hold_in_accepted_zone(
+    draft: Draft, additions: Iterable[RecordSet], can_be_displaced: Callable[[ObjectKey], bool]
+) -> set[ObjectKey]:
     """Undo the deletions whose replacement is among the `additions` but was not admitted. Return their keys.
 
     The usual case is a CNAME that replaces A and AAAA. They are deleted one at a time, and the CNAME conflicts with
@@ -103,6 +114,9 @@ def hold_in_accepted_zone(draft: Draft, additions: Iterable[RecordSet]) -> set[O
         return set()
     # If another replacement was admitted, it keeps the name resolving and cannot coexist with the old records.
     replaced = {key for each in find_replacements(draft.items.values()) for key in each.old}
+    if not draft.inputs.has_atomic_replacement:
+        ready = (claim for claim in waiting if _awaits_only_deletions(draft, claim, can_be_displaced))
+        replaced.update(_match_deletions(draft, ready))
     live = {(item.name, item.type) for item in draft.items.values() if not item.deletion_requested}
     held = set()
     for key in candidates.keys() - replaced:
@@ -113,6 +127,15 @@ def hold_in_accepted_zone(draft: Draft, additions: Iterable[RecordSet]) -> set[O
             draft.keep_stored(key, awaiting_replacement(candidates[key]))
             held.add(key)
     return held
+
+
+def _awaits_only_deletions(draft: Draft, claim: RecordSet, can_be_displaced: Callable[[ObjectKey], bool]) -> bool:
+    """Return whether a new RecordSet is valid, and conflicts with no item that will stay at its name."""
+    if draft.results[claim.key].reason is not Reason.RECORD_SET_CONFLICT:
+        return False
+    at_name = (draft.items[key] for key in draft.stored.keys_at.get(claim.spec.name, ()) if key in draft.items)
+    conflicting = (item for item in at_name if can_replace(claim.spec.type, item.type))
+    return all(item.deletion_requested or can_be_displaced(item.key) for item in conflicting)
 
 
 def find_reserved(draft: Draft, additions: Iterable[RecordSet]) -> set[ObjectKey]:
@@ -230,14 +253,14 @@ def _may_be_admitted_later(draft: Draft, claim: RecordSet) -> bool:
 
 def _match_deletions(draft: Draft, waiting: Iterable[RecordSet]) -> dict[ObjectKey, ObjectKey]:
     """Map each new deletion to a `waiting` RecordSet from the same source that would replace it."""
-    if not draft.inputs.has_atomic_replacement:
-        return {}
     by_source: dict[_Source, list[RecordSet]] = defaultdict(list)
     for claim in waiting:
         by_source[_source_of(claim)].append(claim)
     matches = {}
     for item in draft.new_deletions():
         if not item.allowed:  # Without a grant, a namespace has no right to keep the name.
+            continue
+        if not draft.inputs.has_atomic_replacement and not is_generated(draft.claims[item.key]):
             continue
         for claim in by_source[_source_of(draft.claims[item.key])]:
             if can_replace(claim.spec.type, item.type):

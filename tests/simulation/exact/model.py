@@ -316,7 +316,7 @@ def _merge(zone: Zone, sources: list[Source]) -> dict[str, Spec]:
 
 def _awaits_evicted_replacement(tenancy: Tenancy, old: Claim, requested: list[Claim]) -> bool:
     """Return whether a source's records stay, because the zone refuses the type to which it has changed."""
-    if not tenancy.replaces_in_one_step or old.published is None or not tenancy.is_allowed(old):
+    if old.published is None or not tenancy.is_allowed(old):
         return False
     at_name = [each for each in requested if (each.author, each.name) == (old.author, old.name)]
     replacements = [each for each in at_name if "CNAME" in (each.type, old.type)]

@@ -178,11 +178,12 @@ class Tenancy:
         heirs = [each for each in self.claims if self.is_equal_request(each, self.leaving)]
         self._admit_waiting(heirs, is_accepted)
         self._admit_waiting(self.claims, is_accepted)
-        # Where a replacement takes two steps, a source that changes its type may or may not keep its hostname.
-        left = {(each.author, each.name) for each in self.leaving if each.writer == "source"}
-        retyped = [each for each in self.claims if (each.author, each.name) in left and is_accepted(each)]
+        # Where a replacement takes two steps, the same order holds once the records have gone.
+        self.leaving = [each for each in self.leaving if self.is_allowed(each)]
+        holders = [each for each in self.claims if not self._is_newcomer(each)]
         self.leaving.clear()
-        self._admit_waiting(retyped, is_accepted)
+        self._admit_waiting([each for each in heirs if each in holders], is_accepted)
+        self._admit_waiting(holders, is_accepted)
         self._admit_waiting(heirs, is_accepted)
         self._admit_waiting(self.claims, is_accepted)
 

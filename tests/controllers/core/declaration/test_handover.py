@@ -72,3 +72,36 @@ def test_equal_request_inherits_unless_the_holder_was_evicted(atomic: bool, is_e
     zone.finish_deletions()
 
     assert zone.published() == {heir}
+
+
+@pytest.mark.parametrize("labels", [{}, GENERATED["labels"]], ids=["written", "generated"])
+@pytest.mark.parametrize("rival", ["b shop A", "b shop CNAME", "b _acme-challenge.shop TXT"])
+@pytest.mark.parametrize(("old", "new"), [(OF_A, {"a shop CNAME"}), ({"a shop CNAME"}, OF_A)])
+def test_holder_keeps_its_hostname_through_a_replacement_in_two_steps(
+    old: set[str], new: set[str], rival: str, labels: dict[str, str]
+) -> None:
+    zone = SharedZone(atomic=False)
+    for each in (*sorted(old), rival, *sorted(new)):
+        zone.add(each, labels=labels)
+
+    for each in sorted(old):
+        zone.delete(each)
+        zone.reconcile()
+        zone.finish_deletions()
+
+    assert zone.published() == new
+
+
+@pytest.mark.parametrize(("evicted", "left"), [("CNAME", "a shop A"), ("A", "b shop A")])
+def test_eviction_of_one_side_of_a_replacement_in_two_steps(evicted: str, left: str) -> None:
+    zone = SharedZone(atomic=False)
+    for each in ("a shop A", "b shop A", "a shop CNAME"):
+        zone.add(each, **GENERATED)
+    zone.spec["evictions"] = [{"namespace": "a", "type": evicted}]
+    zone.reconcile()
+
+    zone.delete("a shop A")
+    zone.reconcile()
+    zone.finish_deletions()
+
+    assert zone.published() == {left}

@@ -106,13 +106,16 @@ def test_challenge_does_not_take_a_hostname_during_a_replacement(holder: str, re
 
 
 @pytest.mark.parametrize("waiting", ["b shop A", "b shop AAAA", "b _acme-challenge.shop TXT"])
-def test_source_keeps_its_hostname_while_its_new_type_is_blocked(waiting: str) -> None:
-    zone, generated = SharedZone(), {OWNER_NAME_LABEL: "web"}
+@pytest.mark.parametrize("atomic", [True, False])
+def test_source_keeps_its_hostname_while_its_new_type_is_blocked(waiting: str, atomic: bool) -> None:
+    zone, generated = SharedZone(atomic=atomic), {OWNER_NAME_LABEL: "web"}
     assert (zone.add("a shop A", labels=generated), zone.add("b shop TXT"), zone.add(waiting)) == (OK, OK, CONFLICT)
     zone.declare("a shop CNAME", labels=generated)
     zone.delete("a shop A")
     assert zone.published() == {"a shop A", "b shop TXT"}
     zone.delete("a shop CNAME")
+    zone.reconcile()
+    zone.finish_deletions()
     assert zone.published() == {waiting, "b shop TXT"}
 
 
