@@ -425,3 +425,15 @@ def test_invalid_member_does_not_freeze_the_others(site: Site, set_id: str | Non
     member(site, SHOP, BLUE)
 
     assert (weights(site), states(site, SHOP)) == ({SHOP: (50, BLUE)}, [LIVE])
+
+
+def test_holder_changes_its_type_through_a_webhook_while_a_rival_waits() -> None:
+    with run_shared_site("webhook", tracking=True) as site:
+        request(site, SHOP, BLUE)
+        request(site, RIVAL, RED)
+
+        request(site, SHOP, "lb.example.net")
+
+        site.cluster.world.sleep(2 * SETTLE_S)
+        assert [each["type"] for each in items(site)] == ["CNAME"]
+        assert (states(site, SHOP), states(site, RIVAL)) == ([LIVE], [CONFLICT])

@@ -73,7 +73,7 @@ def revert_changes(composition: Composition, keys: Collection[ObjectKey]) -> Com
         return composition
     current = composition.current
     replacements = current.find_started_replacements(composition.parts.values())
-    reverted = {*keys, *blocked_members(replacements, keys)}
+    reverted = {*keys, *blocked_members(replacements, keys), *_find_second_steps(composition, keys)}
     # A part that part 0 lists must stay even if it is empty now, or providers would take it for lost.
     listed = (part for spec in composition.parts.values() for part in spec.parts)
     needed = {0, *listed, *current.part_of.values()}
@@ -83,6 +83,23 @@ def revert_changes(composition: Composition, keys: Collection[ObjectKey]) -> Com
         if spec.record_sets or part in needed:
             parts[part] = spec
     return replace(composition, parts=parts)
+
+
+def _find_second_steps(composition: Composition, keys: Collection[ObjectKey]) -> set[ObjectKey]:
+    """Return the items that come and go at each name where one of `keys` follows a deleted item of its tenant.
+
+    Only the deleted item shows who holds the name, so it must stay until its replacement is stored.
+    """
+    current = composition.current
+    items = (item for spec in (composition.parts or {}).values() for item in spec.record_sets)
+    added = [item for item in items if item.key not in current.items]
+    postponed = (item for item in added if item.key in keys)
+    deleted: set[ObjectKey] = set()
+    for item in postponed:
+        gone = (current.items[key] for key in current.keys_at.get(item.name, ()) if current.is_deleted(key))
+        deleted.update(old.key for old in gone if old.allowed and old.tenant == item.tenant)
+    names = {current.items[key].name for key in deleted}
+    return deleted | {item.key for item in added if item.name in names}
 
 
 def apply_write_failures(composition: Composition, write_failures: Mapping[int, WriteFailure]) -> Composition:

@@ -7,6 +7,8 @@ from dataclasses import replace
 import pytest
 
 from controllers.api.endpoint_group import LEAVING_ANNOTATION, OWNER_NAME_LABEL
+from controllers.core.zoneunit.write_failure import revert_changes
+from tests.controllers.core import build
 from tests.controllers.core.declaration.tenants import SharedZone, grant
 from zonemodel.records.address import ABody
 
@@ -105,3 +107,19 @@ def test_eviction_of_one_side_of_a_replacement_in_two_steps(evicted: str, left: 
     zone.finish_deletions()
 
     assert zone.published() == {left}
+
+
+def test_holder_keeps_its_hostname_while_the_second_step_is_postponed() -> None:
+    zone = SharedZone(atomic=False)
+    for each in ("a shop CNAME", "b shop A", "b shop TXT", "a shop A"):
+        zone.add(each)
+    zone.delete("a shop CNAME")
+    zone.reconcile()
+    old = zone.claims.pop("a shop CNAME").key
+    zone.units = [build.unit(unit.spec, gone=[old]) for unit in zone.units]
+
+    (written,) = build.units(revert_changes(zone.reconcile(), [zone.claims["a shop A"].key]))
+
+    assert [item.key for item in written.spec.record_sets] == [old]
+    zone.units = [build.unit(written.spec, gone=[old])]
+    assert zone.published() == {"a shop A", "b shop TXT"}
