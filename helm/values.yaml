@@ -15,7 +15,7 @@ providers:
         # APIService blocks the deletion of every namespace, so values-recommended.yaml turns it off for all providers.
         enabled: true
   cloudflare:
-    # Enable the Cloudflare provider. This lets the manager get Secrets by name in all namespaces.
+    # Enable the Cloudflare provider. This lets the manager get Secrets: see manager.secrets.
     enabled: true
     # Average requests per second for each account. Cloudflare allows 4 for all tools together. Drift checks use up to a third.
     requestsPerSecond: 2
@@ -23,7 +23,7 @@ providers:
       conversionAPI:
         enabled: true
   rfc2136:
-    # Update zones on your own DNS servers. This lets the manager get Secrets by name in all namespaces.
+    # Update zones on your own DNS servers. This lets the manager get Secrets: see manager.secrets.
     enabled: false
     endpoint:
       conversionAPI:
@@ -49,9 +49,6 @@ providers:
     endpoint:
       conversionAPI:
         enabled: true
-    # Secrets with the TSIG keys of secondary zones that the manager may read, by namespace. "*" allows all Secrets.
-    # Example: {team-a: [example.com-tsig]}
-    tsigSecrets: {}
     dnssec:
       # Let the manager store DNSSEC keys. A ZoneClass can then enable signing.
       enabled: false
@@ -236,6 +233,9 @@ webhook:
 
 manager:
   replicas: 2
+  # Secrets that the manager may get besides those in `zones`, by namespace, such as {team-a: [cloudflare]}. "*" allows all of a namespace.
+  # If neither value names a Secret, the Cloudflare and RFC 2136 providers let the manager get every Secret in the cluster.
+  secrets: {}
   image:
     repository: dns-api-manager
     # Image tag. Defaults to the chart's appVersion.

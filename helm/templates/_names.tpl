@@ -173,3 +173,16 @@ podAntiAffinity:
           matchLabels:
             {{- include "dns-api.selector" . | nindent 12 }}
 {{- end }}
+
+{{/* The Secrets that the values name for the manager, by namespace, as JSON. */}}
+{{- define "dns-api.named-secrets" -}}
+{{- $named := deepCopy (.Values.manager.secrets | default dict) }}
+{{- $namespace := .Release.Namespace }}
+{{- range .Values.zones }}
+{{- $credential := (.identity).accessToken | default (.identity).tsig }}
+{{- with (($credential).secretRef).name }}
+{{- $_ := set $named $namespace (append (dig $namespace list $named) . | uniq) }}
+{{- end }}
+{{- end }}
+{{- toJson $named }}
+{{- end }}

@@ -55,7 +55,7 @@ def test_doctor_accepts_chart_rbac_and_reports_unavailable_managers(installed: I
 
 def test_doctor_reports_missing_permissions(installed: Installation) -> None:
     role = installed.kubectl.json("get", "clusterrole", "dns-api-manager")
-    role["rules"] = [each for each in role["rules"] if each["resources"] != ["secrets"]]
+    role["rules"] = [each for each in role["rules"] if each["resources"] != ["cloudflareidentities/status"]]
     installed.kubectl.ok("replace", "-f", "-", stdin=json.dumps(role))
     results = run_doctor(installed)["rights", f"{NAMESPACE}/dns-api-manager"]
-    assert [message for _, message in results] == ["cannot get secrets"]
+    assert [message for _, message in results] == ["cannot patch cloudflareidentities/status.cloudflare.dns.appthrust.io"]

@@ -25,8 +25,7 @@ from tools.ports import free_port
 DOMAIN = "copy.test"
 SETTINGS = (
     "providers.hosted.enabled=true",
-    "providers.cloudflare.enabled=false",  # It may read every Secret.
-    f"providers.hosted.tsigSecrets.default={{{DOMAIN}-tsig}}",
+    f"manager.secrets.default={{{DOMAIN}-tsig}}",
 )
 
 
@@ -45,7 +44,7 @@ def test_outside_server_serves_a_secondary_zone(programs: Path, tmp_path: Path) 
         cli = Cli({"KUBECONFIG": str(product.kubeconfig)})
         source = ("--primary", f"{HOST}:{bind.port}", "--tsig-keys", str(key), "--name-server", "ns.example.net")
         assert "serial 7" in cli.ok("zone", "create", DOMAIN, *source)
-        assert "providers.hosted.tsigSecrets.default" in cli.fails("zone", "create", "other.test", *source)
+        assert "manager.secrets.default" in cli.fails("zone", "create", "other.test", *source)
 
         printed = cli.ok("name-server", "add", "ns2.example.net=192.0.2.2", "--no-update-zones")
         text = printed.split()[0].removeprefix(f"{JOIN_VARIABLE}=")

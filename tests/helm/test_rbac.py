@@ -58,7 +58,7 @@ def test_permissions_match_golden_files(case: str) -> None:
 
 
 def test_manager_reads_only_the_listed_tsig_secrets() -> None:
-    hosted, value = only_providers("hosted"), "providers.hosted.tsigSecrets"
+    hosted, value = only_providers("hosted"), "manager.secrets"
     added = permissions("dns-api-manager", *hosted, f"{value}.a={{key}}", f"{value}.b={{*}}")
     assert added - permissions("dns-api-manager", *hosted) == {
         Permission("", "secrets", "get", "a", "key"),

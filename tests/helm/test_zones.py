@@ -13,6 +13,7 @@ from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.registry import REGISTRATIONS
 from tests.helm.chart import find_object, names
 from tests.helm.documented import PRESETS, documented_values, gitops_specs
+from tests.helm.rbac import Permission, granted_permissions
 from tests.readme.shell import code_blocks, read_page
 from tests.standalone.kubectl.command import Command, Result
 from tools.chart import BIN, CHART, NAMESPACE, Manifest, helm
@@ -222,6 +223,18 @@ def test_internal_child_is_not_delegated_in_a_public_parent(tmp_path: Path) -> N
 )
 def test_entries_that_collide_are_rejected(tmp_path: Path, first: str, second: str, message: str) -> None:
     assert message in template(tmp_path, "route53", first, second).stderr
+
+
+def test_manager_reads_only_the_secrets_that_the_values_name(tmp_path: Path) -> None:
+    values = yaml.safe_load(documented_values("cloudflare"))
+    values["providers"] = {"rfc2136": {"enabled": True}}
+    (public,) = values["zones"]
+    public["provider"] = "cloudflare"
+    identity = {"server": "10.0.0.1", "tsig": {"keyName": "k", "secretRef": {"name": "bind", "key": "secret"}}}
+    values["zones"].append(public | {"provider": "rfc2136", "identity": identity, "domains": [{"name": "lan.test"}]})
+    granted = granted_permissions(parse(template_values(tmp_path, "cloudflare", values)), "dns-api-manager")
+    expected = {Permission("", "secrets", "get", NAMESPACE, name) for name in ("cloudflare", "bind")}
+    assert {each for each in granted if each.resource == "secrets"} == expected
 
 
 def test_documented_values_are_short_and_match_the_readme() -> None:

@@ -100,13 +100,13 @@ async def test_missing_permissions_are_reported_per_service_account(
     authorizer.permissions["dns-api-manager"].remove(
         Permission("coordination.k8s.io", "leases", "update", NAMESPACE, "dns-api-manager")
     )
+    # This one is optional, because the chart can grant single Secrets instead.
     authorizer.permissions["dns-api-manager"].remove(Permission("", "secrets", "get"))
     authorizer.permissions["dns-api-server"].remove(
         Permission("hosted.dns.appthrust.io", "hostedzones/status", "patch", "zones")
     )
     missing = [(each.subject, each.message) for each in await run_checks(client) if each.status is Status.PROBLEM]
     assert missing == [
-        (f"{NAMESPACE}/dns-api-manager", "cannot get secrets"),
         (
             f"{NAMESPACE}/dns-api-manager",
             f"cannot update leases.coordination.k8s.io dns-api-manager in {NAMESPACE}",

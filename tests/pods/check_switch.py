@@ -222,6 +222,8 @@ def test_public_and_lan_instances_switch_and_return(cluster: Cluster, providers:
     wait_for_state(cluster, "Live")
     assert [each for each in (*providers.history, providers.answers()) if each != before] == []
     assert cluster.kubectl.json("get", "gateways,httproutes", "--all-namespaces") == workloads
+    manager = f"--as=system:serviceaccount:{NAMESPACE}:dns-api-manager"
+    assert cluster.kubectl.run("auth", "can-i", "get", "secrets/other", manager).stdout.strip() == "no"
 
     apply(cluster, make.route("meals", "external"), make.route("nas", "internal"))
     # dns-api always sends a TTL, whereas external-dns left that to the router.

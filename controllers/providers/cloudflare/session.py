@@ -15,7 +15,7 @@ from controllers.providers.cloudflare.identity.resource import (
     parse_identity,
 )
 from controllers.providers.registration import ProviderContext
-from controllers.providers.shared.secret_identity import read_secret_text
+from controllers.providers.shared.secret_identity import describe_forbidden, read_secret_text
 from controllers.runtime.controller import Channel
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
@@ -50,9 +50,7 @@ async def read_token(client: Client, namespace: str, ref: SecretKeyRef) -> ApiTo
     except NotFound:
         return MissingToken(IdentityReason.SECRET_NOT_FOUND, f"Secret {key} does not exist.")
     except Forbidden:
-        return MissingToken(
-            IdentityReason.ACCESS_TOKEN_UNAVAILABLE, f"The controller lacks RBAC permission to read Secret {key}."
-        )
+        return MissingToken(IdentityReason.ACCESS_TOKEN_UNAVAILABLE, describe_forbidden(key))
     text = read_secret_text(secret, ref.key)
     if text is None:
         return MissingToken(IdentityReason.ACCESS_TOKEN_UNAVAILABLE, f"Secret {key} has no key {ref.key}.")

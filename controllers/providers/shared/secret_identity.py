@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from controllers.api.condition import ConditionStatus, is_health_condition
 from controllers.core.providercontract.field import require_object_name
+from kube.objects import ObjectKey
 from zonemodel.field import Field, FieldError, FieldErrorType, require_integer, require_string
 
 SECRET_KEY_DESCRIPTION: Final = "a key of a Secret: letters, digits, -, _ and dots, at most 253 characters"
@@ -28,6 +29,13 @@ def read_secret_text(secret: Mapping[str, Any], key: str) -> str | None:
         return base64.b64decode(encoded, validate=True).decode("ascii").strip()
     except (binascii.Error, UnicodeDecodeError):
         return ""
+
+
+def describe_forbidden(secret: ObjectKey) -> str:
+    return (
+        f"The controller lacks RBAC permission to read Secret {secret}. "
+        f"Ask an administrator to add it to the chart value manager.secrets.{secret.namespace}."
+    )
 
 
 def validate_secret_ref(ref: Field) -> list[FieldError]:

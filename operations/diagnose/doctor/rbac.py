@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES
-from controllers.api.group import PROVIDERS
+from controllers.api.group import PROVIDERS, SECRETS
 from controllers.apps.registry import SOURCES
 from controllers.rbac import ManagerFeatures, manager_permissions, server_permissions
 from controllers.registry import REGISTRATIONS
-from controllers.runtime.rbac import Permission
+from controllers.runtime.rbac import Permission, allow
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ResourceRef
@@ -55,11 +55,11 @@ async def check_rbac(client: Client, namespace: str) -> AsyncIterator[Finding]:
     manager = await _get_workload(client, namespace, "dns-api-manager")
     if manager is None:
         features = await _infer_features(client)
-        async for finding in _check_current_user(client, manager_permissions(features, namespace)):
+        async for finding in _check_current_user(client, _required_by_manager(features, namespace)):
             yield finding
         return
     async for finding in _check_service_account(
-        client, namespace, manager, manager_permissions(parse_manager_flags(manager.args), namespace)
+        client, namespace, manager, _required_by_manager(parse_manager_flags(manager.args), namespace)
     ):
         yield finding
     server = await _get_workload(client, namespace, "dns-api-server")
@@ -68,6 +68,11 @@ async def check_rbac(client: Client, namespace: str) -> AsyncIterator[Finding]:
             client, namespace, server, server_permissions(_flag_value(server.args, "--namespace="))
         ):
             yield finding
+
+
+def _required_by_manager(features: ManagerFeatures, namespace: str) -> frozenset[Permission]:
+    # The chart can grant single Secrets instead of all. An identity that cannot read its own reports that itself.
+    return manager_permissions(features, namespace).difference(allow(SECRETS, ("get",)))
 
 
 def parse_manager_flags(args: Sequence[str]) -> ManagerFeatures:

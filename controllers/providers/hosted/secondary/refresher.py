@@ -195,7 +195,7 @@ class Refresher:
         except NotFound as error:
             raise RefreshError(Reason.PROVIDER_INVALID_REQUEST, f"Secret {secret} does not exist.") from error
         except Forbidden as error:
-            fix = f"Ask an administrator to add it to the chart value providers.hosted.tsigSecrets.{secret.namespace}."
+            fix = f"Ask an administrator to add it to the chart value manager.secrets.{secret.namespace}."
             raise RefreshError(
                 Reason.PROVIDER_ACCESS_DENIED, f"The manager may not read Secret {secret}. {fix}"
             ) from error

@@ -26,7 +26,7 @@ from controllers.providers.rfc2136.identity.resource import (
 from controllers.providers.shared.api import READY, IdentityStatus
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.reporter import replace_status
-from controllers.providers.shared.secret_identity import read_secret_text
+from controllers.providers.shared.secret_identity import describe_forbidden, read_secret_text
 from controllers.runtime.controller import Channel, Controller, Requeue, Watches, own_key
 from controllers.runtime.writes import send_patches
 from kube.client import Client
@@ -74,7 +74,7 @@ async def load_primary(client: Client, identity: Rfc2136Identity) -> Primary | M
     except NotFound:
         return MissingKey(f"Secret {location} does not exist.", IdentityReason.SECRET_NOT_FOUND)
     except Forbidden:
-        return MissingKey(f"The controller lacks RBAC permission to read Secret {location}.")
+        return MissingKey(describe_forbidden(location))
     text = read_secret_text(secret, tsig.secret_ref.key)
     if text is None:
         return MissingKey(f"Secret {location} has no key {tsig.secret_ref.key}.")

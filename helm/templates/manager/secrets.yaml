@@ -1,11 +1,13 @@
-{{- if and .Values.providers.hosted.enabled .Values.rbac.create }}
-{{- range $namespace, $secrets := .Values.providers.hosted.tsigSecrets }}
+{{- $providers := .Values.providers }}
+{{- $readsSecrets := or $providers.cloudflare.enabled $providers.rfc2136.enabled $providers.hosted.enabled }}
+{{- if and $readsSecrets .Values.rbac.create }}
+{{- range $namespace, $secrets := include "dns-api.named-secrets" . | fromJson }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   namespace: {{ $namespace | quote }}
-  name: {{ include "dns-api.fullname" $ }}-tsig
+  name: {{ include "dns-api.fullname" $ }}-secrets
   labels:
     {{- include "dns-api.labels" $ | nindent 4 }}
 rules:
@@ -20,13 +22,13 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   namespace: {{ $namespace | quote }}
-  name: {{ include "dns-api.fullname" $ }}-tsig
+  name: {{ include "dns-api.fullname" $ }}-secrets
   labels:
     {{- include "dns-api.labels" $ | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ include "dns-api.fullname" $ }}-tsig
+  name: {{ include "dns-api.fullname" $ }}-secrets
 subjects:
 - kind: ServiceAccount
   namespace: {{ $.Release.Namespace | quote }}
