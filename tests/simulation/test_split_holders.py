@@ -446,6 +446,20 @@ def test_equal_request_inherits_in_the_parent_of_an_undelegated_child() -> None:
         assert_holds(site, "ingress", equal)
 
 
+@pytest.mark.parametrize(("provider", "was_unequal"), [(HOSTED, False), ("route53", False), ("route53", True)])
+def test_request_that_is_equal_only_after_the_split_inherits(provider: str, was_unequal: bool) -> None:
+    with run_tracked_site(provider) as site:
+        web = hold_against_rival(site) if was_unequal else publish(site, "ingress", site.change(SHOP, WEB))
+        with always_answering(site, web):
+            add_child(site, delegates=False)
+            site.cluster.world.sleep(SETTLE_S)
+            INGRESS.publish(site, equal := replace(web, author=RIVAL))
+            site.cluster.world.sleep(SETTLE_S)
+            assert state_of(site, equal) == ("Live", "Programmed")
+            INGRESS.remove(site, web)
+        assert state_of(site, equal) == ("Live", "Programmed")
+
+
 @pytest.mark.parametrize("provider", [HOSTED, "route53"])
 def test_equal_request_does_not_inherit_from_a_holder_that_moves_to_the_child(provider: str) -> None:
     with run_tracked_site(provider) as site:

@@ -238,7 +238,7 @@ class EndpointController:
                 requests = build_requests(hostname, inputs)
             first, *others = [await plan(each) for each in requests]
             previous: list[GeneratedRecordSet] = []
-            for zone in previous_zones(hostname, inputs):
+            for zone in previous_zones(first, inputs):
                 old = await plan(build_request(inputs.placement(hostname, zone), hostname, inputs))
                 # A parent can answer for an undelegated child indefinitely, so it must get new types too.
                 is_answering = awaits_delegation(first.zone, zone, inputs)

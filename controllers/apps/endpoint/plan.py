@@ -74,6 +74,7 @@ from controllers.apps.endpoint.selection import (
     Placement,
     candidate_zones,
     find_zone_rejection,
+    is_usable,
 )
 from controllers.apps.shared.names import hashed_name
 from kube.objects import ObjectKey, ResourceRef
@@ -512,10 +513,11 @@ def _contains_all(existing: Mapping[str, str], desired: Mapping[str, str]) -> bo
     return all(existing.get(name) == value for name, value in desired.items())
 
 
-def previous_zones(hostname: str, inputs: EndpointInputs) -> list[Zone]:
-    """Return the Zones that the hostname is moving out of: they have its RecordSets, and are not terminating."""
+def previous_zones(plan: HostnamePlan, inputs: EndpointInputs) -> list[Zone]:
+    """Return the Zones that a hostname is moving out of: they have its RecordSets, and are not terminating."""
+    hostname = plan.hostname
     current = {each.zone.key for each in inputs.placements(hostname)}
-    found: dict[ObjectKey, Zone] = {}
+    found = {zone.key: zone for zone in _answering_parents(plan, inputs) if zone.key not in current}
     for existing in inputs.record_sets_for(hostname):
         zone = inputs.zone_for(existing)
         if zone is None or zone.deleting or existing.deleting:
@@ -523,6 +525,20 @@ def previous_zones(hostname: str, inputs: EndpointInputs) -> list[Zone]:
         if zone.key not in current:
             found[zone.key] = zone
     return list(found.values())
+
+
+def _answering_parents(plan: HostnamePlan, inputs: EndpointInputs) -> Iterator[Zone]:
+    """Yield the parents that still answer for the hostname's holder. A request must wait there too, to inherit it."""
+    if not any(each.existing is not None and has_conflict(each.existing) for each in plan.desired):
+        return
+    for zone in chain.from_iterable(map(inputs.zones_for_domain, ancestors(plan.hostname))):
+        if not is_usable(zone) or not awaits_delegation(plan.zone, zone, inputs):
+            continue
+        name = plan.hostname.removesuffix(f".{zone.spec.domain_name}")
+        at_name = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, (zone.key, name))
+        is_held = any(not each.deleting and inputs.context.is_published(each) for each in at_name)
+        if is_held and not inputs.placement(plan.hostname, zone).is_vacant:
+            yield zone
 
 
 def removed_hostnames(inputs: EndpointInputs) -> Iterator[str]:

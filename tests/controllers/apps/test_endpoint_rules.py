@@ -114,7 +114,7 @@ def test_previous_zone_is_maintained_only_while_it_and_the_record_set_are_live(
 ) -> None:
     caches.zone("zz-old", spec={"domainName": "test"}, **zone)
     caches.record_set(spec=IN_OLD_ZONE, **record_set)
-    assert len(previous_zones(HOSTNAME, caches.inputs())) == expected
+    assert len(previous_zones(caches.plan(), caches.inputs())) == expected
 
 
 @pytest.mark.parametrize(

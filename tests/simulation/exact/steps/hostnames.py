@@ -378,9 +378,25 @@ def _use_undelegated_child(run: Run, dice: Dice) -> None:
     if any(each.kind != SHARED_ROUTE for each in held.values()):
         _retarget(run, dice, held)
         _check_answers(run)
+    if held and dice.chance("heir", 0.7):
+        _leave_to_equal_request(run, dice, dice.pick("leaver", held))
     for name in sorted(_names_in_child(run) - {each.name for each in held.values()}):
         _add(run, _draw_source(run, dice.about(name), SHOP, name))
         _await_state(run, SHOP, name, "Waiting")
+
+
+def _leave_to_equal_request(run: Run, dice: Dice, name: str) -> None:
+    held = run.model.sources[name]
+    heir = replace(held, author=_draw_rival(dice, held))
+    if heir.author == CAPPED or _siblings(run, heir) or _siblings(run, held) != [name]:
+        return  # The request might not be equal, or not fit into its grant.
+    run.note(f"  {heir.author} inherits {held.name} above the child")
+    _add(run, heir)
+    _check_answers(run)
+    _await_state(run, heir.author, heir.name, "Live")
+    remove_source(run, name)
+    run.world.sleep(TTL)  # The answer stays the same, so the check would not wait for the handover.
+    _check_answers(run)
 
 
 @step(contested=8, tolerates_faults=True)
