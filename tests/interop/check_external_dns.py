@@ -1,7 +1,7 @@
 """Compare dns-api with external-dns, and follow the migration guide.
 
 Builds external-dns in .tools unless DNS_API_EXTERNAL_DNS names a binary. The scenario then runs in a network namespace.
-DNS_API_EXTERNAL_DNS_VERSION selects another release, or with `newest` the latest one that the installed Go can build.
+DNS_API_EXTERNAL_DNS_VERSION selects another release, or with `newest` the latest one.
 """
 
 from __future__ import annotations
@@ -17,12 +17,18 @@ import pytest
 
 from bench.external_dns import DEFAULT_VERSION, MODULE, find_binary
 from operations.imports.external_dns.flags import CURRENT_FLAGS
-from tests.interop.go_modules import newest_buildable_version
 from tools.process import ROOT
+
+
+def download_module(module: str) -> dict[str, str]:
+    # Go refuses even to download a module that needs a newer toolchain, unless it may fetch that too.
+    environment = os.environ | {"GOTOOLCHAIN": "auto"}
+    return dict(json.loads(subprocess.check_output(["go", "mod", "download", "-json", module], env=environment)))
+
 
 VERSION = os.environ.get("DNS_API_EXTERNAL_DNS_VERSION") or DEFAULT_VERSION
 if VERSION == "newest":
-    VERSION = newest_buildable_version(MODULE)
+    VERSION = download_module(f"{MODULE}@latest")["Version"]
 EXTERNAL_DNS = f"{MODULE}@{VERSION}"
 GATEWAY_API = "sigs.k8s.io/gateway-api@v1.6.3"
 ISTIO = "istio.io/api@v1.29.1"
@@ -30,7 +36,7 @@ TRAEFIK = "github.com/traefik/traefik/v3@v3.5.0"
 
 
 def crd_directory(module: str, path: str = "config/crd") -> Path:
-    return Path(json.loads(subprocess.check_output(["go", "mod", "download", "-json", module]))["Dir"]) / path
+    return Path(download_module(module)["Dir"]) / path
 
 
 @pytest.mark.timeout(5400)
