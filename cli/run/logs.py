@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import sys
+import traceback
 from enum import StrEnum
 from typing import Annotated
 
@@ -72,7 +73,8 @@ class _LibraryHandler(logging.Handler):
     """A handler that forwards standard library log records to structlog."""
 
     def emit(self, record: logging.LogRecord) -> None:
-        level = logging.DEBUG if _is_closed_tls_connection(record) else record.levelno
+        is_cancelled_connect = _is_closed_tls_connection(record) or _is_abandoned_handshake(record)
+        level = logging.DEBUG if is_cancelled_connect else record.levelno
         structlog.get_logger(record.name).log(level, record.getMessage(), exc_info=record.exc_info)
 
 
@@ -83,3 +85,12 @@ def _is_closed_tls_connection(record: logging.LogRecord) -> bool:
     """
     error = record.exc_info[1] if record.exc_info else None
     return str(record.msg).startswith("Fatal error on SSL protocol") and str(error).endswith("the handler is closed")
+
+
+def _is_abandoned_handshake(record: logging.LogRecord) -> bool:
+    """Return whether uvloop reports the failed TLS handshake of a connection attempt that was already cancelled."""
+    if not record.exc_info or not str(record.msg).startswith("Future exception was never retrieved"):
+        return False
+    _, error, frames = record.exc_info
+    files = {frame.f_code.co_filename for frame, _ in traceback.walk_tb(frames)}
+    return isinstance(error, ConnectionError) and files == {"uvloop/sslproto.pyx"}

@@ -55,9 +55,34 @@ async def main():
 uvloop.run(main())
 """
 
+CANCEL_BEFORE_HANDSHAKE = """
+import asyncio, gc, socket, ssl, uvloop
+from cli.run.logs import LogFormat, LogLevel, configure_logging
+configure_logging(log_format=LogFormat.JSON, level=LogLevel.DEBUG)
+
+async def cancel_after(turns):
+    loop, (near, far) = asyncio.get_running_loop(), socket.socketpair()
+    far.shutdown(socket.SHUT_WR)
+    client = ssl._create_unverified_context()
+    connect = loop.create_task(loop.create_connection(asyncio.Protocol, sock=near, ssl=client, server_hostname="api"))
+    for _ in range(turns):
+        await asyncio.sleep(0)
+    connect.cancel()
+    await asyncio.gather(connect, return_exceptions=True)
+
+async def main():
+    for turns in range(1, 6):
+        await cancel_after(turns)
+    gc.collect()
+    asyncio.get_running_loop().create_future().set_exception(ConnectionResetError("a bug"))
+
+uvloop.run(main())
+"""
+
 
 @pytest.mark.slow
-def test_cancelled_tls_connect_is_not_an_error(tmp_path: Path) -> None:
-    command = [sys.executable, "-c", CANCEL_CONNECT, *map(str, write_certificate(tmp_path, 1))]
+@pytest.mark.parametrize("script", [CANCEL_CONNECT, CANCEL_BEFORE_HANDSHAKE], ids=["completed", "reset"])
+def test_cancelled_tls_connect_is_not_an_error(tmp_path: Path, script: str) -> None:
+    command = [sys.executable, "-c", script, *map(str, write_certificate(tmp_path, 1))]
     log = subprocess.run(command, capture_output=True, check=True, timeout=60).stderr
     assert [json.loads(line)["level"] for line in log.splitlines()] == ["debug", "error"]
