@@ -58,4 +58,6 @@ def test_doctor_reports_missing_permissions(installed: Installation) -> None:
     role["rules"] = [each for each in role["rules"] if each["resources"] != ["cloudflareidentities/status"]]
     installed.kubectl.ok("replace", "-f", "-", stdin=json.dumps(role))
     results = run_doctor(installed)["rights", f"{NAMESPACE}/dns-api-manager"]
-    assert [message for _, message in results] == ["cannot patch cloudflareidentities/status.cloudflare.dns.appthrust.io"]
+    assert [message for _, message in results] == [
+        "cannot patch cloudflareidentities/status.cloudflare.dns.appthrust.io"
+    ]

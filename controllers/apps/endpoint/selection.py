@@ -351,7 +351,7 @@ def _sources_of(zone: Zone) -> ZoneSources:
 
 def _add_targets(zone: Zone, claim: Claim, verdict: Verdict) -> Verdict:
     """Add the claim's targets, or else the Zone's, to a verdict, without the addresses that the Zone excludes."""
-    sources, defaults = _sources_of(zone), defaults_of(zone)
+    defaults = defaults_of(zone)
     targets = claim.spec.targets or ()
     # Admission rejects these, unless the Zone has moved.
     unsupported = [each for each in unsupported_defaults(zone.spec.provider.name) if getattr(defaults, each)]
@@ -363,17 +363,27 @@ def _add_targets(zone: Zone, claim: Claim, verdict: Verdict) -> Verdict:
     elif claim.is_empty and claim.spec.origins:
         return Verdict(PlacementReason.NO_TARGETS, "The source has no address.")
 
+    remaining, exclusions = _exclude_addresses(zone, targets)
+    notes += exclusions
+    if exclusions and not remaining and not claim.spec.records:
+        return Verdict(PlacementReason.ADDRESSES_EXCLUDED, " ".join(notes))
+    return Verdict(verdict.reason, " ".join((verdict.message, *notes)), remaining)
+
+
+def _exclude_addresses(zone: Zone, targets: tuple[EndpointTarget, ...]) -> tuple[tuple[EndpointTarget, ...], list[str]]:
+    """Return the targets that a Zone allows, and a sentence for each setting that leaves some out."""
+    sources, defaults = _sources_of(zone), defaults_of(zone)
     addresses = [each for each in targets if each.type is TargetType.IP_ADDRESS]
-    for setting, excluded in (
-        ("excludeNetworks", [each.value for each in addresses if sources.excludes(each.value)]),
-        ("defaults.addressFamilies", [each.value for each in addresses if not is_of_allowed_family(each, defaults)]),
-    ):
+    by_setting = {
+        "excludeNetworks": [each.value for each in addresses if sources.excludes(each.value)],
+        "defaults.addressFamilies": [each.value for each in addresses if not is_of_allowed_family(each, defaults)],
+    }
+    notes = []
+    for setting, excluded in by_setting.items():
         if excluded:
             targets = tuple(each for each in targets if each.value not in excluded)
             notes.append(f"spec.sources.{setting} leaves out {format_list(excluded, MAX_LISTED)}.")
-    if addresses and not targets and not claim.spec.records:
-        return Verdict(PlacementReason.ADDRESSES_EXCLUDED, " ".join(notes))
-    return Verdict(verdict.reason, " ".join((verdict.message, *notes)), targets)
+    return targets, notes
 
 
 def _apply_precedence(
