@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from http import HTTPStatus
@@ -136,6 +137,15 @@ _BY_CODE: Final[Mapping[int, type[KubeError]]] = {
 }
 _DEFAULT_RETRY_AFTER_S: Final = 1.0
 _ETCD_TOO_LARGE: Final = "etcdserver: request is too large"
+_RBAC_DENIAL: Final = re.compile(r'\S+ ("[^"]*" )?is forbidden: User "[^"]*" cannot ')
+"""Only the message tells RBAC from a quota or a policy. Match its start, because the rest can quote the object."""
+
+
+def is_access_failure(error: BaseException) -> bool:
+    """Return whether a request failed whatever its content, such as for an unreachable webhook or a missing permission."""
+    if isinstance(error, Forbidden):
+        return _RBAC_DENIAL.match(error.message) is not None
+    return isinstance(error, RetryableError | ResourceNotServed | Unauthorized)
 
 
 def from_response(status_code: int, body: bytes, retry_after: str | None = None) -> KubeError:

@@ -616,6 +616,11 @@ class EndpointRecordSetStatus(Model):
     observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
         None
     )
+    state: Annotated[
+        str | None, Field(description="Worst state of the hostnames, or Ignored if all are outside the Zones.")
+    ] = None
+    reason: Annotated[str | None, Field(description="Machine-readable reason for the state, in CamelCase.")] = None
+    message: Annotated[str | None, Field(description="A hostname in that state, and why it is not live.")] = None
     hostname_count: Annotated[int | None, Field(ge=0, description="Number of hostnames in the spec.")] = None
     generated_record_set_count: Annotated[int | None, Field(ge=0, description="Number of generated RecordSets.")] = None
     hostnames: Annotated[

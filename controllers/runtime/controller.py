@@ -5,12 +5,22 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Iterable
 from dataclasses import dataclass
+from functools import partial
 from typing import Final, Generic, Protocol, TypeVar
 
 import structlog
 
 from controllers.runtime import metrics
-from kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, ResourceNotServed, RetryableError, Unauthorized
+from kube.errors import (
+    AlreadyExists,
+    Conflict,
+    Forbidden,
+    KubeError,
+    ResourceNotServed,
+    RetryableError,
+    Unauthorized,
+    is_access_failure,
+)
 from kube.fencing import writes_allowed
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey
@@ -36,6 +46,23 @@ class Requeue:
     """A request to reconcile the key again after `after_s` seconds."""
 
     after_s: float
+
+
+@dataclass(frozen=True, slots=True)
+class Blocked(Generic[K]):
+    """A key whose reconciles keep failing for lack of access to the API, so that no status can report it.
+
+    `duration_s` ends at the latest failure. The backoff after it must not make a short outage look long.
+    """
+
+    key: K
+    message: str
+    since: float
+    duration_s: float
+
+
+def _longest_duration_s(blocked: dict[K, Blocked[K]]) -> float:
+    return max((each.duration_s for each in tuple(blocked.values())), default=0.0)
 
 
 class TerminalError(Exception):
@@ -68,6 +95,7 @@ class Controller(Generic[K]):
         follow_ups: int = 0,
         replaces_requeues: bool = False,
         initial_cost: Callable[[K], int] | None = None,
+        on_blocked: Callable[[Blocked[K]], None] | None = None,
         stop_grace_s: float = 3.0,
     ) -> None:
         if workers < 1:
@@ -80,12 +108,16 @@ class Controller(Generic[K]):
         self._replaces_requeues = replaces_requeues
         self._initial_cost = initial_cost
         self._initial_keys: dict[K, None] = {}
+        self._on_blocked = on_blocked
+        self._blocked: dict[K, Blocked[K]] = {}
         self._stop_grace_s = stop_grace_s
         self._stopping = False
         self._log = _log.bind(controller=name)
         self._duration = metrics.RECONCILE_SECONDS.labels(name)
         self._active = metrics.ACTIVE_WORKERS.labels(name)
         metrics.WORKQUEUE_DEPTH.labels(name).set_function(self.queue.__len__)
+        # The registry outlives a leader term, so it must not refer to the controller and its caches.
+        metrics.BLOCKED_SECONDS.labels(name).set_function(partial(_longest_duration_s, self._blocked))
 
     def enqueue(self, key: K) -> None:
         if self._initial_cost is not None:
@@ -116,6 +148,7 @@ class Controller(Generic[K]):
                 task.add_done_callback(lambda _: semaphore.release())
         finally:
             await self._drain(running)
+            self._blocked.clear()
 
     async def _drain(self, running: set[asyncio.Task[None]]) -> None:
         if running:
@@ -146,17 +179,17 @@ class Controller(Generic[K]):
         try:
             requeue = await self._reconcile(key)
         except (Conflict, AlreadyExists) as error:
-            self._count_error(error)
+            self._record_error(key, error)
             delay_s = self.queue.retry(key, max_delay_s=_MAX_CONFLICT_RETRY_S)
             self._log.debug("write conflict; retrying", key=str(key), message=error.message, delay_s=delay_s)
         except RetryableError as error:
-            self._count_error(error)
+            self._record_error(key, error)
             delay_s = self.queue.retry(key, min_delay_s=error.retry_after_s or 0.0)
             self._log.warning(
                 "API server unavailable; retrying", key=str(key), message=error.message, delay_s=round(delay_s, 3)
             )
         except _TRANSIENT_ERRORS as error:
-            self._count_error(error)
+            self._record_error(key, error)
             delay_s = self.queue.retry(key)
             self._log.warning(
                 "API server rejected the request; retrying",
@@ -165,7 +198,7 @@ class Controller(Generic[K]):
                 delay_s=round(delay_s, 3),
             )
         except TerminalError as error:
-            self._count_error(error)
+            self._record_error(key, error)
             self.queue.forget(key)
             self._log.error("reconcile failed; not retrying", key=str(key), message=str(error))
         except asyncio.CancelledError as error:
@@ -175,18 +208,27 @@ class Controller(Generic[K]):
         except Exception as error:  # noqa: BLE001 - one failing key must not stop the worker
             self._retry_unexpected(key, error)
         else:
+            self._blocked.pop(key, None)
             self.queue.forget(key)
             if requeue is not None:
                 self.queue.add_after(key, requeue.after_s)
 
     def _retry_unexpected(self, key: K, error: BaseException) -> None:
-        self._count_error(error)
+        self._record_error(key, error)
         delay_s = self.queue.retry(key)
         self._log.error("reconcile failed", key=str(key), delay_s=round(delay_s, 3), exc_info=error)
 
-    def _count_error(self, error: BaseException) -> None:
+    def _record_error(self, key: K, error: BaseException) -> None:
         kind = type(error).__name__ if isinstance(error, KubeError | TerminalError) else "Unexpected"
         metrics.RECONCILE_ERRORS.labels(self.name, kind).inc()
+        if not is_access_failure(error):
+            self._blocked.pop(key, None)
+            return
+        now = asyncio.get_running_loop().time()
+        since = self._blocked[key].since if key in self._blocked else now
+        self._blocked[key] = Blocked(key, str(error), since, now - since)
+        if self._on_blocked is not None:
+            self._on_blocked(self._blocked[key])
 
 
 T = TypeVar("T")

@@ -23,6 +23,11 @@ RECONCILE_SECONDS: Final = Histogram(
 RECONCILE_ERRORS: Final = Counter(
     "dns_api_reconcile_errors", "Total number of failed reconciles, by error type.", ("controller", "kind")
 )
+BLOCKED_SECONDS: Final = Gauge(
+    "dns_api_reconcile_blocked_seconds",
+    "Longest time in seconds for which the reconciles of one object have failed for lack of access to the API.",
+    ("controller",),
+)
 EVENTS_DROPPED: Final = Counter(
     "dns_api_events_dropped", "Total number of Kubernetes Events dropped, by cause.", ("cause",)
 )

@@ -65,7 +65,8 @@ async def _scan_namespace(
     async with aclosing(reader.client.list_pages(ref, namespace=namespace, limit=page_items)) as pages:
         async for page in pages:
             for obj in page.items:
-                obj["metadata"].pop("managedFields", None)  # No check reads it, and it is half of a typical object.
+                for entry in obj["metadata"].get("managedFields") or ():
+                    entry.pop("fieldsV1", None)  # No check reads it, and it is half of a typical object.
                 yield obj
             del page  # Otherwise it stays in memory while the next one is read.
             check_free_memory()

@@ -117,6 +117,7 @@ FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
         InjectedFault("aggregator_unavailable_apiservice", {"name": "v1alpha1.endpoint.route53.dns.appthrust.io"}, 1),
     ),
     "DnsApiMultipleLeaders": (InjectedFault("dns_api_leader_election_master_status", {"pod": "another"}, 1),),
+    "DnsApiCannotWrite": (InjectedFault("dns_api_reconcile_blocked_seconds", {"controller": "core"}, 301),),
     "DnsApiReconcilesFail": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Forbidden"}, grows=10),),
     # One key keeps failing at the work queue's maximum backoff.
     "DnsApiUnexpectedErrors": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Unexpected"}, grows=0.2),),
@@ -164,6 +165,7 @@ EVERYDAY: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     "another project's APIService": (
         InjectedFault("aggregator_unavailable_apiservice", {"name": "v1beta1.metrics.k8s.io"}, 1),
     ),
+    "an upgrade": (InjectedFault("dns_api_reconcile_blocked_seconds", value=120),),
     "conflicts": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Conflict"}, grows=60),),
     "a steady stream of pending changes": (
         InjectedFault("dns_api_unprogrammed_objects", {"kind": "RecordSet", "reason": "ProviderChangePending"}, 100),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 from prometheus_client import REGISTRY
@@ -11,7 +12,10 @@ from prometheus_client import REGISTRY
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.apps.source.events import MAX_PROBLEMS, ORDINARY_WAIT_S, REPEAT_S
 from controllers.runtime.recorder import EVENTS
+from kube.client import Client
+from kube.errors import Forbidden, KubeError, Unavailable
 from kube.timestamp import format_now
+from operations.diagnose.doctor.zones import ORDINARY_CHANGE
 from tests.simulation.cluster import Features, Object, run_cluster
 from tests.simulation.site import (
     ANCHOR,
@@ -233,3 +237,108 @@ def test_alias_annotation_replaces_a_cname_without_a_gap(site: Site) -> None:
     assert states(site) == {"www.example.test": "Live/Programmed"}
     ingress(site, PLATFORM, "www.example.test", target=f"{ANCHOR}.example.test")
     assert (site.public.answers("www", "CNAME") != only(), seen) == (True, only(ANCHOR_ADDRESS))
+
+
+WRONG_CA = Unavailable("Internal error occurred: failed calling webhook: x509: unknown authority", code=500)
+NO_PERMISSION = Forbidden('things "web" is forbidden: User "manager" cannot patch resource "things"', code=403)
+
+
+def fail_writes(patch: pytest.MonkeyPatch, plural: str, error: KubeError) -> None:
+    request = Client._request
+
+    async def failing(client: Client, method: str, path: str, *args: Any, **options: Any) -> bytes:
+        if method != "GET" and f"/{plural}" in path:
+            raise error.with_traceback(None)
+        return await request(client, method, path, *args, **options)
+
+    patch.setattr(Client, "_request", failing)
+
+
+def blocked_s() -> float:
+    labels = ({"controller": each} for each in ("endpoint-ingress", "endpoint", "core"))
+    return max(REGISTRY.get_sample_value("dns_api_reconcile_blocked_seconds", each) or 0 for each in labels)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("plural", "error", "reason"),
+    [
+        ("endpointrecordsets", WRONG_CA, "EndpointWriteFailed"),
+        ("endpointrecordsets", NO_PERMISSION, "EndpointWriteFailed"),
+        ("recordsets", WRONG_CA, "EndpointWriteFailed"),
+        ("zoneunits", WRONG_CA, "HostnameWaiting"),
+    ],
+)
+def test_lasting_write_failure_is_reported_until_it_ends(
+    site: Site, plural: str, error: KubeError, reason: str
+) -> None:
+    ingress(site, SHOP, "www.example.test")
+    with pytest.MonkeyPatch.context() as patch:
+        fail_writes(patch, plural, error)
+        ingress(site, SHOP, "www.example.test", address="192.0.2.10")
+        assert [each["reason"] for each in events(site, SHOP)] == ["HostnameLive"]
+        site.cluster.world.sleep(3 * ORDINARY_WAIT_S)
+        assert events(site, SHOP)[-1]["reason"] == reason
+        assert ORDINARY_WAIT_S < blocked_s() < 3 * ORDINARY_WAIT_S + SETTLE_S
+    site.cluster.world.sleep(5 * ORDINARY_WAIT_S)
+    assert (events(site, SHOP)[-1]["reason"], blocked_s()) == ("HostnameLive", 0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "message",
+    [
+        'things "web" is forbidden: exceeded quota: dns',
+        f'admission webhook "policy" denied the request: {NO_PERMISSION}',
+    ],
+)
+def test_rejected_content_is_not_a_write_failure(site: Site, monkeypatch: pytest.MonkeyPatch, message: str) -> None:
+    fail_writes(monkeypatch, "endpointrecordsets", Forbidden(message, code=403))
+    ingress(site, SHOP, "www.example.test")
+    site.cluster.world.sleep(3 * ORDINARY_WAIT_S)
+    assert ({each["reason"] for each in events(site, SHOP)}, blocked_s()) == ({"EndpointRejected"}, 0)
+
+
+@pytest.mark.slow
+def test_columns_show_the_worst_state(site: Site) -> None:
+    def columns(namespace: str) -> list[str]:
+        return site.cluster.cli.run("get", "ers", "-n", namespace).stdout.splitlines()[1].split()[2:4]
+
+    ingress(site, SHOP, "www.other.test")
+    assert columns(SHOP) == ["Ignored", "ZoneNotFound"]
+    ingress(site, SHOP, "www.example.test", "www.other.test")
+    assert columns(SHOP) == ["Live", "Programmed"]
+    ingress(site, RIVAL, "free.example.test", "www.example.test", address="192.0.2.11")
+    assert columns(RIVAL) == ["Refused", "RecordSetConflict"]
+    ingress(site, SHOP, "www.example.test", address="192.0.2.10", alias="perhaps")
+    assert columns(SHOP) == ["Frozen", "UnsupportedAnnotation"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("change", ["create", "edit", "delete", "unseen edit"])
+def test_doctor_fails_a_pending_change_only_after_a_while(change: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    with run_cluster(Features(providers=["route53"], sources=frozenset({"ingress"})), 0) as cluster:
+
+        def results() -> set[str]:
+            found = json.loads(cluster.cli.run("doctor", "-o", "json").stdout)["findings"]
+            return {each["result"] for each in found if each["check"] in ("objects", "hostnames")}
+
+        create_namespaces(cluster)
+        site = Site(cluster, "example", "route53")
+        site.create()
+        obj = ingress(site, SHOP, "www.example.test")
+        cluster.world.sleep(2 * ORDINARY_CHANGE.total_seconds())
+        backend: Any = cluster.backends["route53"]
+        backend._aws.route53.polls_until_insync = 1000
+        if change == "unseen edit":
+            fail_writes(monkeypatch, "zoneunits", WRONG_CA)
+        if change == "delete":
+            cluster.delete(obj)
+            cluster.world.sleep(SETTLE_S)
+        elif change == "create":
+            ingress(site, RIVAL, "new.example.test")
+        else:
+            ingress(site, SHOP, "www.example.test", address="192.0.2.10")
+        assert results() == {"ok", "warning"}, cluster.cli.run("doctor").stdout
+        cluster.world.sleep(ORDINARY_CHANGE.total_seconds())
+        assert "failed" in results()

@@ -398,6 +398,15 @@ spec:
                 type: integer
                 description: Generation that this status is based on.
                 minimum: 0
+              state:
+                type: string
+                description: Worst state of the hostnames, or Ignored if all are outside the Zones.
+              reason:
+                type: string
+                description: Machine-readable reason for the state, in CamelCase.
+              message:
+                type: string
+                description: A hostname in that state, and why it is not live.
               hostnameCount:
                 type: integer
                 description: Number of hostnames in the spec.
@@ -740,18 +749,18 @@ spec:
     - name: Hostnames
       type: integer
       jsonPath: .status.hostnameCount
-    - name: Resolved
+    - name: State
       type: string
-      jsonPath: .status.conditions[?(@.type=="Resolved")].status
+      jsonPath: .status.state
     - name: Reason
       type: string
-      jsonPath: .status.conditions[?(@.status!="True")].reason
+      jsonPath: .status.reason
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
     - name: Message
       type: string
-      jsonPath: .status.conditions[?(@.status!="True")].message
+      jsonPath: .status.message
       priority: 1
     subresources:
       status: {}

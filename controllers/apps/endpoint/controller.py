@@ -146,7 +146,12 @@ class EndpointController:
         retirement = AddressRetirer(context)
         self._writer = RecordSetWriter(context.client, retirement)
         self.controller: Controller[ObjectKey] = Controller(
-            "endpoint", self.reconcile, workers=WORKERS, batch_delay_s=BATCH_DELAY_S, follow_ups=FOLLOW_UPS
+            "endpoint",
+            self.reconcile,
+            workers=WORKERS,
+            batch_delay_s=BATCH_DELAY_S,
+            follow_ups=FOLLOW_UPS,
+            on_blocked=context.blocked_endpoints.publish,
         )
         self._gauges = UnprogrammedGauges(lambda: context.wall_clock().timestamp())
         self._uncached_statuses: dict[ObjectKey, EndpointRecordSetStatus] = {}

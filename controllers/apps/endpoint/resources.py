@@ -7,7 +7,7 @@ from ipaddress import ip_address
 from typing import Any, Final
 
 from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus, is_health_condition
-from controllers.api.crd import AGE, STATUS_COLUMNS, KindDefinition, PrinterColumn, condition_column
+from controllers.api.crd import AGE, KindDefinition, PrinterColumn
 from controllers.api.endpoint import (
     EXPECTED_RECORDS_SIZE,
     MAX_HOSTNAMES,
@@ -60,8 +60,10 @@ ENDPOINT_KIND: Final = KindDefinition(
     EndpointRecordSetStatus,
     (
         PrinterColumn("Hostnames", ".status.hostnameCount", "integer"),
-        condition_column(RESOLVED),
-        *STATUS_COLUMNS,
+        PrinterColumn("State", ".status.state"),
+        PrinterColumn("Reason", ".status.reason"),
+        AGE,
+        PrinterColumn("Message", ".status.message", wide=True),
     ),
     short_names=("ers",),
     strict=False,

@@ -107,6 +107,11 @@ _OBSERVING_PROVIDER: Final = "external.dns.appthrust.io"
 _WORST_FIRST: Final = (HostnameState.REFUSED, HostnameState.FROZEN, HostnameState.WAITING, HostnameState.LIVE)
 
 
+def worst_first(publication: Publication) -> tuple[bool, int]:
+    """Return a sort key for states. A hostname that is left out on purpose must not hide the state of the others."""
+    return publication.reason in LEFT_OUT_BY_CHOICE, _WORST_FIRST.index(publication.state)
+
+
 def planned_state(
     plan: HostnamePlan, skipped: SkippedHostname | None, own: Sequence[RecordSet], inputs: EndpointInputs
 ) -> Publication | None:

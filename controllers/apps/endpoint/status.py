@@ -61,6 +61,7 @@ from controllers.apps.endpoint.state import (
     skipped_state,
     with_start_time,
     without_source,
+    worst_first,
 )
 from controllers.apps.shared.hostnames import SkippedHostname
 from kube.text import format_list
@@ -99,7 +100,7 @@ def build_status(
         publication = with_start_time(state, old.publication if old else None, now)
         found.append(entry.model_copy(update={"publication": publication}))
     conditions = merge_conditions(endpoint.status.conditions, [_summary_condition(plans, skipped, generation)], now)
-    return EndpointRecordSetStatus(
+    status = EndpointRecordSetStatus(
         observed_generation=generation,
         hostname_count=len(endpoint.spec.hostnames),
         generated_record_set_count=sum(len(each.record_sets) for each in found),
@@ -108,6 +109,18 @@ def build_status(
             conditions, generation, endpoint.status.conditions, _unprogrammed(plans, inputs, generation, now)
         ),
     )
+    return status.model_copy(update=_summarize_states(found))
+
+
+def _summarize_states(entries: Sequence[HostnameStatus]) -> dict[str, str]:
+    """Return the fields that `kubectl get` prints. None is omitted, because a merge patch would keep its old value."""
+    states = {each.hostname: each.publication for each in entries if each.publication}
+    if not states:
+        return {"state": "Ignored", "reason": EndpointReason.ZONE_NOT_FOUND.value, "message": ""}
+    hostname = min(states, key=lambda name: worst_first(states[name]))
+    worst = states[hostname]
+    message = f"{hostname}: {worst.message}" if worst.message else ""
+    return {"state": worst.state.value, "reason": worst.reason, "message": message}
 
 
 def _own_plan(plans: Sequence[HostnamePlan], inputs: EndpointInputs) -> HostnamePlan:

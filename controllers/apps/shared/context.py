@@ -18,7 +18,7 @@ from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit, is_published, items_of
 from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.deletion_delay import DeletionDelay
-from controllers.runtime.controller import Controller
+from controllers.runtime.controller import Blocked, Channel, Controller
 from controllers.runtime.recorder import EventRecorder
 from kube import system
 from kube.client import Client
@@ -67,6 +67,8 @@ class AppContext:
     scheduler: FairScheduler = field(default_factory=FairScheduler)
     local_conversions: Sequence[EndpointConversion] = ()
     disabled_managers: frozenset[str] = frozenset()
+    blocked_endpoints: Channel[Blocked[ObjectKey]] = field(default_factory=Channel)
+    """The EndpointRecordSets whose RecordSets or status cannot be written, for their sources to report."""
     backlogs: list[SourceBacklog] = field(default_factory=list)
 
     def is_published(self, record_set: RecordSet) -> bool:

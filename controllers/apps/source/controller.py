@@ -18,7 +18,7 @@ from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.context import AttachedApp, SourceContext
 from controllers.apps.source.plan import KEEP, AllAnnotations, DesiredEndpoint, Published, freeze_unreadable
 from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner, recorded_source, source_kind
-from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new
+from controllers.runtime.controller import BATCH_DELAY_S, Blocked, Controller, Requeue, Watches, old_and_new
 from kube.errors import NotFound
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
@@ -115,7 +115,11 @@ class SourceController(Generic[T]):
         self._scheduler = context.app.scheduler
         self._writer = EndpointWriter(context, source.ref)
         self.controller: Controller[ObjectKey] = Controller(
-            f"endpoint-{source_kind(source.ref).lower()}", self.reconcile, workers=WORKERS, batch_delay_s=BATCH_DELAY_S
+            f"endpoint-{source_kind(source.ref).lower()}",
+            self.reconcile,
+            workers=WORKERS,
+            batch_delay_s=BATCH_DELAY_S,
+            on_blocked=self._report_blocked,
         )
         self._backlog = SourceBacklog((source.objects, *source.related))
         context.app.backlogs.append(self._backlog)
@@ -129,6 +133,7 @@ class SourceController(Generic[T]):
             each.subscribe_unlistable(self._enqueue_all) for each in (source.objects, *source.related)
         ]
         self._unsubscribes.append(lambda: context.app.backlogs.remove(self._backlog))
+        self._unsubscribes.append(context.app.blocked_endpoints.subscribe(self._report_blocked_endpoint))
 
     def close(self) -> None:
         """Unsubscribe from the informers."""
@@ -194,6 +199,15 @@ class SourceController(Generic[T]):
             return True
         is_reinstalled = bool(owner.creation_timestamp) and crd.creation_timestamp > owner.creation_timestamp
         return crd.deleting or is_reinstalled
+
+    def _report_blocked(self, blocked: Blocked[ObjectKey]) -> None:
+        if (obj := self._source.objects.get(blocked.key)) is not None:
+            self._writer.report_blocked(obj.meta, blocked)
+
+    def _report_blocked_endpoint(self, blocked: Blocked[ObjectKey]) -> None:
+        endpoint = self._endpoints.get(blocked.key)
+        if endpoint is not None and (owner := find_owner(self._source.ref, endpoint.meta)) is not None:
+            self._report_blocked(replace(blocked, key=owner))
 
     def _enqueue_all(self) -> None:
         """Enqueue every object, including those that are known only from their EndpointRecordSets."""

@@ -9,6 +9,7 @@ from typing import Final
 
 from controllers.api.endpoint import LEFT_OUT_BY_CHOICE, EndpointReason, EndpointRecordSet, HostnameState, Publication
 from controllers.apps.shared.context import AppContext
+from controllers.runtime.controller import Blocked
 from controllers.runtime.recorder import EventType
 from kube.objects import ObjectKey, ObjectReference
 from kube.text import format_list
@@ -58,6 +59,19 @@ class HostnameEvents:
             sent = {}  # A new object with the same name has none of its predecessor's Events.
         self._sent[key] = owner, sent
         return self._record_on(owner, states, sent)
+
+    def record_blocked(self, owner: ObjectReference, blocked: Blocked[ObjectKey]) -> None:
+        """Warn that the manager cannot store a source's changes, unless that has only just begun."""
+        if blocked.duration_s < ORDINARY_WAIT_S:
+            return
+        message = (
+            "DNS does not follow this object, because the manager cannot write to the API server. "
+            f"Ask the operator to follow the runbook for DnsApiCannotWrite. Cause: {blocked.message}"
+        )
+        self._context.recorder.event(owner, EventType.WARNING, "EndpointWriteFailed", message)
+        # This supersedes the earlier Events, so the states are announced again after recovery.
+        problem = _StateEvent(HostnameState.WAITING, message)
+        self._sent[ObjectKey(owner.namespace, owner.name)] = owner, {problem: self._context.clock()}
 
     def forget(self, owner: ObjectKey) -> None:
         self._sent.pop(owner, None)

@@ -35,10 +35,10 @@ from controllers.apps.source.events import HostnameEvents
 from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published, SourceWarning, freeze_unreadable
 from controllers.apps.source.zones import SourceZones
 from controllers.generated.writes import write_generated
-from controllers.runtime.controller import Requeue
+from controllers.runtime.controller import Blocked, Requeue
 from controllers.runtime.recorder import EventType
 from controllers.runtime.writes import delete_unchanged
-from kube.errors import BadRequest, Forbidden, Invalid, NotFound, TooLarge
+from kube.errors import BadRequest, Forbidden, Invalid, NotFound, TooLarge, is_access_failure
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 from zonemodel.model import Model
 
@@ -288,12 +288,17 @@ class EndpointWriter:
         try:
             await write_generated(self._context.client, ENDPOINT_RECORD_SETS, manifest, existing, annotations)
         except (BadRequest, Forbidden, Invalid, NotFound, TooLarge) as error:
+            if is_access_failure(error):
+                raise
             _log.warning("EndpointRecordSet rejected", endpoint=str(key), message=error.message)
             self._warn(
                 owner, SourceWarning("EndpointRejected", f"EndpointRecordSet {key} was rejected: {error.message}")
             )
             return False
         return True
+
+    def report_blocked(self, owner: ObjectMeta, blocked: Blocked[ObjectKey]) -> None:
+        self._events.record_blocked(ObjectReference.from_meta(self._ref, owner), blocked)
 
     def _warn(self, owner: ObjectMeta, *warnings: SourceWarning) -> None:
         counts: Counter[ObjectReference] = Counter()

@@ -16,6 +16,17 @@
     annotations:
       summary: More than one manager reports being the leader.
       description: Check the node clocks. Kubernetes writes are protected by resourceVersion checks, but work is duplicated.
+  - alert: DnsApiCannotWrite
+    expr: max(dns_api_reconcile_blocked_seconds) > 300
+    labels:
+      severity: critical
+    annotations:
+      summary: The manager has been unable to write to the API server for over five minutes.
+      description: >-
+        Changes are not published, and statuses may be out of date. Find the error in the manager logs, or with
+        `kubectl get events -A --field-selector reason=EndpointWriteFailed`. For `failed calling webhook`, check that webhook's
+        caBundle, its certificate and the network path from the API server. For `forbidden`, restore the chart's RBAC rules.
+        Otherwise, check the CRDs, the API server and etcd. The manager retries about every five minutes, or when restarted.
   - alert: DnsApiReconcilesFail
     expr: sum by (controller) (rate(dns_api_reconcile_errors_total{kind!~"Conflict|AlreadyExists"}[10m])) > 0.1
     for: 15m

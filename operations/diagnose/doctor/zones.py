@@ -8,7 +8,7 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any, Final
 
-from controllers.api.condition import AdvisoryType, Reason
+from controllers.api.condition import QUEUED_MESSAGE, AdvisoryType, Reason
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.move import MovePhase
@@ -18,12 +18,12 @@ from kube.client import Client
 from kube.errors import KubeError, ResourceNotServed
 from kube.objects import ResourceRef
 from kube.text import pluralize
-from kube.timestamp import utc_now
+from kube.timestamp import parse_time, utc_now
 from operations.diagnose.doctor.report import failed, from_api_error, ok, skipped, warning
 from operations.diagnose.finding import Finding
 from operations.diagnose.runbook import find_action
 from operations.diagnose.zone_servers import SERVER_SERVICE, list_server_slices
-from operations.read.conditions import get_conditions, pending_reasons
+from operations.read.conditions import POSITIVE_CONDITIONS, get_conditions, pending_reasons
 from operations.read.installation import installed_name
 from operations.read.manifests import zone_ref_key
 from operations.read.moves import current_status, describe_move, is_moving
@@ -39,6 +39,11 @@ from zonemodel.name import Fqdn
 
 MAX_REPORTED_OBJECTS: Final = 50
 """Maximum number of objects listed individually for each kind."""
+ORDINARY_CHANGE: Final = timedelta(minutes=2)
+"""How long a change can be in progress before that is a failure. Route 53 takes up to a minute."""
+_PROGRESS_REASONS: Final = frozenset(
+    {Reason.RECONCILING, Reason.OWNER_STATE_NOT_RESOLVED, Reason.PROVIDER_CHANGE_PENDING}
+)
 _IDENTITIES: Final = [provider.identity.ref for provider in REGISTRATIONS if provider.identity]
 _RECONCILED_RESOURCES: Final = (ZONE_CLASSES, *_IDENTITIES, ZONES, RECORD_SETS)
 
@@ -58,7 +63,8 @@ async def check_objects(reader: Reader) -> AsyncIterator[Finding]:
 
 
 async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding]:
-    total = pending = unhealthy = 0
+    total = unhealthy = 0
+    pending = {failed: 0, warning: 0}  # Counted apart, so that a burst of changes hides no failure.
     async for obj in scan(reader, ref):
         if _is_waiting_source(obj):
             continue  # It can be an equal request. If not, the check of hostnames reports it.
@@ -70,13 +76,39 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
                 unhealthy += 1
                 yield warning("health", f"{ref.plural}/{_name(obj)}", problem, _remedy(ref.plural, obj))
             continue
-        pending += 1
-        if pending <= MAX_REPORTED_OBJECTS:
-            yield failed("objects", f"{ref.plural}/{_name(obj)}", "; ".join(reasons), _remedy(ref.plural, obj))
-    if not pending:
+        report = warning if _is_recent_change(obj) else failed
+        pending[report] += 1
+        if pending[report] <= MAX_REPORTED_OBJECTS:
+            yield report("objects", f"{ref.plural}/{_name(obj)}", "; ".join(reasons), _remedy(ref.plural, obj))
+    if not any(pending.values()):
         yield ok("objects", ref.plural, f"{pluralize(total, 'object')} ready" if total else "none")
-    if (more := pending - MAX_REPORTED_OBJECTS) > 0:
-        yield failed("objects", ref.plural, f"{more} more not ready", f"dns-api get {ref.plural} -A")
+    for report, count in pending.items():
+        if (more := count - MAX_REPORTED_OBJECTS) > 0:
+            yield report("objects", ref.plural, f"{more} more not ready", f"dns-api get {ref.plural} -A")
+
+
+def _is_recent_change(obj: Object) -> bool:
+    """Return whether an object that is not ready reports no error, and began to change only a moment ago."""
+    conditions = [each for each in get_conditions(obj) if each["type"] in POSITIVE_CONDITIONS]
+    unmet = [each for each in conditions if each.get("status") != "True"]
+    if not all(map(_is_progress, unmet)):
+        return False
+    metadata = obj["metadata"]
+    if metadata.get("deletionTimestamp"):
+        times = [metadata["deletionTimestamp"]]
+    elif unmet:
+        times = [each.get("lastTransitionTime") for each in unmet]
+    else:  # No controller has reported on the last edit.
+        edits = (each for each in metadata.get("managedFields") or () if not each.get("subresource"))
+        times = [metadata.get("creationTimestamp"), *(each.get("time") for each in edits)]
+    began = max(filter(None, map(parse_time, times)), default=None)
+    return began is not None and utc_now() - began < ORDINARY_CHANGE
+
+
+def _is_progress(condition: Object) -> bool:
+    if condition.get("reason") == Reason.PROVIDER_CHANGE_DEFERRED:
+        return QUEUED_MESSAGE in condition.get("message", "")  # Other deferrals can need someone to act.
+    return condition.get("reason") in _PROGRESS_REASONS
 
 
 def _is_waiting_source(obj: Object) -> bool:

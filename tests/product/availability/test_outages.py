@@ -39,7 +39,7 @@ async def test_all_managers_are_down(cluster: Cluster, harness: Harness) -> None
     edited = claim("www", "A", "192.0.2.2")
     await harness.apply(edited.manifest())  # No webhook is registered here.
 
-    await until_reported(cluster, doctor={"manager", "objects"}, alerting=NO_MANAGER)
+    await until_reported(cluster, doctor={"manager"}, alerting=NO_MANAGER)
     harness.assert_answered([WWW])
     assert not is_programmed(await harness.client.get(RECORD_SETS, name=WWW.name, namespace=harness.namespace))
 

@@ -182,7 +182,7 @@ async def test_other_owner_and_dropped_address_are_reported(tmp_path: Path) -> N
                 await scenario.harness.until_condition(RECORD_SETS, name, "Programmed", "False", reason)
                 await until_reported(
                     scenario.cluster,
-                    doctor={"objects"},
+                    doctor={"objects"} if reason == "ProviderConflict" else (),  # A pending change fails only later.
                     alerting={"DnsApiNotProgrammed"},
                     since=began,
                     growing={"dns_api_unprogrammed_seconds"},
