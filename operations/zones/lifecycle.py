@@ -34,7 +34,6 @@ from operations.read.installation import NAME_SERVER_LABEL, find_up_address
 from operations.read.manifests import Manifest
 from operations.read.moves import classes_in_use
 from operations.read.objects import StoredZone, parse_each, parse_required
-from operations.read.providers import find_registration
 from operations.read.reader import Reader, fetch_zones
 from operations.read.selection import EVERYTHING, Selection, named, with_domain
 from operations.read.setting import NAME_SERVERS, edit_spec, validate_hosted
@@ -246,6 +245,8 @@ def _build(
 
 
 def _find_adoption_key(provider: ProviderRef) -> str | None:
+    from operations.read.providers import find_registration  # Loads the controllers.
+
     registration = find_registration(provider.name)
     return registration.zone_adoption_key if registration is not None else None
 
