@@ -5,15 +5,17 @@ from __future__ import annotations
 from enum import StrEnum
 from functools import cached_property, lru_cache
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
-from typing import Annotated, Final
+from typing import TYPE_CHECKING, Annotated, Final
 
 from pydantic import Field
 
 from controllers.api.group import GROUP
 from controllers.api.meta import LabelSelector, NamespacedRef
-from controllers.api.pattern import Pattern
 from zonemodel.model import Model
 from zonemodel.records import MAX_TTL_S
+
+if TYPE_CHECKING:
+    from controllers.api.pattern import Pattern
 
 MAX_SELECTORS: Final = 16
 MAX_LIST_ITEMS: Final = 64
@@ -34,7 +36,6 @@ CLOUDFLARE: Final = "cloudflare.dns.appthrust.io"
 _DEFAULT_PROVIDERS: Final = {"proxied": ("cloudflare",), "alias": ("route53", "hosted")}
 """The defaults that only some of the built-in providers have."""
 _ATOMIC: Final = {"x-kubernetes-list-type": "atomic"}
-_compile: Final = lru_cache(maxsize=1024)(Pattern)
 
 Network = IPv4Network | IPv6Network
 
@@ -240,6 +241,13 @@ class ZoneSources(Model):
 
 
 ALL_SOURCES: Final = ZoneSources()
+
+
+@lru_cache(maxsize=1024)
+def _compile(text: str) -> Pattern:
+    from controllers.api.pattern import Pattern  # RE2 is in the manager extra, which reading a Zone must not need.
+
+    return Pattern(text)
 
 
 def allows_hostname(patterns: HostnameFilter | None, hostname: str) -> bool:
