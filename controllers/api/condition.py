@@ -25,7 +25,8 @@ HEALTH_TYPES: Final = (STALLED, RECONCILING)
 INVALID_SPEC: Final = "InvalidSpec"
 """The reason of an object of any kind that admission would have rejected, in an installation without admission."""
 
-SENDING_MESSAGE: Final = "The change is about to be sent."
+SUBMITTED_MESSAGE: Final = "The change was accepted; waiting for it to take effect."
+"""Marks a ProviderChangePending whose records the provider has stored. With other messages, it may not have them."""
 QUEUED_MESSAGE: Final = "Waiting for earlier changes to the zone."
 """Marks a ProviderChangeDeferred that ends by itself. With other messages, that reason can need someone to act."""
 ORDINARY_CHANGE_S: Final = 90.0

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from controllers.api.condition import (
-    SENDING_MESSAGE,
+    SUBMITTED_MESSAGE,
     Condition,
     ConditionType,
     Reason,
@@ -142,5 +142,6 @@ def _has_reached_provider(conditions: Sequence[Condition]) -> bool:
     """Return whether the provider serves an item's records, or has accepted the change that writes them."""
     programmed = find_condition(conditions, ConditionType.PROGRAMMED)
     if programmed is not None and programmed.reason == Reason.PROVIDER_CHANGE_PENDING:
-        return programmed.message != SENDING_MESSAGE
+        # This reason also covers a change that is not yet sent, and an alias whose target is not yet resolved.
+        return programmed.message == SUBMITTED_MESSAGE
     return is_condition_true(conditions, ConditionType.PROGRAMMED)

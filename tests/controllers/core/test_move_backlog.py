@@ -17,7 +17,7 @@ from controllers.api.condition import (
 from controllers.core.move.progress import Backlog
 from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.compose import compose
-from controllers.providers.shared.lifecycle.record_set import DEFERRED, SENDING
+from controllers.providers.shared.lifecycle.record_set import DEFERRED, NOT_VISIBLE, SENDING, SUBMITTED
 from tests.controllers.core.build import inputs, record_set, units, zone
 
 
@@ -32,7 +32,10 @@ def place(generation: int) -> MergedZoneUnit:
         (DEFERRED, 1),
         (SENDING, 1),
         (condition_false(Reason.PROVIDER_UNAVAILABLE, "Timeout."), 1),
-        (condition_false(Reason.PROVIDER_CHANGE_PENDING, "The change was accepted."), 0),
+        (NOT_VISIBLE, 1),
+        (condition_false(Reason.PROVIDER_CHANGE_PENDING, "Resolving alias target lb.example.net."), 1),
+        (condition_false(Reason.PROVIDER_CHANGE_PENDING, "A third-party provider's own message."), 1),
+        (SUBMITTED, 0),
         (ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED), 0),
     ],
 )

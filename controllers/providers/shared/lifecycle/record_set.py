@@ -12,7 +12,7 @@ from typing import Final
 from controllers.api.condition import (
     PROGRAMMED,
     QUEUED_MESSAGE,
-    SENDING_MESSAGE,
+    SUBMITTED_MESSAGE,
     ConditionResult,
     ConditionStatus,
     Reason,
@@ -48,10 +48,8 @@ from controllers.runtime.recorder import EventType
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
 
-SENDING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, SENDING_MESSAGE)
-SUBMITTED: Final = condition_false(
-    Reason.PROVIDER_CHANGE_PENDING, "The change was accepted; waiting for it to take effect."
-)
+SENDING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The change is about to be sent.")
+SUBMITTED: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, SUBMITTED_MESSAGE)
 NOT_VISIBLE: Final = condition_false(
     Reason.PROVIDER_CHANGE_PENDING, "The change was accepted, but the records still differ; retrying later."
 )
