@@ -167,10 +167,15 @@ async def _read_children(evidence: Evidence, parent: Effect) -> list[StoredZone]
         return []
     group = parent.server_group or group_in(zone.provider_data)
     below = [each for each in zones if each.domain != zone.domain and is_at_or_below(each.domain, zone.domain)]
-    served = [each for each in below if is_hosted(each) and each.status.name_servers]
-    children = [each for each in served if group_in(each.provider_data) == group]
+    children = [each for each in below if _is_served_by(each, group)]
     created = [each.zone for each in evidence.having(Fate.CREATED) if each.server_group == group]
     return children + [each for each in created if is_hosted(each) and each.domain in domains]
+
+
+def _is_served_by(zone: StoredZone, server_group: str) -> bool:
+    if not is_hosted(zone) or not zone.status.name_servers:
+        return False
+    return group_in(zone.provider_data) == server_group
 
 
 async def names_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:

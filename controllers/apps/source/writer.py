@@ -189,19 +189,11 @@ class EndpointWriter:
     ) -> tuple[EndpointRecordSetSpec, Hostnames, float]:
         """Return the spec, the valid and skipped hostnames, and the seconds until the next grace period ends."""
         hostnames = desired.partition(published)
-        specs, delay_s = self._resolve(
-            owner, {name: desired.hostnames[name] for name in hostnames.published}, published
-        )
-        # It is up to each Zone whether these lack targets.
-        defaulted = {each.hostname for each in specs if _is_empty(each) and desired.hostnames[each.hostname].origins}
-        skipped = tuple(
-            each
-            for each in hostnames.skipped
-            if each.hostname not in defaulted or each.reason is not EndpointReason.NO_TARGETS
-        )
-        hostnames = replace(hostnames, skipped=skipped)
+        valid = {name: desired.hostnames[name] for name in hostnames.published}
+        specs, delay_s = self._resolve(owner, valid, published)
+        hostnames = _unskip_defaulted(hostnames, desired, specs)
 
-        skipped_origins = desired.origins if skipped else ()
+        skipped_origins = desired.origins if hostnames.skipped else ()
         origins = [*skipped_origins, *(origin for each in specs for origin in each.origins or ())]
         gateways = {each.gateway for each in origins if each.gateway}
         previous = existing.spec.selector_results if existing is not None else None
@@ -330,6 +322,17 @@ def _build_manifest(
         "metadata": {**endpoint_key(ref, owner)._asdict(), "labels": _owner_labels(ref, owner), "annotations": present},
         "spec": spec.dump(),
     }
+
+
+def _unskip_defaulted(hostnames: Hostnames, desired: DesiredEndpoint, specs: Sequence[HostnameSpec]) -> Hostnames:
+    """Stop reporting a lack of targets for the hostnames that a Zone may give its default targets."""
+    defaulted = {each.hostname for each in specs if _is_empty(each) and desired.hostnames[each.hostname].origins}
+    skipped = []
+    for each in hostnames.skipped:
+        is_left_to_zones = each.hostname in defaulted and each.reason is EndpointReason.NO_TARGETS
+        if not is_left_to_zones:
+            skipped.append(each)
+    return replace(hostnames, skipped=tuple(skipped))
 
 
 def _is_empty(hostname: HostnameSpec) -> bool:

@@ -167,13 +167,18 @@ class MigratedZone:
             return
         requesters = {each.namespace for each in requests}
         chosen = requesters & {each.namespace for each in adoptions if fnmatchcase(hostname, each.pattern)}
-        named = {namespace for reader in self.readers for each in existing for namespace in reader.namespaces(each)}
         is_assigned = all(each.id in heirs and heirs[each.id].namespace for each in existing)
         if is_assigned and not chosen:
             return
-        candidates = chosen or named - {""} or requesters
+        # The user's choice overrides the registry, which overrides the requests.
+        candidates = chosen or self._find_registered_namespaces(existing) or requesters
         if len(candidates) == 1:
             self.unregistered[hostname] = candidates.pop()
+
+    def _find_registered_namespaces(self, records: Sequence[RemoteRecord]) -> set[str]:
+        """Return the namespaces that the registry entries of these records name."""
+        namespaces = {namespace for reader in self.readers for each in records for namespace in reader.namespaces(each)}
+        return namespaces - {""}
 
     def _review(self, hostname: str, request: Request, heirs: Mapping[str, Heir]) -> None:
         """Grant a request if it needs that and external-dns has honored it, or note why it is refused."""
