@@ -16,14 +16,17 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+import pytest_asyncio
 from playwright.async_api import Page
 
 from tests.cli.command import Cli, spawn
-from tests.cli.console.test_browser import User, page  # noqa: F401 - a fixture
+from tests.cli.console.test_browser import User, browser, page  # noqa: F401 - fixtures
 from tests.server.transfer.daemon import ALGORITHM, KEY_LINE, KEY_NAME, SECRET, Role, run_daemon
 from tests.support.name_servers import HOST
 from tools.polling import poll_until
 from tools.ports import free_port
+
+pytestmark = pytest.mark.asyncio(loop_scope="module")  # The browser belongs to that loop.
 
 ZONE, COPY = "shop.example", "legacy.example"
 NAME_SERVERS = (f"ns1.{ZONE}=192.0.2.53", "ns2.example.net")
@@ -85,7 +88,7 @@ class Lab:
             await self.expect(f"home.{ZONE} A", "A 192.0.2.8", port)
 
 
-@pytest.fixture
+@pytest_asyncio.fixture(loop_scope="module")
 async def lab(tmp_path: Path) -> AsyncIterator[Lab]:
     (tmp_path / "transfer.key").write_text(KEY_LINE)
     flags = [f"--{each}={HOST}:0" for each in ("api", "dns", "console")]
