@@ -38,6 +38,15 @@ class OtherFamily:
     served: Collection[Subscription]
     primaries: Collection[Subscription]
 
+    @property
+    def healthy(self) -> list[Subscription]:
+        """The served values that can take the traffic of both families."""
+        # A backup that may not be checked is served only after a failover, so the other family follows it. A primary that
+        # may not be checked is no evidence: it is often another address of the same server.
+        backups = [check for check in self.served if check not in self.primaries]
+        unchecked = [check for check in backups if check.state is HealthState.NOT_CHECKED]
+        return [check for check in self.served if check.state is HealthState.HEALTHY] + unchecked
+
 
 def select_values(policy: Policy, checks: Mapping[str, Subscription], previous: Collection[str]) -> Selection:
     """Return the selection that follows the answer `previous`, which is empty at a cold start."""
@@ -62,7 +71,7 @@ def omit_dead_family(checks: Mapping[str, Subscription], other: OtherFamily, *, 
     """
     if any(check.state in _USABLE for check in checks.values()):
         return None
-    healthy = [check for check in other.served if check.state is HealthState.HEALTHY]
+    healthy = other.healthy
     if not was_omitted:
         if not all(_is_confirmed_down(check, healthy) for check in checks.values()):
             return None

@@ -23,6 +23,7 @@ from tests.controllers.providers.shared.lifecycle.harness import Cluster
 
 ONE, TWO, BACKUP = "192.0.2.1", "192.0.2.2", "203.0.113.1"
 IPV6 = "2001:db8::1"
+NOT_ALLOWED = "198.51.100.1"
 
 
 def www(*addresses: str, **fields: Any) -> Item:
@@ -226,6 +227,24 @@ def test_a_dead_family_gives_way_to_a_healthy_one(failure: Result, down: tuple[s
     assert (served(cluster), cluster.condition("www6").reason) == (answer, "Programmed")
     fail(cluster)
     assert served(cluster) == [ONE, IPV6]
+
+
+@pytest.mark.parametrize("failure", [REFUSED, TIMED_OUT])
+def test_a_dead_family_gives_way_to_a_backup_that_may_not_be_checked(failure: Result) -> None:
+    cluster = Cluster()
+    cluster.apply(www(ONE, options={"routing": {"healthCheck": CHECK, "backup": [NOT_ALLOWED]}}), www_ipv6())
+    cluster.checks.failure = failure
+    fail(cluster, ONE, IPV6)
+    assert served(cluster) == [NOT_ALLOWED]
+    fail(cluster)
+    assert served(cluster) == [ONE, IPV6]
+
+
+def test_a_primary_that_may_not_be_checked_displaces_no_family() -> None:
+    cluster = Cluster()
+    cluster.apply(www(NOT_ALLOWED), www_ipv6())
+    fail(cluster, IPV6)
+    assert served(cluster) == [NOT_ALLOWED, IPV6]
 
 
 def test_a_family_stays_omitted_until_the_other_is_deleted(cluster: Cluster) -> None:
