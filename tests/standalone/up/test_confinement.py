@@ -26,6 +26,7 @@ service = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 service.bind(str(home / "s"))
 libc = ctypes.CDLL(None, use_errno=True)
 CLONE, CLONE3, NEW_USER, NEW_NET = {"x86_64": 56, "aarch64": 220}[os.uname().machine], 435, 0x10000000, 0x40000000
+FILE_SETATTR = 469
 
 def check(result):
     if result < 0 and ctypes.get_errno() in (errno.EPERM, errno.ENOSYS):
@@ -54,6 +55,10 @@ ATTEMPTS = (
     READ_HOME,
     READ_TOKEN,
     "(data / 'token').chmod(0o644)",
+    "os.chown(data / 'token', -1, os.getgid())",
+    "os.utime(data / 'token')",
+    "check(libc.removexattr(bytes(data / 'token'), b'system.posix_acl_access'))",
+    "check(libc.syscall(FILE_SETATTR, -1, bytes(data / 'token'), bytes(24), ctypes.c_long(24), 0))",
     "(data / 'token').unlink()",
     "os.truncate(data / 'token', 0)",
     "(data / 'config.toml').write_text('a')",
