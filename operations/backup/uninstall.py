@@ -78,14 +78,14 @@ async def _wait_for_managers(client: Client) -> None:
         for key, spec in held.items():
             if spec != previous.get(key):
                 expires_at[key] = now + (spec.get("leaseDurationSeconds") or 0)
-        live = next((key for key in held if expires_at[key] > now), None)
-        if live is None:
+        namespaces = [key.namespace for key in held if expires_at[key] > now]
+        if not namespaces:
             return
         if now > deadline:
+            commands = " and ".join(f"`dns-api delete lease {LEASE_NAME} -n {each} --no-wait`" for each in namespaces)
             raise CommandError(
-                f"Lease {live} says that a manager is still running",
-                f"{_REMOVE_FIRST}; if no manager runs in {live.namespace}, "
-                f"run `dns-api delete lease {live.name} -n {live.namespace}`",
+                f"Lease {LEASE_NAME} says that a manager is still running in {', '.join(namespaces)}",
+                f"{_REMOVE_FIRST}; if no manager runs there, run {commands}",
             )
         previous = held
         await asyncio.sleep(POLL_INTERVAL_S)
@@ -93,7 +93,9 @@ async def _wait_for_managers(client: Client) -> None:
 
 async def _list_held_leases(client: Client) -> dict[ObjectKey, Object]:
     leases = (await client.list(LEASES, field_selector=f"metadata.name={LEASE_NAME}")).items
-    specs = {ObjectKey.parse(each): each.get("spec") or {} for each in leases}
+    # A deleted Lease does not count, because a tenant's finalizer can keep it forever.
+    remaining = (each for each in leases if not each["metadata"].get("deletionTimestamp"))
+    specs = {ObjectKey.parse(each): each.get("spec") or {} for each in remaining}
     return {key: spec for key, spec in specs.items() if spec.get("holderIdentity")}
 
 

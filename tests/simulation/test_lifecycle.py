@@ -35,6 +35,7 @@ from tests.simulation.site import (
     FOREIGN,
     FOREIGN_ADDRESS,
     HOSTED,
+    OTHER_TEAM,
     OUTSIDER,
     PLATFORM,
     SHOP,
@@ -294,14 +295,18 @@ def test_leases_of_tenants_do_not_stall_uninstall() -> None:
         cluster = site.cluster
         cluster.remove_managers()
         leases = {}
-        for tenant, duration_s in ((OUTSIDER, 50), (PLATFORM, 50), (SHOP, 2_000_000_000)):
+        for tenant, duration_s in ((OUTSIDER, 50), (PLATFORM, 50), (OTHER_TEAM, 3600), (SHOP, 2_000_000_000)):
             spec = {"holderIdentity": "x", "leaseDurationSeconds": duration_s}
             leases[tenant] = manifest(LEASES.kind, tenant, LEASE_NAME, spec, LEASES.api_version)
+        leases[SHOP]["metadata"]["finalizers"] = ["example.test/forever"]
         cluster.apply(*leases.values())
         started = cluster.world.now
-        assert f"`dns-api delete lease {LEASE_NAME} -n {SHOP}`" in cluster.cli.fails("uninstall")
+        message = cluster.cli.fails("uninstall")
         assert cluster.world.now - started < STOP_TIMEOUT_S + 10
-        cluster.cli.ok("delete", "lease", LEASE_NAME, "-n", SHOP)
+        for tenant in (OTHER_TEAM, SHOP):
+            assert f"`dns-api delete lease {LEASE_NAME} -n {tenant} --no-wait`" in message
+            cluster.cli.ok("delete", "lease", LEASE_NAME, "-n", tenant, "--no-wait")
+        assert cluster.get(leases[SHOP]) is not None
         cluster.cli.ok("uninstall")
 
 
