@@ -89,7 +89,8 @@ def record_set(cluster: Cluster, zone: Zone, claim: Claim) -> Object:
         del spec["ttl"]
         spec["options"] = {"proxied": True, "ttl": "Auto"}
     if declared.is_checked:
-        spec["options"] = {"routing": {"healthCheck": _CHECK, "backup": [BACKUP]}}
+        backup = {"backup": [BACKUP]} if claim.type == "A" else {}
+        spec["options"] = {"routing": {"healthCheck": _CHECK, **backup}}
     if declared.drained is not None:
         weights = {each: 0 if each == declared.drained else 10 for each in values}
         members = [{"id": each.replace(".", "-"), "value": each, "weight": weight} for each, weight in weights.items()]

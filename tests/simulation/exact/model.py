@@ -121,7 +121,7 @@ class Model:
         forward: The zones that `reverse` selects.
         sources: By the name of their object.
         first_sources: The object that has had each author's name the longest, and so wins if targets cannot be merged.
-        healthy: The answer of a RecordSet with a health check.
+        healthy: The addresses, of both families, of the hostname that has health checks.
         pointees: The name that each address points to.
         gateway_target: The target of every SHARED_ROUTE.
     """
@@ -168,7 +168,11 @@ class Model:
         for claim in claims:
             spec = claim.published
             assert spec is not None
-            values = self.healthy if spec.is_checked else spec.values - {spec.drained}
+            values = spec.values - {spec.drained}
+            if spec.is_checked:
+                values = frozenset(each for each in self.healthy if (":" in each) == (claim.type == "AAAA"))
+                if not values:
+                    continue
             if spec.alias is None:
                 content[claim.key] = RRset(AUTOMATIC_TTL if spec.is_proxied else spec.ttl_s, values)
         return content

@@ -15,19 +15,22 @@ from tests.simulation.exact.steps import records
 from tests.simulation.exact.tenancy import OWNER, Spec
 from tests.simulation.generated.dice import Dice
 from tests.simulation.site import TTL
-from tests.simulation.web_servers import BACKUP, BLUE, GREEN, WEB_ADDRESSES, start_web_server
+from tests.simulation.web_servers import BACKUP, BLUE, BLUE_IPV6, GREEN, WEB_ADDRESSES, start_web_server
 
 _OVERRIDDEN: Final = ("www", "api", "_acme-challenge.www", APEX)
 """The names of a view's own records. No delegation can be above them."""
 _CHECKED: Final = Spec(frozenset({BLUE, GREEN}), TTL, is_checked=True)
+_CHECKED_IPV6: Final = Spec(frozenset({BLUE_IPV6}), TTL, is_checked=True)
+_WEB_SERVERS: Final = (*WEB_ADDRESSES, BLUE_IPV6)
 _WEIGHTED: Final = Spec(frozenset({"192.0.2.1", "192.0.2.2"}), TTL, drained="192.0.2.1")
 
 
 def add_first_records(run: Run, dice: Dice) -> None:
     if "health" in run.installation.options:
-        run.web_servers = {each: start_web_server(run.world, each) for each in WEB_ADDRESSES}
-        run.model.healthy = _CHECKED.values
+        run.web_servers = {each: start_web_server(run.world, each) for each in _WEB_SERVERS}
+        run.model.healthy = _CHECKED.values | _CHECKED_IPV6.values
         run.create(run.main, OWNER, ("app", "A"), _CHECKED)
+        run.create(run.main, OWNER, ("app", "AAAA"), _CHECKED_IPV6)
     if run.main.provider == HOSTED:
         run.create(run.main, OWNER, ("split", "A"), _WEIGHTED)
         run.create(run.main, OWNER, (EVENLY_SPLIT, "A"), replace(_WEIGHTED, drained=""))
@@ -112,7 +115,7 @@ def change_child(run: Run, dice: Dice) -> None:
 
 @step(4, tolerates_faults=True)
 def stop_or_start_web_server(run: Run, dice: Dice) -> None:
-    address = dice.pick("server", WEB_ADDRESSES if "health" in run.installation.options else ())
+    address = dice.pick("server", _WEB_SERVERS if "health" in run.installation.options else ())
     if address in run.web_servers:
         run.note(f"  stop {address}")
         run.web_servers.pop(address).kill()
@@ -120,7 +123,9 @@ def stop_or_start_web_server(run: Run, dice: Dice) -> None:
         run.note(f"  start {address}")
         run.web_servers[address] = start_web_server(run.world, address)
     running = frozenset(run.web_servers)
-    run.model.healthy = running - {BACKUP} or running or run.model.healthy
+    if running & _CHECKED.values:
+        running -= {BACKUP}
+    run.model.healthy = running or run.model.healthy
     run.world.sleep(24.0)  # The answer can be right before the checks have noticed anything.
     run.check()
 
