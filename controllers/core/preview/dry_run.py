@@ -527,11 +527,8 @@ def _plan_zone(before: ZoneInputs, after: ZoneInputs, requested: _RequestedClaim
     elif new.delete_units and not old.delete_units:
         action = PlanAction.DELETE
     record_sets = list(_plan_record_sets(before, after, old, new))
-    displayed = tuple(
-        item
-        for item in record_sets
-        if _should_report_record_set(item, old.record_results.get(item.key), requested.record_sets)
-    )
+    known_rejections = _known_rejections(before, after, old, new) - requested.record_sets
+    displayed = tuple(item for item in record_sets if _should_report_record_set(item, known_rejections))
     withdrawals = plan_withdrawals(_zone_withdrawals(before, old), _zone_withdrawals(after, new), requested.withdrawals)
     diff = ZoneDiff(
         key=after.key,
@@ -597,15 +594,29 @@ def _origin_of(claim: RecordSet | None) -> str | None:
     return derivation.describe_origin(claim.meta.namespace, claim.meta.annotations)
 
 
-def _should_report_record_set(
-    record_set: RecordSetDiff, previous_result: ConditionResult | None, requested: frozenset[ObjectKey]
-) -> bool:
+def _known_rejections(before: ZoneInputs, after: ZoneInputs, old: Composition, new: Composition) -> set[ObjectKey]:
+    """Return the RecordSets that the change leaves as unaccepted as they were.
+
+    Suppose that a RecordSet of `blog` waits for `www`, and that `shop` replaces its own RecordSet there. The rejection
+    of `blog` then names another RecordSet, but that must not fail the plan of `shop`.
+    """
+    old_claims = {claim.key: claim for claim in before.record_sets}
+    unedited = {claim.key for claim in after.record_sets if claim == old_claims.get(claim.key)}
+    known = set()
+    for key, result in new.record_results.items():
+        previous = old.record_results.get(key)
+        if previous is None or result.accepted:
+            continue
+        if result == previous or (key in unedited and result.status is previous.status):
+            known.add(key)
+    return known
+
+
+def _should_report_record_set(record_set: RecordSetDiff, known_rejections: set[ObjectKey]) -> bool:
     if record_set.action is not PlanAction.NONE:
         return True
     result = record_set.result
-    if result is None or result.accepted:
-        return False
-    return record_set.key in requested or result != previous_result
+    return result is not None and not result.accepted and record_set.key not in known_rejections
 
 
 def _composed_items(composition: Composition) -> dict[ObjectKey, UnitRecordSet]:

@@ -270,6 +270,16 @@ def test_existing_record_set_rejection_is_reported_only_on_request() -> None:
     }
 
 
+def test_rejection_that_only_gets_another_cause_is_reported_only_for_an_edited_record_set() -> None:
+    late = {"creationTimestamp": "2026-12-01T00:00:00Z"}
+    duplicate = record_set("duplicate", "www", metadata=late)
+    before = world(record_set("www"), duplicate)
+
+    assert "duplicate" not in effects(only(make_plan(before, world(record_set("renamed", "www"), duplicate))))
+    edited = record_set("duplicate", "www", metadata=late | {"generation": 2})
+    assert "duplicate" in effects(only(make_plan(before, world(record_set("renamed", "www"), edited))))
+
+
 def test_existing_zone_rejection_is_reported_only_on_request() -> None:
     rejected_class = zone_class(("False", "InvalidParameters"))
     before = world(record_set("www"), zone_classes=[rejected_class])
