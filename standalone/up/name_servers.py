@@ -46,19 +46,27 @@ class NameServers:
     Attributes:
         running: The servers that have started, by group.
         reload_requested: Set on SIGHUP.
+        stop_requested: Set on SIGINT and SIGTERM.
     """
 
     def __init__(self, settings: DnsSettings) -> None:
         self.settings = settings
         self.running: dict[str, GroupStatus] = {}
         self.reload_requested = asyncio.Event()
+        self.stop_requested = asyncio.Event()
         self._gateway: UpdateGateway | None = None
         self._child: Child | None = None
         self._channel: Channel | None = None
         self._receiver: asyncio.Task[None] | None = None
         self._supervisor: asyncio.Task[None] | None = None
         self._writable_caches: set[int] = set()
-        self._max_silence_s = _MAX_SILENCE_S
+        self._is_starting = False
+
+    @property
+    def _max_silence_s(self) -> float:
+        # A stop waits for the start, so a process that hangs there would otherwise hold up Ctrl-C for ten minutes.
+        needs_zones = self._is_starting and not self.stop_requested.is_set()
+        return _MAX_SILENCE_AT_START_S if needs_zones else _MAX_SILENCE_S
 
     @property
     def default(self) -> GroupStatus:
@@ -147,11 +155,11 @@ class NameServers:
         if self._receiver is None:
             await self._begin_process()
             self._writable_caches = caches
-        self._max_silence_s = _MAX_SILENCE_AT_START_S
+        self._is_starting = True
         try:
             self.running = _parse_statuses(await self._call(method, *arguments))
         finally:
-            self._max_silence_s = _MAX_SILENCE_S
+            self._is_starting = False
 
     async def _supervise(self, method: str, arguments: Sequence[object]) -> None:
         attempts = 0

@@ -70,7 +70,7 @@ class _Signals:
     """What SIGINT, SIGTERM and SIGHUP have asked for. `received` is set by each of them."""
 
     def __init__(self, servers: NameServers) -> None:
-        self.stop, self.received = asyncio.Event(), asyncio.Event()
+        self.stop, self.received = servers.stop_requested, asyncio.Event()
         loop = asyncio.get_running_loop()
         for signum in (signal.SIGINT, signal.SIGTERM):
             loop.add_signal_handler(signum, self._receive, self.stop)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -167,6 +168,19 @@ def test_name_server_gets_ten_minutes_to_load(site: Site) -> None:
     assert site.answers() == (OLD, INTERNAL)
     (failed_start,) = (each for each in world.log if each.message.startswith("Cannot restart"))
     world.log.remove(failed_start)
+
+
+def test_name_server_that_hangs_at_the_start_does_not_delay_a_stop_for_ten_minutes(site: Site) -> None:
+    world = site.up.world
+    site.up.stop()
+    with site.monkeypatch.context() as patches:
+        patches.setattr("standalone.up.dns.groups.GroupServers.start_early", lambda _: asyncio.Future())
+        parent = site.up.launch()
+        world.sleep(1.0)
+    site.up.name_server.is_paused = True
+    world.sleep(120.0)
+    parent.send_signal(signal.SIGINT)
+    assert world.run_until(lambda: parent.has_ended, 30.0)
 
 
 def test_group_without_its_cache_waits_for_the_api_server(site: Site) -> None:
