@@ -88,6 +88,8 @@ def _new_event_loop() -> asyncio.AbstractEventLoop:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, object, object]:
     """Run a test in its simulated world, together with the setup and teardown of its fixtures."""
+    # This must come first. Inside a simulated world, it would replace the processor that collects the logged errors.
+    _configure_default_logger()
     with isolated(item, nextitem):
         return (yield)
 
@@ -142,7 +144,7 @@ def shared_products(tmp_path_factory: pytest.TempPathFactory, state_home: Path) 
         yield found
 
 
-def pytest_runtest_setup() -> None:
+def _configure_default_logger() -> None:
     # `structlog.is_configured()` would not do: it is also true once a simulated world has put the defaults back.
     has_default_logger = isinstance(structlog.get_config()["logger_factory"], structlog.PrintLoggerFactory)
     if not has_default_logger:
