@@ -116,8 +116,10 @@ async def restore_backup(client: Client, request: RestoreRequest) -> RestoreResu
     ]
     if not leases:
         raise CommandError(f"Lease {LEASE_NAME} does not exist; start the manager before restoring")
-    await _patch_leases(client, leases, PAUSED)
+    # If the first patch fails, for example for lack of permission, nothing is paused and the warning would be wrong.
+    await _patch_leases(client, leases[:1], PAUSED)
     try:
+        await _patch_leases(client, leases[1:], PAUSED)
         await asyncio.sleep(STEP_DOWN_S)
         scope = await check_restore(client, request)
         result = await _write_all(client, scope)

@@ -6,6 +6,9 @@ import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
+from pathlib import Path
+from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -21,9 +24,11 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.group import CORE_FINALIZER, LEASES, NAMESPACES, PROVIDER_FINALIZER, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.manager import LEASE_NAME
-from kube.errors import Forbidden
+from kube.client import Client
+from kube.errors import Forbidden, KubeError
 from operations.backup.uninstall import STOP_TIMEOUT_S
 from operations.read.store import guard_message
+from standalone.up.config import SYSTEM_NAMESPACE
 from tests.simulation.cluster import Cluster, Features, Object, run_cluster
 from tests.simulation.hostile import with_metadata
 from tests.simulation.neighbor import run_neighbor
@@ -308,6 +313,22 @@ def test_leases_of_tenants_do_not_stall_uninstall() -> None:
             cluster.cli.ok("delete", "lease", LEASE_NAME, "-n", tenant, "--no-wait")
         assert cluster.get(leases[SHOP]) is not None
         cluster.cli.ok("uninstall")
+
+
+def test_restore_that_cannot_pause_a_tenants_lease_says_how_to_resume_the_managers(tmp_path: Path) -> None:
+    patch_merge = Client.patch_merge
+
+    async def fail_for_the_shop(client: Client, *arguments: Any, **options: Any) -> object:
+        if options.get("namespace") == SHOP:
+            raise KubeError("etcdserver: request is too large", code=500)
+        return await patch_merge(client, *arguments, **options)
+
+    with run_site() as site:
+        cluster, backup = site.cluster, str(tmp_path / "backup")
+        cluster.apply(manifest(LEASES.kind, SHOP, LEASE_NAME, {}, LEASES.api_version))
+        cluster.cli.ok("backup", backup)
+        with patch.object(Client, "patch_merge", fail_for_the_shop):
+            assert f"`dns-api delete lease {LEASE_NAME} -n {SYSTEM_NAMESPACE}`" in cluster.cli.fails("restore", backup)
 
 
 def test_uninstall_releases_a_stuck_namespace_and_can_be_undone() -> None:
