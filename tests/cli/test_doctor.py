@@ -12,10 +12,11 @@ import pytest
 
 from kube import system
 from kube.config import connect
+from kube.errors import Forbidden
 from kube.leader_election import LEASES
 from kube.timestamp import format_micro_time
 from operations.diagnose.doctor.installation import check_lease
-from operations.diagnose.doctor.report import failed, format_findings, ok, skipped, warning
+from operations.diagnose.doctor.report import failed, forbidden, format_findings, ok, skipped, warning
 from tests.cli.command import Cli
 from tests.product.product import Up
 from tests.support.objects import to_yaml, zone, zone_class
@@ -92,6 +93,17 @@ def test_doctor_fails_when_the_api_server_is_unreachable(home: Path, up: Up) -> 
     reply = Cli({"KUBECONFIG": str(nowhere), "HOME": str(home)}).run("doctor")
     assert reply.code == 1
     assert "cannot connect to the API server" in reply.stderr
+
+
+def test_checks_without_permission_share_one_entry() -> None:
+    checks = ("definitions", "webhook", "webhook", "admission")
+    findings = [
+        forbidden(check, "all", Forbidden(f"kind-{number} is forbidden")) for number, check in enumerate(checks)
+    ]
+    lines = format_findings(findings)
+    assert [line for line in lines if line.startswith("SKIPPED")] == ["SKIPPED  definitions, webhook, admission"]
+    assert "0 failed, 4 skipped" in lines[-1]
+    assert "kind-2 is forbidden" in "".join(format_findings(findings, show_all=True))
 
 
 def test_problems_come_first_and_the_rest_is_folded() -> None:

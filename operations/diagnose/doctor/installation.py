@@ -25,7 +25,7 @@ from kube.objects import ResourceRef, has_condition
 from kube.text import pluralize
 from kube.timestamp import utc_now
 from operations.diagnose.doctor.rbac import DEPLOYMENTS
-from operations.diagnose.doctor.report import INSTALL_HINT, failed, from_api_error, ok, skipped, warning
+from operations.diagnose.doctor.report import INSTALL_HINT, failed, forbidden, from_api_error, ok, skipped, warning
 from operations.diagnose.finding import Finding
 from operations.read.installation import installed_name
 
@@ -206,7 +206,7 @@ async def check_crds(client: Client) -> AsyncIterator[Finding]:
     try:
         listed = {item["metadata"]["name"]: item for item in (await client.list(CRDS)).items}
     except Forbidden as error:
-        yield skipped("definitions", "all", error.message, "rerun as a user who can list CustomResourceDefinitions")
+        yield forbidden("definitions", "all", error)
         return
     for expected in definitions():
         name = expected["metadata"]["name"]
@@ -253,7 +253,7 @@ async def check_admission(client: Client, namespace: str) -> Finding:
     except Forbidden as error:
         if "domainName" in error.message:
             return ok(*labels, "invalid objects are rejected")
-        return skipped(*labels, error.message, f"rerun as a user who can create zones in {namespace}")
+        return forbidden(*labels, error)
     except Invalid:
         return ok(*labels, "invalid objects are rejected")
     except NotFound as error:
@@ -291,7 +291,7 @@ async def check_lease(client: Client, namespace: str) -> Finding:
     except NotFound:
         return failed(*labels, "Lease not found; no manager has been elected leader", remedy)
     except Forbidden as error:
-        return skipped(*labels, error.message, f"rerun as a user who can get Leases in {namespace}")
+        return forbidden(*labels, error)
     holder, renewed = spec.get("holderIdentity"), spec.get("renewTime")
     if not holder or not renewed:
         return failed(*labels, "the Lease has no holder", remedy)

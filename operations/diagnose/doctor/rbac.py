@@ -16,7 +16,7 @@ from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ResourceRef
 from kube.ratelimit import map_concurrently
-from operations.diagnose.doctor.report import failed, ok, skipped, warning
+from operations.diagnose.doctor.report import failed, forbidden, ok, warning
 from operations.diagnose.finding import Finding
 from operations.read.arguments import read_bool_flag
 from operations.read.installation import installed_name
@@ -132,7 +132,7 @@ async def _check_service_account(
     try:
         missing = await _find_missing_rules(client, SUBJECT_ACCESS_REVIEWS, principal, required)
     except Forbidden as error:
-        yield skipped("rights", subject, error.message, "rerun as a user who can create subjectaccessreviews")
+        yield forbidden("rights", subject, error)
         return
     if not missing:
         yield ok("rights", subject, f"has all {len(required)} required permissions")

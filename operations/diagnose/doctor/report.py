@@ -19,6 +19,7 @@ INSTALL_HINT: Final = (
 
 RESULTS: Final = {Status.OK: "ok", Status.WARNING: "warning", Status.PROBLEM: "failed", Status.UNKNOWN: "skipped"}
 """What doctor calls each status. Only a failure causes a non-zero exit code."""
+_NEEDS_ACCESS: Final = "rerun as a cluster administrator"
 _PROBLEMS: Final = (Status.PROBLEM, Status.WARNING)
 _WORST_FIRST: Final = (*_PROBLEMS, Status.UNKNOWN, Status.OK)
 _INDENT: Final = 9
@@ -41,10 +42,15 @@ def skipped(check: str, subject: str, message: str, fix: str) -> Finding:
     return Finding(Status.UNKNOWN, message, fix=fix, check=check, subject=subject)
 
 
+def forbidden(check: str, subject: str, error: Forbidden) -> Finding:
+    """Skip a check that the user may not run. The API server's message names the missing permission."""
+    return skipped(check, subject, error.message, _NEEDS_ACCESS)
+
+
 def from_api_error(check: str, subject: str, error: KubeError) -> Finding:
     """Convert a failed API request to a finding. Missing permissions skip the check."""
     if isinstance(error, Forbidden):
-        return skipped(check, subject, error.message, "rerun as a user with read access")
+        return forbidden(check, subject, error)
     if isinstance(error, ResourceNotServed):
         return failed(check, subject, error.message, INSTALL_HINT)
     if isinstance(error, NotFound):
@@ -69,7 +75,7 @@ def dump_finding(finding: Finding) -> dict[str, str]:
 
 def format_findings(findings: Sequence[Finding], *, show_all: bool = False) -> list[str]:
     """Format the problems with their fixes, worst first, and a summary. Without `show_all`, fold the rest."""
-    shown = findings if show_all else list(filter(_needs_attention, findings))
+    shown = findings if show_all else _merge_forbidden(list(filter(_needs_attention, findings)))
     lines: list[str] = []
     for status in _WORST_FIRST:
         lines += _format_group(status, (each for each in shown if each.status is status))
@@ -83,6 +89,16 @@ def format_findings(findings: Sequence[Finding], *, show_all: bool = False) -> l
 def _needs_attention(finding: Finding) -> bool:
     # A check that was skipped for a reason that the user can remove has a fix.
     return finding.status in _PROBLEMS or bool(finding.fix)
+
+
+def _merge_forbidden(findings: Sequence[Finding]) -> list[Finding]:
+    """Replace the checks that lack permissions with one entry. In the manager's pod, they would bury the problems."""
+    others = [each for each in findings if each.fix != _NEEDS_ACCESS]
+    checks = dict.fromkeys(each.check for each in findings if each.fix == _NEEDS_ACCESS)
+    if not checks:
+        return others
+    message = "some of these checks need permissions that this user does not have"
+    return [*others, skipped(", ".join(checks), "", message, _NEEDS_ACCESS)]
 
 
 def _fold(findings: Sequence[Finding]) -> Iterator[str]:
