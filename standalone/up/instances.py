@@ -107,7 +107,7 @@ def _find_service(context: str | None) -> KubeconfigFiles:
             origin = f"{SERVICE_KUBECONFIG} from `dns-api up`"
             return KubeconfigFiles((SERVICE_KUBECONFIG,), origin, discovered=True, of_service=True)
     problem = "no local server found" if context else "no API server configured in KUBECONFIG or ~/.kube/config"
-    fix = "start a local server with `dns-api up`, or set --kubeconfig"
+    fix = "for a cluster, set --kubeconfig; for a local server, start `dns-api up`"
     if os.path.lexists(SERVICE_KUBECONFIG.parent):
         fix = f"to use the service in {SERVICE_KUBECONFIG.parent}, run the command as root; or {fix}"
     raise ConfigError(f"{problem}\n  {fix}")

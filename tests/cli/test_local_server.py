@@ -43,7 +43,7 @@ def test_printed_commands_work_from_another_directory_until_up_dies(tmp_path: Pa
         assert "192.0.2.5" in Cli({"KUBECONFIG": "/absent"}).ok("record", "list", "--context", UP_CONTEXT)
         process.send_signal(signal.SIGKILL)
         process.wait()
-    assert "start a local server" in Cli({}).fails("zone", "list")
+    assert "start `dns-api up`" in Cli({}).fails("zone", "list")
 
 
 def test_configured_cluster_wins_with_a_warning(tmp_path: Path) -> None:
@@ -90,7 +90,7 @@ def test_system_service_is_the_last_resort(tmp_path: Path, monkeypatch: pytest.M
     monkeypatch.setattr(instances, "SERVICE_KUBECONFIG", kubeconfig)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.chdir(tmp_path)
-    with pytest.raises(ConfigError, match="\n  start a local server"):
+    with pytest.raises(ConfigError, match="\n  for a cluster, set --kubeconfig"):
         instances.select_files(None, UP_CONTEXT, print)
     kubeconfig.parent.mkdir()
     kubeconfig.touch()

@@ -473,7 +473,9 @@ def test_record_without_a_source_is_a_leftover_only_if_its_object_is_gone() -> N
         assert zone.outcomes() == {"gone": "identical", "exists": "unsupported", "shared": "someone else's"}
         assert zone.outcomes(flags=("--txt-owner-id=default",))["shared"] == "someone else's"
         assert "delete" not in zone.run().output.lower()
-        assert "recordDeletionPolicy: Retain" in zone.run("-o", "values", flags=("--policy=upsert-only",)).stdout
+        retaining = zone.run("-o", "values", flags=("--policy=upsert-only",))
+        assert "recordDeletionPolicy: Retain" in retaining.stdout
+        assert "--policy deletes no records" in retaining.stderr
 
 
 @pytest.mark.parametrize("provider", ["route53", "cloudflare"])

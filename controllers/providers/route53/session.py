@@ -217,4 +217,4 @@ def _base_session(region: str) -> boto3.Session:
             raise failure from None
     except (OSError, ValueError):
         pass  # the configured token file or credential process is missing or invalid
-    raise CredentialUnavailableError("No AWS credentials were found in the controller's environment.")
+    raise CredentialUnavailableError("No AWS credentials were found in the environment of dns-api.")

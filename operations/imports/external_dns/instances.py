@@ -80,7 +80,10 @@ async def read_instances(
     """
     found = await _find_containers(client, chosen)
     if not found and not arguments:
-        raise SettingError("no Deployment runs external-dns; set --deployment, or append `--` and its flags")
+        raise SettingError(
+            "no Deployment runs external-dns; check that the kubeconfig selects its cluster, "
+            "set --deployment, or append `--` and its flags"
+        )
     by_scope = _split_by_deployment(arguments, {str(key) for key, _, _ in found})
     exported = _parse_variables(environment)
     if not found:

@@ -398,5 +398,7 @@ def _describe_entry(release: Release, entry: Entry) -> Iterator[str]:
         )
     if entry.settings.flags.get_all("default-targets"):
         yield f"--default-targets can differ for later objects: {_DEFAULT_TARGETS}"
+    if any(each.retains_records for each in entry.zones[0].writers):
+        yield "--policy deletes no records, so the values set recordDeletionPolicy: Retain"
     if entry.account.preparation:
         yield f"before the switch, {entry.account.preparation}"
