@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Final
 
 from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.provider import ProviderVersion
 from controllers.api.zone import Zone
+
+ADOPTION_REQUIREMENTS: Final = (
+    f"A generated RecordSet adopts only if the Zone has the annotation {ADOPTION_ANNOTATION}=enabled. "
+    "Outside the Zone's namespace, adoption needs a grant that lists the name."
+)
 
 
 def adopts_generated(zone: Zone) -> bool:

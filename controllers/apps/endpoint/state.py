@@ -73,6 +73,10 @@ _FIXES: Final[dict[str, str]] = {
     EndpointReason.CONVERSION_FAILED: "Use targets and annotations that the Zone's provider supports.",
     Reason.RECORD_SET_CONFLICT: "Use another hostname, or have the other records deleted. The Zone's owner can find them.",
     Reason.PROVIDER_CONFLICT: "Use another hostname, or ask the Zone's owner to adopt or delete the existing records.",
+    Reason.EXTERNAL_RESOURCE_MISMATCH: (
+        "Ask the Zone's owner to point the existing records to the source's targets, "
+        "or keep the existing values with a target annotation until the hostname is live."
+    ),
     Reason.PROVIDER_INVALID_REQUEST: "Follow the Programmed condition of the hostname's RecordSets.",
     Reason.HIDDEN_BY_DELEGATION: "Publish the hostname in the delegated zone, or use another one.",
     Reason.TUNNEL_NOT_PROXIED: (

@@ -163,8 +163,9 @@ class ZoneBackend(Backend):
         if is_newer and zone.type == FULL_ZONE_TYPE and not others:
             return ZoneSearch(new_token, created=self._to_remote(zone))
         conflict = (
-            f"Cloudflare zone {zone.name} already exists. To adopt it, set spec.adoption.zoneID to {zone.id}. "
-            f"To adopt its records too, run `dns-api zone import --cloudflare {zone.id} --apply`."
+            f"Cloudflare zone {zone.name} already exists. To adopt it, set spec.adoption.zoneID "
+            f"(zoneID in the chart's values) to {zone.id}. To adopt its records too, "
+            f"run `dns-api zone import --cloudflare {zone.id} -n {self.spec.ref.namespace} --apply`."
         )
         return ZoneSearch(new_token, conflict=conflict)
 

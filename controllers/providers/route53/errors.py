@@ -156,7 +156,10 @@ _REJECTED: Final = "Route 53 rejected the request as invalid."
 _BATCH_MESSAGES: Final = {
     BatchErrorKind.ALREADY_EXISTS: "A record set with this name and type was created outside dns-api.",
     BatchErrorKind.STALE: "The record set was modified concurrently in Route 53; retrying.",
-    BatchErrorKind.TYPE_CONFLICT: "The record set conflicts with another Route 53 record set with the same name.",
+    BatchErrorKind.TYPE_CONFLICT: (
+        "The record set conflicts with another Route 53 record set with the same name. "
+        "A CNAME cannot share its name, so remove one of them."
+    ),
     BatchErrorKind.CNAME_AT_APEX: "Route 53 does not allow a CNAME at the zone apex.",
     BatchErrorKind.QUOTA_EXCEEDED: "A Route 53 quota, such as record sets per hosted zone, was exceeded.",
     BatchErrorKind.NO_HEALTH_CHECK: "The AWS account has no health check with a healthCheckID of spec.options.routing.",
@@ -238,7 +241,7 @@ def classify_error(error: Exception) -> Route53Error | None:
         case ClientError():
             return _classify_response(error.response, error.operation_name)
         case NoCredentialsError() | PartialCredentialsError() | CredentialRetrievalError():
-            return CredentialUnavailableError("No AWS credentials were found in the controller's environment.")
+            return CredentialUnavailableError("No AWS credentials were found in the environment of dns-api.")
         case ParamValidationError():
             return InvalidInputError("The request failed the AWS SDK's parameter validation.")
         case EndpointConnectionError() | ConnectTimeoutError():
@@ -264,7 +267,7 @@ def _classify_response(response: Any, operation: str) -> Route53Error:
     if (rejection := _classify_rejected_content(code, text)) is not None:
         return rejection
     if code in _CREDENTIAL_CODES or status == 401:
-        return InvalidCredentialsError("AWS did not accept the credentials. Check those of the Route53Identity.")
+        return InvalidCredentialsError("AWS did not accept the credentials, which may be wrong or expired.")
     if code in _ACCESS_DENIED_CODES or status == 403:
         return AccessDeniedError(_explain_denial(operation))
     if not 400 <= status < 500:  # Only a client error shows that nothing was changed.

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import Final
 
+from controllers.api.adoption import ADOPTION_REQUIREMENTS
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.replacement import Replacement, find_replacements, replacement_blocked
 from controllers.providers.shared.dangling import DANGLING, PublishedRecord, find_dangling
@@ -335,7 +336,7 @@ class Planner:
             return adopting if adopting.adopts else replace(adopting, foreign=foreign)
         message = (
             f"{self.provider.title} already has an unmanaged record set for {item.source.type} {item.name}. "
-            f"Adopt it with {self.provider.record_adoption_field}, or remove it."
+            f"Adopt it with {self.provider.record_adoption_field}, or remove it. {ADOPTION_REQUIREMENTS}"
         )
         return replace(plan.block(condition_false(Reason.PROVIDER_CONFLICT, message)), foreign=foreign)
 
