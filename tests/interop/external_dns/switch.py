@@ -244,7 +244,8 @@ def test_trial_predicts_the_switch_and_the_rollback_changes_nothing(cluster: Clu
 def roll_back(cluster: Cluster, running: ManagedProcess) -> None:
     """Remove what `helm uninstall` does, and then the objects that it keeps."""
     running.stop()
-    cluster.kubectl.ok("delete", "validatingwebhookconfigurations,validatingadmissionpolicybindings", "--all")
+    admission = "validatingwebhookconfigurations,validatingadmissionpolicies,validatingadmissionpolicybindings"
+    cluster.kubectl.ok("delete", admission, "--all")
     cluster.kubectl.ok("delete", "deployments", "--all", "-n", NAMESPACE)
     cluster.shell("dns-api uninstall")
     cluster.kubectl.ok("delete", "zones", "--all", "-n", NAMESPACE)
