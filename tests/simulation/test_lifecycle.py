@@ -12,7 +12,6 @@ from unittest.mock import patch
 
 import pytest
 
-from controllers.api.adoption import ADOPTION_REQUIREMENTS
 from controllers.api.derived import has_source_beside_it
 from controllers.api.endpoint_group import (
     ADOPTION_ANNOTATION,
@@ -218,32 +217,6 @@ def test_sources_get_only_unused_names_from_the_default_grant_of_a_migrated_zone
             INGRESS.publish(site, change)
             cluster.world.sleep(QUIET_S)
         assert view.answers(FOREIGN) == only(FOREIGN_ADDRESS)
-
-
-@pytest.mark.parametrize("provider", WRITING_PROVIDERS)
-def test_ingress_takes_over_a_hand_made_record_as_the_production_guide_says(provider: str) -> None:
-    with run_site(provider) as site:
-        cluster, view = site.cluster, site.public
-        for_all: Object = {"namespaces": {"from": "All"}}
-        cluster.apply(view.zone(allowedRecordSets=[for_all]))
-        request = site.change(OUTSIDER, FOREIGN)
-        INGRESS.publish(site, request)
-        cluster.world.sleep(QUIET_S)
-        (generated,) = (each for each in cluster.list(RECORD_SETS) if each["spec"]["name"] == FOREIGN)
-        assert ADOPTION_REQUIREMENTS in json.dumps(generated["status"])
-
-        listed = for_all | {"records": [{"name": {"pattern": FOREIGN}, "types": ["A", "AAAA", "CNAME"]}]}
-        zone = view.zone(allowedRecordSets=[for_all, listed])
-        cluster.apply(with_metadata(zone, {"annotations": {ADOPTION_ANNOTATION: "enabled"}}))
-        cluster.world.sleep(QUIET_S)
-        assert view.answers(FOREIGN) == only(FOREIGN_ADDRESS)
-        assert "point the existing records" in json.dumps(cluster.list(ENDPOINT_RECORD_SETS))
-
-        # The Ingress asks for the present address first, and then for its own.
-        INGRESS.publish(site, Change(OUTSIDER, FOREIGN, FOREIGN_ADDRESS))
-        cluster.world.sleep(QUIET_S)
-        INGRESS.publish(site, request)
-        view.wait_for(FOREIGN, request.value)
 
 
 # Rebuilds

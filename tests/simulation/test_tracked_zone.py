@@ -48,7 +48,7 @@ def ingress(label: str, namespace: str = SHOP) -> Object:
     return {"apiVersion": INGRESSES.api_version, "kind": INGRESSES.kind, "metadata": metadata}
 
 
-def expose(site: Site, label: str, target: str, namespace: str = SHOP, **annotations: str) -> None:
+def expose(site: Site, label: str, target: str, /, namespace: str = SHOP, **annotations: str) -> None:
     """Apply an Ingress whose load balancer has this address or hostname."""
     manifest = ingress(label, namespace)
     try:
