@@ -99,6 +99,15 @@ def wait_for_state(cluster: Cluster, state: str) -> None:
     eventually(cluster, lambda: states() == {state}, f"the hostnames to be {state}")
 
 
+def check_the_result(cluster: Cluster) -> set[str]:
+    """Run the commands of the guide's third step, and return the checks that doctor reports as failed."""
+    cluster.kubectl.ok("wait", "zones", "--all", "--for=condition=Programmed", "--timeout=80s")
+    doctor = cluster.kubectl.run("exec", "deployment/dns-api-manager", "--", "dns-api", "doctor", "-o", "json")
+    findings = json.loads(doctor.stdout)["findings"]
+    print(*(each for each in findings if each["result"] in ("failed", "warning")), sep="\n")
+    return {each["check"] for each in findings if each["result"] == "failed"}
+
+
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
     """A cluster with an Ingress and without dns-api."""
@@ -133,6 +142,7 @@ def test_one_install_publishes_on_the_built_in_servers(cluster: Cluster) -> None
     succeeds(helm(cluster, "install", "hosted", "", "--wait", load_balancer))
     wait_for_state(cluster, "Live")
     cluster.site.wait_for_answer(HOST, [ADDRESS])
+    assert not check_the_result(cluster)
 
 
 def test_one_install_publishes_on_cloudflare(cluster: Cluster, cloudflare: FakeCloudflare) -> None:
@@ -147,6 +157,7 @@ def test_one_install_publishes_on_cloudflare(cluster: Cluster, cloudflare: FakeC
     records = list(cloudflare.state.records[zone_id].values())
     addresses = {each["name"]: each["content"] for each in records if each["type"] == "A"}
     assert addresses == {HOST: ADDRESS, f"other.{DOMAIN}": "192.0.2.9"}
+    assert not check_the_result(cluster)
 
 
 def test_release_comes_and_goes_without_deleting_records(cluster: Cluster, route53: Route53) -> None:
