@@ -137,19 +137,25 @@ def _declarations(run: Run) -> dict[str, object]:
 
 @step(2)
 def list_records(run: Run, _dice: Dice) -> None:
-    """`record list` calls exactly those RecordSets live that are served as declared."""
+    """`record list` calls exactly those RecordSets live that are served as declared, unless they lead nowhere."""
     main, tenancy = run.main, run.main.tenancy
     if main.provider != HOSTED:  # A check does not wait until the provider has confirmed the records of sources.
         run.world.sleep(PROMPT_S)
     rows = run.command("record", "list", "--zone", f"{OWNER}/{main}", "-A").stdout.splitlines()[1:]
     listed: set[Key] = set()
-    for name, rdtype, _, state, *_ in map(str.split, rows):
-        if state == "Live":
+    for name, rdtype, _, state, *_, value in map(str.split, rows):
+        is_rightly_broken = (state, rdtype) == ("Broken", "CNAME") and _leads_nowhere(run, value.removesuffix("."))
+        if state == "Live" or is_rightly_broken:
             listed.add((main.relative(name), rdtype))
     wanted = {each.key for each in tenancy.published if tenancy.is_allowed(each) and not _is_hidden(main, each.key)}
     declared = {each.key for each in tenancy.claims}
     if listed & declared != wanted:
         raise BrokenPromiseError(f"copy_equals_the_zone: {sorted(wanted)} are live, but the list has {sorted(listed)}")
+
+
+def _leads_nowhere(run: Run, target: str) -> bool:
+    is_in_known_zone = any(target.endswith(f".{each.domain}") for each in run.model.others)
+    return is_in_known_zone and not run.model.resolve(target)
 
 
 def _is_hidden(zone: Zone, key: Key) -> bool:
