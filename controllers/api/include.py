@@ -28,3 +28,11 @@ def overrides(own: RecordType, included: RecordType) -> bool:
     if own in _ADDRESS_TYPES:
         return included in _HOSTNAME_TYPES
     return own is RecordType.NS and included is RecordType.DS
+
+
+def may_displace_copy(tenant: str, original_tenant: str, zone_namespace: str) -> bool:
+    """Return whether an override counts even while it reports a conflict, so that the original is not copied.
+
+    Suppose that `shop` has `www` in the included Zone. `shop` and the view's owner can override it, but `blog` cannot.
+    """
+    return tenant in (original_tenant, zone_namespace)

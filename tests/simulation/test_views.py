@@ -71,6 +71,34 @@ def test_deletion_does_not_wait_while_another_override_hides_the_record(site: Si
     assert view.answers("www") == only()
 
 
+@pytest.mark.parametrize(("old_type", "new_type"), [("A", "CNAME"), ("CNAME", "A"), ("A", "A")])
+def test_replaced_override_does_not_wait_for_a_copy(site: Site, old_type: str, new_type: str) -> None:
+    cluster, view = site.cluster, site.views[1]
+
+    def override(label: str, rdtype: str) -> tuple[Object, str]:
+        target = site.change(PLATFORM, label)
+        cluster.apply(view.record_set(target))
+        value = f"{label}.{site.domain}" if rdtype == "CNAME" else target.value
+        record_set = view.record_set(Change(PLATFORM, "www", value, rdtype))
+        record_set["metadata"]["name"] = label
+        return record_set, target.value
+
+    old, old_address = override("old", old_type)
+    new, new_address = override("new", new_type)
+    cluster.apply(old, site.public.record_set(site.change(PLATFORM, "www")))
+    view.wait_for("www", old_address)
+    cluster.world.sleep(PROMPT_S)
+    seen: Answers = set()
+    cluster.zone_listeners.append(lambda *_: seen.update(view.answers("www")))
+
+    cluster.apply(new)
+    cluster.delete(old)
+    cluster.world.sleep(PROMPT_S)
+
+    assert view.answers("www") == only(new_address)
+    assert seen <= only(old_address) | only(new_address)
+
+
 def test_deletion_ends_if_the_copy_never_comes(site: Site) -> None:
     cluster, view = site.cluster, site.views[1]
     own = site.change(PLATFORM, "www")

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.derived import INCLUDED, derivation_of, gives_way, tenant_of
-from controllers.api.include import COPY_PREFIX, FOLLOWS_ANNOTATION, overrides
+from controllers.api.include import COPY_PREFIX, FOLLOWS_ANNOTATION, may_displace_copy, overrides
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
 from controllers.api.reverse import PTR_ANNOTATION
@@ -190,7 +190,7 @@ class _LocalRecords:
             reason = accepted_reason(local)
             if reason == Reason.ACCEPTED:
                 return True  # The cache may not have its item yet.
-            may_displace = self._tenancy.tenant_of(local) in (tenant, self._zone.meta.namespace)
+            may_displace = may_displace_copy(self._tenancy.tenant_of(local), tenant, self._zone.meta.namespace)
             if reason == Reason.RECORD_SET_CONFLICT and may_displace:
                 return True
         return False

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Final
 
@@ -12,9 +13,9 @@ from controllers.api.condition import (
     condition_unknown,
     find_condition,
 )
-from controllers.api.derived import INCLUDED, derivation_of, included_from
-from controllers.api.include import overrides
-from controllers.api.record_set import is_active
+from controllers.api.derived import INCLUDED, derivation_of, gives_way, included_from
+from controllers.api.include import may_displace_copy, overrides
+from controllers.api.record_set import RecordSet, is_active
 from controllers.api.replacement import can_replace
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.zoneunit.draft import Draft, ZoneState
@@ -42,7 +43,7 @@ def hold_for_included_records(draft: Draft) -> Iterator[Hold]:
     if not deletions:
         return
     names = {item.name for item in deletions}
-    included = _types_by_name(inputs.include.find_items(names), names)
+    included = _types_by_name(_without_successor(draft, inputs.include.find_items(names)), names)
     live = [item for item in draft.items.values() if item.name in names and not item.deletion_requested]
     copies = {item.key: item for item in live if included_from(draft.find_claim(item.key)) is not None}
     remaining = _types_by_name((item for item in live if item.key not in copies), names)
@@ -52,6 +53,30 @@ def hold_for_included_records(draft: Draft) -> Iterator[Hold]:
         not_copied = included[item.name] - copied[item.name]
         if _awaits_copy(item.type, not_copied, remaining[item.name]):
             yield Hold(item.key, AWAITING_COPY, POLL_S)
+
+
+def _without_successor(draft: Draft, originals: Iterable[UnitRecordSet]) -> Iterator[UnitRecordSet]:
+    """Yield the included record sets that no waiting RecordSet overrides. The others will not be copied.
+
+    Suppose that the override of `www` changes from A to CNAME. The CNAME waits for the deletion of the A record, so that
+    deletion must not wait for a copy.
+    """
+    waiting: dict[str, list[RecordSet]] = defaultdict(list)
+    for claim in filter(_is_waiting_override, draft.find_without_item()):
+        waiting[claim.spec.name].append(claim)
+    for original in originals:
+        successors = (each for each in waiting[original.name] if overrides(each.spec.type, original.type))
+        tenants = map(draft.inputs.tenant_of, successors)
+        if not any(may_displace_copy(each, original.tenant, draft.inputs.key.namespace) for each in tenants):
+            yield original
+
+
+def _is_waiting_override(claim: RecordSet) -> bool:
+    """Read the stored status, because the include controller decides by that too."""
+    accepted = find_condition(claim.status.conditions, ConditionType.ACCEPTED)
+    has_conflict = accepted is not None and accepted.reason == Reason.RECORD_SET_CONFLICT
+    can_override = derivation_of(claim) is not INCLUDED and not gives_way(claim)
+    return has_conflict and can_override and is_active(claim)
 
 
 def _copied_types(draft: Draft, admitted: Iterable[UnitRecordSet], names: set[str]) -> dict[str, set[RecordType]]:

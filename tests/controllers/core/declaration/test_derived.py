@@ -9,6 +9,7 @@ import pytest
 
 from controllers.api.derived import INCLUDED, TENANT_LABEL
 from controllers.api.include import INCLUDED_FROM_ANNOTATION
+from controllers.api.record_set import RecordSetStatus
 from controllers.core.state.inputs import IncludeInputs
 from tests.controllers.core import build
 from tests.controllers.core.declaration.tenants import SharedZone, grant
@@ -144,3 +145,35 @@ def test_deleted_override_stays_until_its_own_type_is_copied(overridden: str, ot
     assert zone.published() == {f"c www {overridden}", f"team www {other}"}
     zone.declare(f"team www {overridden}", **copy_of("team"))
     assert zone.published() == {"team www A", "team www AAAA"}
+
+
+@pytest.mark.parametrize(
+    ("waiting", "reason", "is_deleted", "awaits_copy"),
+    [
+        ("team www A", CONFLICT, False, False),
+        ("a www A", CONFLICT, False, False),
+        ("b www A", CONFLICT, False, True),
+        ("team www TXT", CONFLICT, False, True),
+        ("team www A", NOT_ALLOWED, False, True),
+        ("team www A", CONFLICT, True, True),
+    ],
+)
+def test_deleted_override_awaits_a_copy_unless_a_successor_prevents_it(
+    waiting: str, reason: str, is_deleted: bool, awaits_copy: bool
+) -> None:
+    public = SharedZone()
+    assert public.add("a www A") == OK
+    zone = including(grant("a"))
+    zone.spec["allowedRecordSets"] = [grant("a b")]
+    zone.overrides["include"] = replace(
+        zone.overrides["include"], find_items=lambda _: public.units[0].spec.record_sets
+    )
+    assert zone.add("team www CNAME") == OK
+    assert zone.add(waiting) == CONFLICT
+    accepted = {"type": "Accepted", "status": "False", "reason": reason, "message": "", "lastTransitionTime": build.NOW}
+    status = RecordSetStatus.model_validate({"conditions": [accepted]})
+    zone.claims[waiting] = replace(zone.claims[waiting], status=status)
+    if is_deleted:
+        zone.delete(waiting)
+    zone.delete("team www CNAME")
+    assert zone.published() == {"team www CNAME" if awaits_copy else waiting}
