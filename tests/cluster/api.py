@@ -22,6 +22,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final, Self, cast
 
+import yaml
 from aiohttp import web
 
 from controllers.api.group import ZONES
@@ -35,6 +36,7 @@ from tests.cluster.audit import new_log_path
 from tests.cluster.installation import Installation, host_address
 from tests.standalone.preinstalled import Installer, preinstalled_api
 from tools.certificates import CertificateAuthority, KeyPairFiles
+from tools.chart import CHART
 from tools.chart import NAMESPACE as SYSTEM
 from tools.control_plane import ControlPlane, binary_dir
 from tools.polling import poll_until
@@ -82,7 +84,16 @@ def manager_access_for(api: ApiServer | RealApi) -> ClientConfig:
 def allow_manager(api: ApiServer | RealApi, ref: ResourceRef, *verbs: str) -> None:
     """Grant the manager access to a test provider's resource. The embedded server has no RBAC."""
     if isinstance(api, RealApi):
-        api.allow_manager(ref, verbs)
+        rule = {"apiGroups": [ref.group], "resources": [ref.plural, f"{ref.plural}/status"], "verbs": verbs}
+        api.allow_manager(ref.plural, [rule])
+
+
+def allow_sources(api: ApiServer | RealApi, sources: Iterable[str]) -> None:
+    """Grant the manager what the chart grants when these optional sources are enabled."""
+    if isinstance(api, RealApi):
+        rules = yaml.safe_load((CHART / "files/rbac.yaml").read_text())["sources"]
+        for source in sources:
+            api.allow_manager(source, rules[source]["cluster"])
 
 
 class RealApi:
@@ -120,9 +131,8 @@ class RealApi:
     def manager_access(self) -> ClientConfig:
         return config_with_token(self.url, self._plane.account_token(SYSTEM, MANAGER), self._context)
 
-    def allow_manager(self, ref: ResourceRef, verbs: Sequence[str]) -> None:
-        name = f"{MANAGER}-{ref.plural}"
-        rules = [{"apiGroups": [ref.group], "resources": [ref.plural, f"{ref.plural}/status"], "verbs": verbs}]
+    def allow_manager(self, purpose: str, rules: Sequence[Mapping[str, Any]]) -> None:
+        name = f"{MANAGER}-{purpose}"
         subject = {"kind": "ServiceAccount", "namespace": SYSTEM, "name": MANAGER}
         role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name}
         for kind, body in (
@@ -131,8 +141,9 @@ class RealApi:
         ):
             manifest = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": kind, "metadata": {"name": name}, **body}
             self._plane.request("POST", f"{RBAC_API}/{kind.lower()}s", manifest)
+        last = rules[-1]
         poll_until(
-            lambda: _is_manager_allowed(self._plane, ref.group, ref.plural, verbs[0]),
+            lambda: _is_manager_allowed(self._plane, last["apiGroups"][0], last["resources"][0], last["verbs"][0]),
             "the ClusterRole to take effect",
         )
 

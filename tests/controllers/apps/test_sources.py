@@ -20,7 +20,10 @@ from controllers.apps.source.gateway_plan import (
     GATEWAYS,
     GRPC_ROUTES,
     HTTP_ROUTES,
+    LISTENER_SETS,
+    TCP_ROUTES,
     TLS_ROUTES,
+    UDP_ROUTES,
 )
 from controllers.apps.source.ingress import INGRESSES, parse_ingress, plan_ingress
 from controllers.apps.source.plan import KEEP, DesiredEndpoint
@@ -30,7 +33,7 @@ from controllers.runtime.recorder import EVENTS
 from kube.errors import Invalid
 from kube.objects import ResourceRef
 from standalone.up.install import install
-from tests.cluster.api import allow_manager
+from tests.cluster.api import allow_sources
 from tests.controllers.apps.conftest import NAMESPACE, Harness, grant
 from tests.controllers.apps.gateway_api import definition
 from tools.polling import wait_until
@@ -189,19 +192,48 @@ def test_incomplete_routing_of_a_dns_endpoint_entry_is_left_to_the_zones(kind: s
     assert [name for name, each in desired.hostnames.items() if each.options.unusable] == ["bad.test"]
 
 
+async def enable_sources(harness: Harness, sources: frozenset[str], *custom_resources: ResourceRef) -> None:
+    await harness.stop_manager()
+    allow_sources(harness.api, sources)
+    for ref in custom_resources:
+        await harness.client.apply(CRDS, definition(ref), manager="test")
+    await install(harness.client)  # Waits for the CRDs.
+    harness.configure(apps=AppsConfig(sources=sources))
+    await harness.start_manager()
+
+
+@pytest.mark.slow
+async def test_routes_of_a_listener_set_come_and_go(tmp_path: Path) -> None:
+    routes = {"tcp": TCP_ROUTES, "tls": replace(TLS_ROUTES, version="v1alpha2"), "udp": UDP_ROUTES}
+    sources = frozenset({"listenerset", "tcproute", "tlsroute", "udproute"})
+    listeners = [{"name": name, "port": 443, "protocol": name.upper()} for name in routes]
+    accepted = {"conditions": [{"type": "Accepted", "status": "True"}]}
+    async with Harness(tmp_path, AppsConfig()) as harness:
+        await enable_sources(harness, sources, LISTENER_SETS, *routes.values())
+        await harness.zone("zone", "example.test")
+        gateway = {"listeners": [], "allowedListeners": {"namespaces": {"from": "All"}}}
+        await harness.create(GATEWAYS, "x", gateway, annotations=annotated(target="192.0.2.2"))
+        await harness.create(LISTENER_SETS, "x", {"parentRef": {"name": "x"}, "listeners": listeners})
+        states = [{"name": name, **accepted} for name in routes]
+        await harness.status(LISTENER_SETS, "x", {**accepted, "listeners": states})
+        parent = {"kind": LISTENER_SETS.kind, "name": "x"}
+        for name, ref in routes.items():
+            hostname = annotated(hostname=f"{name}.example.test")
+            await harness.create(ref, "x", {"parentRefs": [parent]}, annotations=hostname)
+            await harness.status(ref, "x", {"parents": [{"parentRef": parent, **accepted}]})
+        await harness.until_records(*((name, "A", "192.0.2.2") for name in routes))
+
+        for ref in routes.values():
+            await harness.client.delete(ref, namespace=NAMESPACE, name="x")
+        await harness.until_records()
+
+
 @pytest.mark.slow
 async def test_optional_sources_publish_and_merge(tmp_path: Path) -> None:
     old_tls_routes = replace(TLS_ROUTES, version="v1alpha2")
     async with Harness(tmp_path, AppsConfig()) as harness:
-        await harness.stop_manager()
-        for ref in (INGRESSES, GRPC_ROUTES, old_tls_routes, DNS_ENDPOINTS):
-            allow_manager(harness.api, ref, "list", "watch")
-            if ref != INGRESSES:
-                await harness.client.apply(CRDS, definition(ref), manager="test")
-        await install(harness.client)  # Waits for the CRDs.
         sources = frozenset({"ingress", "grpcroute", "tlsroute", "dnsendpoint"})
-        harness.configure(apps=AppsConfig(sources=sources))
-        await harness.start_manager()
+        await enable_sources(harness, sources, GRPC_ROUTES, old_tls_routes, DNS_ENDPOINTS)
         await harness.zone("zone", "example.test")
         await harness.create(INGRESSES, "x", {"rules": [{"host": "a.example.test"}]})
         await harness.status(INGRESSES, "x", BALANCED)
