@@ -341,6 +341,17 @@ def share_our_values(run: Run, dice: Dice) -> None:
     if claim in main.tenancy.claims:
         run.delete(main, claim)
         run.check()
+    _await_release(run, claim.key)
+
+
+def _await_release(run: Run, key: Key) -> None:
+    """Wait until the second owner stops listing a deleted record. Until then, a new request for it is a conflict."""
+
+    def problems() -> Iterator[str]:
+        if any(each.key == key for each in read_snapshots(run.cluster, run.main).entries_of(SECOND_OWNER_ID)):
+            yield f"{SECOND_OWNER_ID} still lists {key}"
+
+    run.wait_for("snapshot_follows_the_zone", problems, SNAPSHOT_DELAY_S)
 
 
 # Damage
