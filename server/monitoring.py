@@ -71,7 +71,11 @@ def collect_transfer_metrics(transfers: TransferService) -> Iterator[Metric]:
     for name, text, value in (
         ("transfers_refused", "Refused zone transfer requests.", counters.refused),
         ("notices_sent", "NOTIFY messages sent and acknowledged.", counters.notifies_sent),
-        ("notices_failed", "NOTIFY messages that were not acknowledged after all retries.", counters.notifies_failed),
+        (
+            "notices_failed",
+            "NOTIFY messages that got no response, or an error, after all retries.",
+            counters.notifies_failed,
+        ),
     ):
         yield CounterMetricFamily(f"dns_api_server_{name}", text, value=value)
 

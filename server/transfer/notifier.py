@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Final
 
+import dns.rcode
 import structlog
 
 from kube import system
@@ -134,24 +136,40 @@ class Notifier:
             del self._pending[apex, target]
 
     async def _send_with_retries(self, apex: WireName, target: Peer, changed: asyncio.Event) -> None:
-        """Retry until the target responds, the zone changes again or the attempts run out."""
-        error = ""
+        """Retry until the target accepts a NOTIFY or the attempts run out.
+
+        An error response is retried too, because a secondary that follows a catalog refuses a new member zone until
+        it has transferred the catalog.
+        """
+        error: str | None = None
+        has_newer_serial = False
         for attempt in range(_MAX_ATTEMPTS):
-            try:
-                async with self._quota.acquire(str(target)):
-                    if self._should_notify(target, apex):  # The policy may have changed while waiting for the quota.
-                        await self._send(apex, target)
+            error = await self._try_send(apex, target)
+            if error is None:
                 return
-            except (OSError, TimeoutError, SignatureError, ValueError) as failure:
-                error = str(failure) or type(failure).__name__
-            try:
+            # A new serial is announced at once, but does not restart the attempts. Otherwise the failures of a zone
+            # that changes every minute would never be counted.
+            with suppress(TimeoutError):
                 async with asyncio.timeout(_BACKOFF.delay_s(attempt)):
-                    await changed.wait()
-                return
-            except TimeoutError:
-                continue
+                    while await changed.wait():
+                        changed.clear()
+                        has_newer_serial = True
+                        if await self._try_send(apex, target) is None:
+                            return
         self._counters.notifies_failed += 1
         log.warning("NOTIFY failed; giving up.", zone=format_name(apex), target=str(target), error=error)
+        if has_newer_serial:
+            changed.set()  # That serial has not had all of its attempts.
+
+    async def _try_send(self, apex: WireName, target: Peer) -> str | None:
+        """Send one NOTIFY, if it is still needed. Return the reason for a failure, or None."""
+        try:
+            async with self._quota.acquire(str(target)):
+                if self._should_notify(target, apex):  # The policy may have changed while waiting for the quota.
+                    await self._send(apex, target)
+        except (OSError, TimeoutError, SignatureError, ValueError) as failure:
+            return str(failure) or type(failure).__name__
+        return None
 
     def _should_notify(self, target: Peer, apex: WireName) -> bool:
         return apex in self._catalog.zones and target in self._policies.for_zone(apex).notify_targets
@@ -175,12 +193,7 @@ class Notifier:
             verifier.verify(octets, reply.tsig_offset, system.time())
         if reply.opcode != NOTIFY:
             raise ValueError("the response opcode is not NOTIFY")
+        if reply.rcode:
+            raise ValueError(f"the secondary answered {dns.rcode.to_text(dns.rcode.Rcode.make(reply.rcode))}")
         self._counters.notifies_sent += 1
-        level = log.warning if reply.rcode else log.debug
-        level(
-            "Received NOTIFY response.",
-            zone=format_name(apex),
-            target=str(target),
-            serial=zone_serial(index),
-            rcode=reply.rcode,
-        )
+        log.debug("Received NOTIFY response.", zone=format_name(apex), target=str(target), serial=zone_serial(index))

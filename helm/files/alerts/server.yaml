@@ -65,13 +65,13 @@
       summary: "{{ $labels.pod }} has a high rate of TLS errors."
       description: Check that the certificate has not expired and matches the server name that clients use.
   - alert: DnsApiSecondariesNotNotified
-    expr: sum by (pod) (increase(dns_api_server_notices_failed_total[30m])) > 0
-    for: 30m
+    expr: sum by (pod) (increase(dns_api_server_notices_failed_total[1h])) > 0
+    for: 5m
     labels:
       severity: warning
     annotations:
       summary: Secondaries are not acknowledging NOTIFY messages from {{ $labels.pod }}.
-      description: Check that the secondaries are reachable. Without NOTIFY, they see changes only after the SOA refresh interval.
+      description: Check that the secondaries are reachable and accept the key. The log of the pod has the zone and the error. Without NOTIFY, they see changes only after the SOA refresh interval.
   - alert: DnsApiZonesWithheld
     expr: dns_api_server_zones_withheld > 0
     for: 15m

@@ -35,6 +35,9 @@ from tools.polling import wait_until
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire
 
+RETRY_PERIOD_S = 300
+"""Enough virtual time for all attempts of one NOTIFY."""
+
 
 class Listener(asyncio.DatagramProtocol):
     """A fake secondary that records NOTIFY messages and answers all but the first `ignored`."""
@@ -132,11 +135,44 @@ async def test_notify_is_retried_until_answered(tmp_path: Path, monkeypatch: pyt
         assert listener.serials == [1] * 5
 
 
-async def test_error_response_counts_as_acknowledgement(tmp_path: Path) -> None:
+@pytest.mark.parametrize("key", ["", f"#{KEY_NAME}"])
+@pytest.mark.parametrize("rcode", [dns.rcode.REFUSED, dns.rcode.NOTAUTH, dns.rcode.SERVFAIL])
+async def test_error_response_is_a_failure(tmp_path: Path, rcode: dns.rcode.Rcode, key: str) -> None:
+    with capture_logs() as logs:
+        async with listening() as listener:
+            listener.rcode = rcode
+            async with run_primary(MutableZone(), tmp_path, all_zones=notified(listener, key=key)) as (server, _):
+                await asyncio.sleep(RETRY_PERIOD_S)
+                counters = server.transfers.counters
+    assert (counters.notifies_sent, counters.notifies_failed, len(listener.messages)) == (0, 1, 9)
+    (warning,) = (each for each in logs if each["log_level"] == "warning" and "target" in each)
+    assert rcode.name in warning["error"]
+
+
+async def test_secondary_that_learns_of_the_zone_later_is_no_failure(tmp_path: Path) -> None:
     async with listening() as listener:
         listener.rcode = dns.rcode.NOTAUTH
-        async with run_primary(MutableZone().fill(20), tmp_path, all_zones=notified(listener)) as (server, _):
-            await wait_until(lambda: server.transfers.counters.notifies_sent, "an answer")
+        async with run_primary(MutableZone(), tmp_path, all_zones=notified(listener)) as (server, _):
+            await asyncio.sleep(10)
+            listener.rcode = dns.rcode.NOERROR
+            await asyncio.sleep(RETRY_PERIOD_S)
+            counters = server.transfers.counters
+    assert (counters.notifies_sent, counters.notifies_failed) == (1, 0)
+
+
+async def test_failure_is_counted_when_the_zone_keeps_changing(tmp_path: Path) -> None:
+    zone = MutableZone().fill(20)
+    async with listening() as listener:
+        listener.rcode = dns.rcode.REFUSED
+        async with run_primary(zone, tmp_path, all_zones=notified(listener)) as (server, file):
+            for _ in range(10):
+                await edit(server, zone, file)
+                await asyncio.sleep(RETRY_PERIOD_S / 10)
+            counters = server.transfers.counters
+            assert (counters.notifies_sent, counters.notifies_failed) == (0, 1)
+            listener.rcode = dns.rcode.NOERROR
+            await asyncio.sleep(RETRY_PERIOD_S)
+    assert (counters.notifies_sent, listener.serials[-1]) == (1, zone.serial)
 
 
 async def test_notify_gives_up_after_max_attempts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -204,12 +240,3 @@ async def test_new_serial_interrupts_retry_backoff(tmp_path: Path, monkeypatch: 
         await edit(server, zone, file)
         await wait_until(lambda: server.transfers.counters.notifies_sent == 1, "a response to the second NOTIFY")
         assert listener.serials == [1, 2]
-
-
-async def test_refused_notify_is_a_warning(tmp_path: Path) -> None:
-    with capture_logs() as logs:
-        async with listening() as listener:
-            listener.rcode = dns.rcode.REFUSED
-            async with run_primary(MutableZone(), tmp_path, all_zones=notified(listener)):
-                await wait_until(lambda: any("rcode" in each for each in logs), "the response")
-    assert [each["log_level"] for each in logs if "rcode" in each] == ["warning"]
