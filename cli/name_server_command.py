@@ -14,7 +14,7 @@ from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_da
 from cli.run.server import parse_server_group
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES
 from controllers.api.server_group import group_in
-from controllers.providers.hosted.parameters import NOTIFY_DESCRIPTION, parse_address_port
+from controllers.providers.hosted.parameters import SERVER_DESCRIPTION, parse_address_port
 from kube.client import Client
 from kube.objects import ObjectKey
 from operations.access.name_server import NewServer, find_credential, issue_credential, revoke_credential
@@ -121,7 +121,7 @@ def parse_new_server(text: str, group: str, api: str | None) -> NewServer:
     try:
         return NewServer(name, tuple(map(parse_address_port, addresses.split(","))), group, api)
     except ValueError:
-        raise typer.BadParameter(f"must be {name}=ADDRESS, where ADDRESS is {NOTIFY_DESCRIPTION}") from None
+        raise typer.BadParameter(f"must be {name}=ADDRESS, where ADDRESS is {SERVER_DESCRIPTION}") from None
 
 
 def format_command(server: NewServer, code: JoinCode) -> str:

@@ -86,10 +86,10 @@ class SOATimers(Model):
 
     refresh: Annotated[
         int, Field(ge=1, le=MAX_TTL_S, description="Interval in seconds at which secondaries check for changes.")
-    ] = 7200
+    ] = 600
     retry: Annotated[
         int, Field(ge=1, le=MAX_TTL_S, description="Seconds before a secondary retries a failed refresh.")
-    ] = 900
+    ] = 120
     expire: Annotated[
         int, Field(ge=1, le=MAX_TTL_S, description="Seconds after which an unrefreshed secondary stops answering.")
     ] = 1209600
@@ -148,7 +148,7 @@ class Transfer(Model):
     notify: Annotated[
         tuple[str, ...],
         Field(
-            description="Addresses, with an optional port, that are sent a NOTIFY after each change (RFC 1996).",
+            description="Secondaries, as ADDRESS[:PORT][#KEY], that are sent a NOTIFY after each change (RFC 1996).",
             json_schema_extra={"x-kubernetes-list-type": "set"},
         ),
     ] = ()

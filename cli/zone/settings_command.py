@@ -212,7 +212,10 @@ class SettingFlags:
     ] = None
     notify: Annotated[
         list[str] | None,
-        typer.Option(metavar="ADDRESS[:PORT]|none", help="Secondary to notify of each change. Repeatable."),
+        typer.Option(
+            metavar="ADDRESS[:PORT][#KEY]|none",
+            help="Secondary to notify of each change, and the TSIG key to sign with. Repeatable.",
+        ),
     ] = None
     soa_primary: Annotated[str | None, typer.Option(metavar="NAME", help="Primary name server (SOA MNAME).")] = None
     soa_contact: Annotated[str | None, typer.Option(metavar="EMAIL", help="Administrator (SOA RNAME).")] = None

@@ -24,8 +24,8 @@ spec:
     soa:
       mname: ns1.example.com
       rname: hostmaster.example.com # hostmaster@example.com
-      refresh: 7200
-      retry: 900
+      refresh: 600
+      retry: 120
       expire: 1209600
       ttl: 3600
     # How long resolvers cache negative answers, in seconds.

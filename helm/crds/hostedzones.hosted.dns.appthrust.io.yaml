@@ -86,13 +86,13 @@ spec:
                   refresh:
                     type: integer
                     description: Interval in seconds at which secondaries check for changes.
-                    default: 7200
+                    default: 600
                     minimum: 1
                     maximum: 2147483647
                   retry:
                     type: integer
                     description: Seconds before a secondary retries a failed refresh.
-                    default: 900
+                    default: 120
                     minimum: 1
                     maximum: 2147483647
                   expire:
@@ -162,7 +162,7 @@ spec:
                       type: string
                   notify:
                     type: array
-                    description: Addresses, with an optional port, that are sent a NOTIFY after each change (RFC 1996).
+                    description: Secondaries, as ADDRESS[:PORT][#KEY], that are sent a NOTIFY after each change (RFC 1996).
                     x-kubernetes-list-type: set
                     items:
                       type: string

@@ -223,7 +223,7 @@ NOTIFY: Final = Setting(
     ("parameters", "transfer", "notify"),
     _canonical_address,
     NONE,
-    "Secondary servers to tell about each change. One address per line, with an optional port.",
+    "Secondary servers to tell about each change. One address per line, with an optional port. Append `#NAME` to sign with a key.",
     is_list=True,
 )
 SOA_PRIMARY: Final = _soa("soa-primary", "SOA primary", "mname", parse_name, "the first name server")

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from controllers.api.zone_class import ZoneClass
 from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
-from controllers.providers.hosted.parameters import NOTIFY_DESCRIPTION, is_allowed_primary, parse_address_port
+from controllers.providers.hosted.parameters import SERVER_DESCRIPTION, is_allowed_primary, parse_address_port
 from operations.output.errors import CommandError
 
 
@@ -17,7 +17,7 @@ def parse_primaries(texts: Sequence[str]) -> list[str]:
         try:
             primaries.append(str(parse_address_port(text.strip())))
         except ValueError:
-            raise CommandError(f"the primary {text!r} must be {NOTIFY_DESCRIPTION}") from None
+            raise CommandError(f"the primary {text!r} must be {SERVER_DESCRIPTION}") from None
     return list(dict.fromkeys(primaries))
 
 

@@ -52,6 +52,7 @@ def record(name: str, *addresses: str, namespace: str = "own", **metadata: Any) 
         ("allow-transfer", REMOVE, "2001:db8:0::1", "none"),
         ("allow-transfer", REPLACE, "none", "none"),
         ("notify", ADD, "[2001:db8::1]:5300", "[2001:db8::1]:5300"),
+        ("notify", ADD, "192.0.2.1#Transfer.Example.", "192.0.2.1#transfer.example"),
         ("soa-contact", REPLACE, "Admin@Example.org", "admin.example.org"),
         ("soa-contact", REPLACE, "admin.example.org.", "admin.example.org"),
         ("soa-expire", ADD, "2w", "1209600"),

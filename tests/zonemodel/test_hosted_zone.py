@@ -35,7 +35,7 @@ def test_hosted_zone_spec_round_trips() -> None:
 
 def test_soa_has_documented_defaults() -> None:
     soa = SOA(mname="ns1.example.com", rname="hostmaster.example.com")
-    assert (soa.refresh, soa.retry, soa.expire, soa.minimum, soa.ttl) == (7200, 900, 1209600, 300, 3600)
+    assert (soa.refresh, soa.retry, soa.expire, soa.minimum, soa.ttl) == (600, 120, 1209600, 300, 3600)
 
 
 @pytest.mark.parametrize(

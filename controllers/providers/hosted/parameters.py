@@ -30,13 +30,16 @@ from zonemodel.records import MAX_TTL_S
 _LABEL: Final = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 _ADDRESS: Final = "([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)"
 _PORT: Final = ":[0-9]{1,5}"
+_SERVER: Final = rf"({_ADDRESS}|[0-9.]+{_PORT}|\[[0-9A-Fa-f:.]+\]{_PORT})"
+_KEY_NAME: Final = "[a-z0-9_./-]+"
 
 DOMAIN_PATTERN: Final = rf"^{_LABEL}([.]{_LABEL})*$"
 MAILBOX_PATTERN: Final = rf"^{NAME_PATTERN}$"
 ADDRESS_PATTERN: Final = rf"^{_ADDRESS}$"
-ALLOW_PATTERN: Final = rf"^({_ADDRESS}(/[0-9.]{{1,15}})?|key:[a-z0-9_./-]+)$"
+ALLOW_PATTERN: Final = rf"^({_ADDRESS}(/[0-9.]{{1,15}})?|key:{_KEY_NAME})$"
 NETWORK_PATTERN: Final = rf"^{_ADDRESS}(/[0-9.]{{1,15}})?$"
-NOTIFY_PATTERN: Final = rf"^({_ADDRESS}|[0-9.]+{_PORT}|\[[0-9A-Fa-f:.]+\]{_PORT})$"
+SERVER_PATTERN: Final = rf"^{_SERVER}$"
+NOTIFY_PATTERN: Final = rf"^{_SERVER}(#{_KEY_NAME})?$"
 
 
 DAY_S: Final = 86400
@@ -85,8 +88,11 @@ class TransferParameter(Payload, Transfer):
     notify: Annotated[
         tuple[str, ...],
         Field(
-            description="Addresses, with an optional port, that are sent a NOTIFY after each change (RFC 1996).",
-            json_schema_extra=_string_set_schema(NOTIFY_PATTERN, "An IP address with an optional port (default 53)."),
+            description="Secondaries that are sent a NOTIFY after each change (RFC 1996).",
+            json_schema_extra=_string_set_schema(
+                NOTIFY_PATTERN,
+                "An IP address with an optional port (default 53). Append #<name> to sign with a TSIG key.",
+            ),
         ),
     ] = ()
 
@@ -156,7 +162,7 @@ class DnssecPolicy(Payload):
         Field(
             max_length=32,
             description="All authoritative servers of the parent zone. By default, they are found through the resolvers.",
-            json_schema_extra=_string_set_schema(NOTIFY_PATTERN, "An IP address with an optional port (default 53)."),
+            json_schema_extra=_string_set_schema(SERVER_PATTERN, "An IP address with an optional port (default 53)."),
         ),
     ] = ()
 
@@ -208,7 +214,7 @@ class Parameters(Payload):
         Field(
             max_length=8,
             description="Resolvers for alias targets and parent zones, tried in order. Defaults to the manager's system resolvers.",
-            json_schema_extra=_string_set_schema(NOTIFY_PATTERN, "An IP address with an optional port (default 53)."),
+            json_schema_extra=_string_set_schema(SERVER_PATTERN, "An IP address with an optional port (default 53)."),
         ),
     ] = ()
     allow_internal_alias_targets: Annotated[
@@ -294,7 +300,8 @@ KEY_PREFIX: Final = "key:"
 ADDRESS_DESCRIPTION: Final = "an IPv4 or IPv6 address"
 ALLOW_DESCRIPTION: Final = f"{ADDRESS_DESCRIPTION}, a prefix such as 192.0.2.0/24 without host bits, or key:<name>"
 NETWORK_DESCRIPTION: Final = f"{ADDRESS_DESCRIPTION}, or a prefix such as 192.0.2.0/24 without host bits"
-NOTIFY_DESCRIPTION: Final = f"{ADDRESS_DESCRIPTION} with an optional port, such as 192.0.2.1:5300 or [2001:db8::1]:5300"
+SERVER_DESCRIPTION: Final = f"{ADDRESS_DESCRIPTION} with an optional port, such as 192.0.2.1:5300 or [2001:db8::1]:5300"
+NOTIFY_DESCRIPTION: Final = f"{SERVER_DESCRIPTION}, and optionally #<name> of a TSIG key"
 
 _WITH_PORT: Final = re.compile(r"(?:\[(?P<v6>[^\]]+)\]|(?P<v4>[0-9.]+)):(?P<port>[0-9]{1,5})\Z")
 _TYPE_DESCRIPTIONS: Final = {
@@ -330,17 +337,17 @@ def _validate(parameters: Parameters) -> Iterator[FieldError]:
     yield from _validate_unique(
         f"{PARAMETERS_PATH}.dnssec.parentServers",
         parameters.dnssec.parent_servers,
-        NOTIFY_DESCRIPTION,
+        SERVER_DESCRIPTION,
         parse_address_port,
     )
     yield from _validate_unique(
-        f"{PARAMETERS_PATH}.resolvers", parameters.resolvers, NOTIFY_DESCRIPTION, parse_address_port
+        f"{PARAMETERS_PATH}.resolvers", parameters.resolvers, SERVER_DESCRIPTION, parse_address_port
     )
     yield from _validate_unique(
         f"{PARAMETERS_PATH}.transfer.allow", parameters.transfer.allow, ALLOW_DESCRIPTION, _parse_acl_entry
     )
     yield from _validate_unique(
-        f"{PARAMETERS_PATH}.transfer.notify", parameters.transfer.notify, NOTIFY_DESCRIPTION, parse_address_port
+        f"{PARAMETERS_PATH}.transfer.notify", parameters.transfer.notify, NOTIFY_DESCRIPTION, _parse_notify_target
     )
 
 
@@ -396,11 +403,20 @@ def _parse_address(text: str) -> IPv4Address | IPv6Address:
 
 def _parse_acl_entry(text: str) -> object:
     if text.startswith(KEY_PREFIX):
-        name = text.removeprefix(KEY_PREFIX)
-        if error := validate_domain_name(name):
-            raise ValueError(error)
-        return text
+        return _parse_key_name(text.removeprefix(KEY_PREFIX))
     return _parse_network(text)
+
+
+def _parse_notify_target(text: str) -> object:
+    """Parse ADDRESS[:PORT][#KEY]. One address can have several keys, which select the views of a secondary."""
+    address, separator, key = text.partition("#")
+    return parse_address_port(address), _parse_key_name(key) if separator else None
+
+
+def _parse_key_name(text: str) -> str:
+    if error := validate_domain_name(text):
+        raise ValueError(error)
+    return text
 
 
 def _parse_network(text: str) -> object:

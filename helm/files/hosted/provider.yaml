@@ -57,13 +57,13 @@ spec:
                   refresh:
                     type: integer
                     description: Interval in seconds at which secondaries check for changes.
-                    default: 7200
+                    default: 600
                     minimum: 1
                     maximum: 2147483647
                   retry:
                     type: integer
                     description: Seconds before a secondary retries a failed refresh.
-                    default: 900
+                    default: 120
                     minimum: 1
                     maximum: 2147483647
                   expire:
@@ -120,12 +120,12 @@ spec:
                       pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)(/[0-9.]{1,15})?|key:[a-z0-9_./-]+)$
                   notify:
                     type: array
-                    description: Addresses, with an optional port, that are sent a NOTIFY after each change (RFC 1996).
+                    description: Secondaries that are sent a NOTIFY after each change (RFC 1996).
                     x-kubernetes-list-type: set
                     items:
                       type: string
-                      description: An IP address with an optional port (default 53).
-                      pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})$
+                      description: 'An IP address with an optional port (default 53). Append #<name> to sign with a TSIG key.'
+                      pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})(#[a-z0-9_./-]+)?$
               allowedPrimaries:
                 type: array
                 description: Addresses or prefixes from which secondary zones may be transferred. By default, there are none.

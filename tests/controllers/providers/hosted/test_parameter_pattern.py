@@ -70,7 +70,8 @@ def targets() -> st.SearchStrategy[str]:
     def with_port(address: IPv4Address | IPv6Address, port: int) -> str:
         return f"[{address}]:{port}" if address.version == 6 else f"{address}:{port}"
 
-    return st.one_of(st.ip_addresses().map(str), st.builds(with_port, st.ip_addresses(), st.integers(0, 70000)))
+    servers = st.one_of(st.ip_addresses().map(str), st.builds(with_port, st.ip_addresses(), st.integers(0, 70000)))
+    return st.builds(str.__add__, servers, st.sampled_from(["", "#", *(f"#{name}" for name in names())]))
 
 
 @given(

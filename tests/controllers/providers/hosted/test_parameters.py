@@ -36,8 +36,8 @@ def test_zone_header_uses_defaults() -> None:
     assert header.soa.dump() == {
         "mname": "ns1.dns.test",
         "rname": "hostmaster.example.test",
-        "refresh": 7200,
-        "retry": 900,
+        "refresh": 600,
+        "retry": 120,
         "expire": 1209600,
         "minimum": 300,
         "ttl": 3600,
@@ -60,7 +60,7 @@ def test_null_is_treated_as_unset() -> None:
 def test_every_kind_of_transfer_entry_is_accepted() -> None:
     transfer = {
         "allow": ["192.0.2.1", "192.0.2.0/24", "2001:db8::/32", "key:secondary.example"],
-        "notify": ["192.0.2.1", "192.0.2.1:5300", "2001:db8::1", "[2001:db8::1]:5300"],
+        "notify": ["192.0.2.1", "192.0.2.1:5300", "2001:db8::1", "[2001:db8::1]:5300", "192.0.2.1#a.key"],
     }
     assert parsed({"nameServers": SERVERS, "transfer": transfer}).transfer.dump() == transfer
 
@@ -132,7 +132,7 @@ def test_name_servers_are_required(payload: dict[str, Any] | None) -> None:
             {"nameServers": SERVERS, "transfer": {"notify": ["2001:db8::1:65536:1:2:3:4:5"]}},
             (
                 'transfer.notify[0]: found "2001:db8::1:65536:1:2:3:4:5", expected an IPv4 or IPv6 address '
-                "with an optional port, such as 192.0.2.1:5300 or [2001:db8::1]:5300"
+                "with an optional port, such as 192.0.2.1:5300 or [2001:db8::1]:5300, and optionally #<name> of a TSIG key"
             ),
         ),
     ],
