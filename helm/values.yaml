@@ -1,5 +1,5 @@
 # Zones to create in the release namespace, with one entry for each provider account or view. Removing a domain or the release keeps them.
-# An entry has domains, and optionally a name, provider, ownerID, identity, parameters, changeGuard, allowedRecordSets and sources.
+# An entry has domains, and optionally a name, provider, address, ownerID, identity, parameters, changeGuard, allowedRecordSets and sources.
 # Example: [{ownerID: prod, identity: {accountID: "123456789012"}, allowedRecordSets: [], domains: [{name: example.com}]}]
 zones: []
 

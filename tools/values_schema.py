@@ -46,6 +46,9 @@ def _entry_schema(specs: dict[str, Schema]) -> Schema:
         zoneID={"type": "string"},
         allowedRecordSets=_reference("allowedRecordSets"),
         sources=_reference("sources"),
+        include=zone["include"],
+        reverse=zone["reverse"],
+        catalog=zone["catalog"],
         moves=zone["moves"],
         annotations={"type": "object", "additionalProperties": {"type": "string"}},
     )
@@ -54,6 +57,7 @@ def _entry_schema(specs: dict[str, Schema]) -> Schema:
         provider={"enum": list(WRITABLE_PROVIDERS)},
         # YAML reads an unquoted `off` as false.
         ownerID={"anyOf": [{"type": "string"}, {"const": False}]},
+        address={"type": "string", "anyOf": [{"format": "ipv4"}, {"format": "ipv6"}]},
         identity={"type": "object"},
         parameters={"type": "object"},
         changeGuard=specs["ZoneClass"]["properties"]["changeGuard"],
@@ -95,6 +99,9 @@ def _provider_constraints(name: str, specs: dict[str, Schema]) -> Schema:
     (registration,) = (each for each in REGISTRATIONS if each.name == name)
     (version,) = registration.provider_manifest()["spec"]["versions"]
     parameters = convert_schema(version["zoneClass"]["schemas"]["parameters"]["openAPIV3Schema"])
+    if name == "hosted":
+        # An entry's address can stand in for the name servers. The template explains that one of the two is needed.
+        parameters["required"].remove("nameServers")
     values = {"parameters": parameters}
     if ownership := parameters["properties"].get("ownership"):
         # The template explains a missing owner ID.

@@ -2,7 +2,7 @@
 {{- range $name := list "external" "hosted" }}
 {{- if (get $.Values.providers $name).enabled }}
 {{- if not (and $webhook.service.enabled $webhook.certManager.enabled) }}
-{{- fail (printf "providers.%s.enabled: requires webhook.service.enabled and webhook.certManager.enabled to serve its conversion API" $name) }}
+{{- fail (printf "providers.%s.enabled: requires webhook.service.enabled and webhook.certManager.enabled, because this provider runs only with admission; install cert-manager, and set both to true" $name) }}
 {{- end }}
 {{- end }}
 {{- end }}

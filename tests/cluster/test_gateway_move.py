@@ -15,6 +15,7 @@ from tests.cluster.product import ClusterProduct
 from tests.controllers.apps.gateway_api import definitions
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
+from tests.helm.documented import documented_values
 from tests.readme.shell import code_blocks, read_page
 from tests.standalone.kubectl.command import Command
 from tests.support.gateway_move import GatewayMove, Object
@@ -27,7 +28,8 @@ TIMEOUT_S = 120
 
 def production_values(zone_id: str) -> Object:
     """Return the guide's values for Route 53, with its grant of the apex and a wildcard, and the Gateway source."""
-    values, *_, grants = map(yaml.safe_load, code_blocks(read_page("docs/guides/production.md"), "yaml"))
+    values = yaml.safe_load(documented_values("route53"))
+    grants = yaml.safe_load(code_blocks(read_page("docs/guides/production.md"), "yaml")[-1])
     (entry,) = values["zones"]
     entry |= grants
     entry["identity"]["accountID"] = route53.ACCOUNT

@@ -9,7 +9,7 @@ import yaml
 from tests.readme.shell import code_blocks, read_page
 from tools.chart import Manifest
 
-PRESETS: Final = ("route53", "cloudflare", "hosted")
+PRESETS: Final = ("hosted", "route53", "cloudflare")
 """The providers that have a values file in the chart, in the order of the guide."""
 
 

@@ -18,6 +18,10 @@ from tests.standalone.kubectl.command import Command, Result
 from tools.chart import BIN, CHART, NAMESPACE, Manifest
 from tools.chart_files import NO_PRUNE_ANNOTATIONS
 
+DERIVED_DOMAINS = (
+    "{name: catalog.a.test, catalog: true}, {name: 10.in-addr.arpa, reverse: {}}, {name: b.test, include: {name: b}}"
+)
+
 
 class BuiltInProviders(NullReader):
     async def provider(self, name: str) -> Provider:
@@ -53,7 +57,7 @@ def parse(result: Result) -> list[Manifest]:
     [
         ("route53", "", 3),
         ("cloudflare", "", 3),
-        ("hosted", "", 2),
+        ("hosted", f"domains: [{{name: a.test}}, {DERIVED_DOMAINS}]", 2),
         ("route53", "provider: rfc2136, identity: {server: 192.0.2.1, unsigned: true}, domains: [{name: a.test}]", 3),
         ("route53", "provider: webhook, identity: {}, parameters: {endpoint: pdns}, domains: [{name: a.test}]", 2),
     ],
@@ -65,14 +69,14 @@ async def test_declared_objects_are_valid_and_kept(tmp_path: Path, preset: str, 
     handlers = AdmissionHandlers(BuiltInProviders(), [kind for each in REGISTRATIONS for kind in each.kinds])
     hooks = {each.resource.kind: each for each in handlers.hooks() if each.path in lenient}
     declared = [each for each in manifests if each["kind"] in hooks]
-    assert len(declared) == len(lenient) == count
+    assert len({each["kind"] for each in declared}) == len(lenient) == count
     for each in declared:
         assert each["metadata"]["annotations"] == {"helm.sh/resource-policy": "keep", **NO_PRUNE_ANNOTATIONS}
         request = {"uid": "1", "operation": "CREATE", "kind": {"kind": each["kind"]}, "object": each}
         review = {"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request}
         response = (await hooks[each["kind"]].handler(review))["response"]
         assert response["allowed"], response
-    if not zones:
+    if "provider" not in zones:
         assert names(manifests, "Provider") == {f"{preset}.dns.appthrust.io"}
         assert not names(manifests, "APIService")
 
@@ -153,7 +157,15 @@ def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
         ("route53", "name: LAN", "/zones/0/name"),
         ("route53", "identity: null", "'identity'"),
         ("route53", "provider: route53, identity: {}", "accountID"),
-        ("hosted", "parameters: null", "'parameters'"),
+        ("hosted", "address: null", "zones[0].address: is required"),
+        ("hosted", "address: 192.0.2.530", "/zones/0/address"),
+        ("route53", "address: 192.0.2.53", "zones[0].address: must not be set"),
+        ("hosted", "parameters: {serverGroup: lan}", "set providers.hosted.serverGroups.lan"),
+        ("hosted", "domains: [{name: 10.in-addr.arpa}]", "zones[0].parameters.nameServers: is required"),
+        ("route53", "domains: [{name: a.test, catalog: true}]", "domains[0].catalog: must not be set"),
+        ("hosted", "domains: [{name: a.test}, {name: b.test, catalog: true, sources: {}}]", "[1].sources: must not"),
+        ("hosted", "domains: [{name: a.test, reverse: {}}]", "domains[0].reverse: must not be set"),
+        ("hosted", "domains: [{name: a.test, include: {name: a.test}}]", "is the name of this Zone"),
         ("route53", "ownerID: ''", "zones[0].ownerID: is required"),
         ("cloudflare", "ownerID: null", "no other cluster uses in these zones, or set it to off"),
         ("route53", "ownerID: on", "/zones/0/ownerID"),
@@ -176,9 +188,9 @@ def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
             "*.a is not a valid RE2 pattern",
         ),
         ("cloudflare", "identity: {accessToken: {secretRef: {name: a}}}", "'key'"),
-        ("hosted", "provider: route53, parameters: {}, identity: {accountID: '123456789012'}", "route53 is disabled"),
-        ("hosted", "parameters: {}", "nameServers"),
-        ("hosted", "parameters: {nameServers: [{name: ns.example.com}]}", "ns.example.com needs addresses"),
+        ("hosted", "provider: route53, identity: {accountID: '123456789012'}", "route53 is disabled"),
+        ("hosted", "address: null, parameters: {nameServers: [{name: example.com}]}", "example.com needs addresses"),
+        ("hosted", "parameters: {nameServers: [{name: a.test}, {name: example.com}]}", "example.com needs addresses"),
         ("hosted", "ownerID: prod", "zones[0].ownerID: must not be set"),
         ("hosted", "identity: {a: b}", "zones[0].identity: must not be set"),
         ("hosted", "domains: [{name: a.test, zoneID: Z1}]", "zoneID: must not be set"),
@@ -188,6 +200,72 @@ def test_invalid_values_are_rejected_by_name(tmp_path: Path, preset: str, zones:
     result = template(tmp_path, preset, zones)
     assert result.code != 0
     assert message in result.stderr
+
+
+@pytest.mark.slow
+def test_catalog_reverse_and_include_reach_the_zone(tmp_path: Path) -> None:
+    entry = f"sources: {{select: [{{}}]}}, domains: [{DERIVED_DOMAINS}, {{name: a.test}}]"
+    manifests = parse(template(tmp_path, "hosted", entry))
+    specs = {each["metadata"]["name"]: each["spec"] for each in manifests if each["kind"] == "Zone"}
+    assert specs["catalog.a.test"]["catalog"] is True
+    assert specs["catalog.a.test"].keys().isdisjoint({"allowedRecordSets", "sources", "delegation"})
+    assert specs["10.in-addr.arpa"]["reverse"] == {}
+    assert specs["b.test"]["include"] == {"name": "b"}
+    assert find_object(manifests, "ZoneClass", "hosted")["spec"]["parameters"]["nameServers"][0]["name"] == "ns1.b.test"
+
+
+def with_hosted_values(home: Path, hosted: str, *entries: str) -> Result:
+    """Render entries for example.com. `hosted` and `entries` are the fields of providers.hosted and of each entry."""
+    common = "allowedRecordSets: [], sources: {select: [{}]}, domains: [{name: example.com}]"
+    zones = ", ".join(f"{{{common}, {each}}}" for each in entries)
+    return template_values(home, "hosted", yaml.safe_load(f"{{providers: {{hosted: {{{hosted}}}}}, zones: [{zones}]}}"))
+
+
+def test_address_pins_the_service_of_its_group_and_is_the_glue(tmp_path: Path) -> None:
+    lan = "name: lan, address: '2001:db8::53', parameters: {serverGroup: lan}"
+    manifests = parse(with_hosted_values(tmp_path, "serverGroups: {lan: {}, idle: {}}", "address: 192.0.2.53", lan))
+    for suffix, zone_class, address in (("", "hosted", "192.0.2.53"), ("-group-lan", "lan", "2001:db8::53")):
+        service = find_object(manifests, "Service", f"dns-api-server{suffix}")["spec"]
+        assert (service["type"], service["loadBalancerIP"]) == ("LoadBalancer", address)
+        assert service.get("ipFamilies") == (["IPv6"] if ":" in address else None)
+        parameters = find_object(manifests, "ZoneClass", zone_class)["spec"]["parameters"]
+        assert parameters["nameServers"] == [{"name": "ns1.example.com", "addresses": [address]}]
+    assert find_object(manifests, "Service", "dns-api-server-group-idle")["spec"]["type"] == "ClusterIP"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("servers", "addresses"),
+    [
+        ("{name: a.example.com}, {name: b.example.net}", [["192.0.2.53"], None]),
+        ("{name: a.example.com, addresses: [203.0.113.1]}", [["203.0.113.1"]]),
+        ("{name: b.example.net}", [None]),
+    ],
+)
+def test_address_is_not_given_to_other_servers(tmp_path: Path, servers: str, addresses: list[object]) -> None:
+    manifests = parse(template(tmp_path, "hosted", f"parameters: {{nameServers: [{servers}]}}"))
+    found = find_object(manifests, "ZoneClass", "hosted")["spec"]["parameters"]["nameServers"]
+    assert [each.get("addresses") for each in found] == addresses
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("service", ["clusterIP: 10.0.0.53", "externalIPs: [10.0.0.53]"])
+def test_service_that_has_the_address_needs_no_load_balancer(tmp_path: Path, service: str) -> None:
+    manifests = parse(with_hosted_values(tmp_path, f"server: {{service: {{{service}}}}}", "address: 10.0.0.53"))
+    assert find_object(manifests, "Service", "dns-api-server")["spec"]["type"] == "ClusterIP"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("hosted", "others", "message"),
+    [
+        ("server: {service: {loadBalancerIP: 192.0.2.54}}", (), "differs from providers.hosted.server.service"),
+        ("server: {hostPort: 53}", (), "uses the nodes' addresses"),
+        ("", ("name: lan, address: 192.0.2.54",), "the same name servers the address 192.0.2.54"),
+    ],
+)
+def test_second_address_is_rejected(tmp_path: Path, hosted: str, others: tuple[str, ...], message: str) -> None:
+    assert message in with_hosted_values(tmp_path, hosted, "address: 192.0.2.53", *others).stderr
 
 
 def test_documented_views_have_their_own_class_and_sources(tmp_path: Path) -> None:
@@ -251,4 +329,4 @@ def test_manager_reads_only_the_secrets_that_the_values_name(tmp_path: Path) -> 
 
 def test_documented_values_are_short_and_match_the_readme() -> None:
     assert max(len(documented_values(each).splitlines()) for each in PRESETS) <= 10
-    assert documented_values("route53") in read_page("README.md")
+    assert documented_values("hosted") in read_page("README.md")

@@ -53,6 +53,32 @@ annotations:
 {{- if and .ownerID (ne (toString .ownerID) "off") }}{{ .ownerID }}{{ end }}
 {{- end }}
 
+{{/* The name servers of a hosted entry, with its address as the glue of the first, as JSON. Takes an entry. */}}
+{{- define "dns-api.name-servers" -}}
+{{- $servers := deepCopy (dig "parameters" "nameServers" list .) }}
+{{- if .address }}
+{{- range .domains }}
+{{- $isForward := not (or .catalog (regexMatch "(^|[.])(in-addr|ip6)[.]arpa$" .name)) }}
+{{- if and $isForward (not $servers) }}{{ $servers = list (dict "name" (print "ns1." .name)) }}{{ end }}
+{{- /* A name outside these domains can be a secondary's, in front of a hidden primary. */}}
+{{- $first := first $servers }}
+{{- if and $first (not $first.addresses) (hasSuffix (print "." .name) (print "." $first.name)) }}
+{{- $_ := set $first "addresses" (list $.address) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- toJson $servers }}
+{{- end }}
+
+{{/* The address that `zones` gives a server group, or nothing. Takes (list $ GROUP), with "" for the default group. */}}
+{{- define "dns-api.group-address" -}}
+{{- $address := "" }}
+{{- range (first .).Values.zones }}
+{{- if and .address (eq (dig "parameters" "serverGroup" "" .) (last $)) }}{{ $address = .address }}{{ end }}
+{{- end }}
+{{- $address }}
+{{- end }}
+
 {{/* "true" if anyone can query the zones of an entry. Takes (list $ ENTRY). */}}
 {{- define "dns-api.is-public" -}}
 {{- $isCloud := has (include "dns-api.entry-provider" .) (list "route53" "cloudflare") }}
@@ -72,7 +98,7 @@ annotations:
 {{- /* Zones that external-dns has filled keep the delegations that they have. */}}
 {{- if and (or (deepEqual $entry $other) $areBothPublic) (not ($entry.parameters).importRegistries) }}
 {{- range $other.domains }}
-{{- if and (hasSuffix (print "." .name) $child) (gt (len .name) (len $parent)) }}
+{{- if and (hasSuffix (print "." .name) $child) (gt (len .name) (len $parent)) (not .catalog) }}
 {{- $parent = .name }}
 {{- $parentEntry = $other }}
 {{- end }}
@@ -84,7 +110,7 @@ annotations:
 {{- $retains := eq (dig "parameters" "recordDeletionPolicy" "" $parentEntry) "Retain" }}
 {{- /* A VPC's resolver finds the most specific private zone by itself. */}}
 {{- $isPrivate := eq (dig "parameters" "zoneType" "" $entry) "Private" }}
-{{- if and $parent (not (or $isWebhook $retains $isPrivate)) }}true{{ end }}
+{{- if and $parent (not (or $isWebhook $retains $isPrivate (last .).catalog)) }}true{{ end }}
 {{- end }}
 
 {{/* Reject the mistakes in `zones` that values.schema.json cannot find or explain. No webhook runs on a first install. */}}
@@ -150,9 +176,18 @@ annotations:
 {{- if ($entry.parameters).ownership }}
 {{- fail (printf "%s.parameters.ownership: is managed by the chart; set %s.ownerID instead, to an ID or to off" $path $path) }}
 {{- end }}
+{{- $nameServers := include "dns-api.name-servers" $entry | fromJsonArray }}
+{{- if and $entry.address (ne $provider "hosted") }}
+{{- fail (printf "%s.address: must not be set, because only the hosted provider runs name servers" $path) }}
+{{- else if $entry.address }}
+{{- include "dns-api.check-address" (list $root $path $entry) }}
+{{- else if and (eq $provider "hosted") (not $nameServers) }}
+{{- fail (printf "%s.address: is required; set it to a free address of your load balancer, or list the servers in %s.parameters.nameServers" $path $path) }}
+{{- end }}
 {{- include "dns-api.check-grants" (list $path $entry) }}
 {{- range $index, $domain := $entry.domains }}
-{{- if not (or (hasKey $domain "allowedRecordSets") (hasKey $entry "allowedRecordSets")) }}
+{{- include "dns-api.check-domain-kind" (list (printf "%s.domains[%d]" $path $index) $provider $entry $domain) }}
+{{- if not (or $domain.catalog (hasKey $domain "allowedRecordSets") (hasKey $entry "allowedRecordSets")) }}
 {{- fail (printf "%s.allowedRecordSets: must say who may publish in %s; use [{namespaces: {from: All}}] for every namespace, or [] for only %s" $path $domain.name $root.Release.Namespace) }}
 {{- end }}
 {{- include "dns-api.check-grants" (list (printf "%s.domains[%d]" $path $index) $domain) }}
@@ -160,12 +195,65 @@ annotations:
 {{- fail (printf "%s.domains[%d].zoneID: is required, because dns-api does not create private hosted zones" $path $index) }}
 {{- end }}
 {{- if eq $provider "hosted" }}
-{{- range $entry.parameters.nameServers }}
+{{- range $nameServers }}
 {{- if and (hasSuffix (print "." $domain.name) (print "." .name)) (not .addresses) }}
 {{- fail (printf "%s.parameters.nameServers: %s needs addresses, because it is inside %s" $path .name $domain.name) }}
 {{- end }}
 {{- end }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Check that an entry's address can be the one of its server group's Service. Takes (list $ PATH ENTRY). */}}
+{{- define "dns-api.check-address" -}}
+{{- $hosted := (first .).Values.providers.hosted }}
+{{- $path := index . 1 }}
+{{- $entry := last . }}
+{{- $group := dig "parameters" "serverGroup" "" $entry }}
+{{- $server := $hosted.server }}
+{{- $serverPath := "providers.hosted.server" }}
+{{- if $group }}
+{{- $server = get ($hosted.serverGroups | default dict) $group }}
+{{- $serverPath = print "providers.hosted.serverGroups." $group }}
+{{- if not (kindIs "map" $server) }}
+{{- fail (printf "%s.address: the chart runs no server group %s; set %s, to {} for the default settings" $path $group $serverPath) }}
+{{- end }}
+{{- end }}
+{{- $other := include "dns-api.group-address" (list (first .) $group) }}
+{{- if ne $other $entry.address }}
+{{- fail (printf "%s.address: another entry gives the same name servers the address %s; use one address, or set parameters.serverGroup" $path $other) }}
+{{- end }}
+{{- $pinned := dig "service" "loadBalancerIP" "" $server }}
+{{- if and $pinned (ne $pinned $entry.address) }}
+{{- fail (printf "%s.address: differs from %s.service.loadBalancerIP, which is %s; remove that value" $path $serverPath $pinned) }}
+{{- end }}
+{{- if or $server.hostPort $server.hostNetwork (eq (dig "service" "type" "" $server) "NodePort") }}
+{{- fail (printf "%s.address: is for a load balancer, but %s uses the nodes' addresses; list those in %s.parameters.nameServers instead" $path $serverPath $path) }}
+{{- end }}
+{{- if not (include "dns-api.name-servers" $entry | fromJsonArray) }}
+{{- fail (printf "%s.parameters.nameServers: is required, because a name server cannot be named after a reverse or catalog zone" $path) }}
+{{- end }}
+{{- end }}
+
+{{/* Check a domain's catalog, reverse and include. Takes (list PATH PROVIDER ENTRY DOMAIN). */}}
+{{- define "dns-api.check-domain-kind" -}}
+{{- $path := first . }}
+{{- $domain := last . }}
+{{- if $domain.catalog }}
+{{- if ne (index . 1) "hosted" }}
+{{- fail (printf "%s.catalog: must not be set, because only the hosted provider serves catalog zones" $path) }}
+{{- end }}
+{{- range list "allowedRecordSets" "sources" "include" "reverse" }}
+{{- if hasKey $domain . }}
+{{- fail (printf "%s.%s: must not be set, because a catalog zone has no RecordSets" $path .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if and (hasKey $domain "reverse") (not (regexMatch "(^|[.])(in-addr|ip6)[.]arpa$" $domain.name)) }}
+{{- fail (printf "%s.reverse: must not be set, because %s is not below in-addr.arpa or ip6.arpa" $path $domain.name) }}
+{{- end }}
+{{- if eq (dig "include" "name" "" $domain) (include "dns-api.zone-name" (list (index . 2) $domain)) }}
+{{- fail (printf "%s.include.name: is the name of this Zone; name the Zone of another entry, which is DOMAIN or DOMAIN-ENTRY" $path) }}
 {{- end }}
 {{- end }}
 

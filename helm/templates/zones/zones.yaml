@@ -21,6 +21,7 @@ spec:
 {{- end }}
 
 {{- $parameters := deepCopy ($entry.parameters | default dict) }}
+{{- if $entry.address }}{{ $_ := set $parameters "nameServers" (include "dns-api.name-servers" $entry | fromJsonArray) }}{{ end }}
 {{- with include "dns-api.owner-id" $entry }}{{ $_ := set $parameters "ownership" (dict "mode" "Snapshot" "ownerID" .) }}{{ end }}
 ---
 apiVersion: dns.appthrust.io/v1alpha1
@@ -63,15 +64,17 @@ spec:
   {{- if include "dns-api.is-delegated" (list $ $entry $domain) }}
   delegation: {}
   {{- end }}
+  {{- /* An empty `reverse` selects the default forward zones. */}}
+  {{- range $field, $value := pick $domain "catalog" "include" "moves" "reverse" }}
+  {{ $field }}: {{ toJson $value }}
+  {{- end }}
+  {{- if not $domain.catalog }}
   allowedRecordSets:
     {{- dig "allowedRecordSets" $entry.allowedRecordSets $domain | toYaml | nindent 4 }}
-  {{- with $domain.moves }}
-  moves:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
   {{- with dig "sources" $entry.sources $domain }}
   sources:
     {{- toYaml . | nindent 4 }}
+  {{- end }}
   {{- end }}
 {{- end }}
 {{- end }}
