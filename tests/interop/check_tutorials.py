@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import re
 import subprocess
 import sys
+from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
@@ -14,7 +14,7 @@ from tests.cluster.installation import Installation, is_rbac
 from tests.cluster.product import ClusterProduct
 from tests.interop.pebble import certificate_names, run_pebble
 from tests.readme.shell import Shell, code_blocks, read_page
-from tests.readme.test_readme import follow_home_lab, run_up
+from tests.readme.test_readme import apply_tutorial_zone, follow_home_lab, run_up
 from tools.chart import render
 from tools.control_plane import binary_dir
 from tools.polling import poll_until
@@ -40,8 +40,15 @@ def test_home_lab_gets_a_certificate_after_moving_to_a_new_installation(tmp_path
     assert certificate_names(folder / "config/live/home.example/cert.pem") == {"home.example", "*.home.example"}
 
 
-def chart_values(text: str) -> list[str]:
-    return re.findall(r"--set '?([^\s']+)", text)
+def as_settings(values: object, path: str = "") -> Iterator[str]:
+    """Yield the arguments of `helm --set` that equal a values file."""
+    if isinstance(values, dict):
+        for key, each in values.items():
+            yield from as_settings(each, f"{path}.{key}".removeprefix("."))
+    elif isinstance(values, list):
+        yield f"{path}={{{','.join(values)}}}"
+    else:
+        yield f"{path}={values}"
 
 
 def follow_ingress_tutorial(folder: Path) -> None:
@@ -50,19 +57,20 @@ def follow_ingress_tutorial(folder: Path) -> None:
     issuer = yaml.safe_load(code_blocks(page, "yaml")[-1])
     solver = issuer["spec"]["acme"]["solvers"][0]["dns01"]["rfc2136"]
     secret = "{name} -o jsonpath={{.data.{key}}}".format(**solver["tsigSecretSecretRef"])
-    upgrade_at = page.index("```sh\nhelm upgrade")
-    before_upgrade, after_upgrade = page[:upgrade_at], page[upgrade_at:]
-    installation = partial(Installation, settings=chart_values(before_upgrade))
+    values = yaml.safe_load(code_blocks(page, "yaml")[0])
+    del values["zones"]
+    settings = [*as_settings(yaml.safe_load(read_page("helm/values-hosted.yaml"))), *as_settings(values)]
+    # The Role in the team's namespace has to wait for that namespace.
+    installation = partial(Installation, settings=[each for each in settings if ".namespaces." not in each])
     product = ClusterProduct(folder, binary_dir() or Path(sys.prefix, "bin"), installation=installation)
     try:
         product.start()
         shell = Shell(folder, product.kubeconfig, product.dns.port)
-        shell.follow(before_upgrade)
-        # All that the upgrade adds is a Role and its binding.
-        roles = [each for each in render(*chart_values(page)) if is_rbac(each)]
+        apply_tutorial_zone(shell, page)
+        roles = [each for each in render(*settings) if is_rbac(each)]
         (folder / "roles.yaml").write_text(yaml.safe_dump_all(roles))
         shell.ok("kubectl apply --server-side -f roles.yaml")
-        shell.follow(after_upgrade)
+        shell.follow(page)
         with run_pebble(folder, shell.dns_port) as url:
             shell.ok(
                 f"RFC2136_TSIG_SECRET=$(kubectl -n {issuer['metadata']['namespace']} get secret {secret} | base64 -d) "

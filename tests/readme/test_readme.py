@@ -74,10 +74,19 @@ def test_home_lab(tmp_path: Path) -> None:
         follow_home_lab(shell)
 
 
+def apply_tutorial_zone(shell: Shell, page: str) -> None:
+    """Run the commands of the Ingress tutorial that apply only the zone of its values."""
+    (shell.folder / "helm").symlink_to(ROOT / "helm")
+    (shell.folder / "my-values.yaml").write_text(code_blocks(page, "yaml")[0])
+    shell.ok(code_blocks(page, "sh")[1])
+
+
 @pytest.mark.slow
 def test_ingress(tmp_path: Path) -> None:
+    page = read_page("docs/tutorials/ingress.md")
     with run_up(tmp_path) as (shell, _):
-        shell.follow(read_page("docs/tutorials/ingress.md"))
+        apply_tutorial_zone(shell, page)
+        shell.follow(page)
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""What the README opens with, produced by real kubectl and Helm against `dns-api up` and a fake Route 53."""
+"""The output that the README shows, produced by real kubectl and Helm against `dns-api up` and a fake Route 53."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def parse_events(text: str) -> set[str]:
 
 @pytest.mark.slow
 def test_trial_wrong_account_and_ingress(tmp_path: Path, aws: FakeAws) -> None:
-    table, events = code_blocks(read_page("README.md"), "text")
+    events, table = code_blocks(read_page("README.md"), "text")
     (zone_id,) = aws.route53.zones
     values = re.sub(r"zoneID: \w+", f"zoneID: {zone_id}", documented_values("route53"))
 
