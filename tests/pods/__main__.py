@@ -40,6 +40,7 @@ FILES: Final = (
     "sidecars",
     "uninstall",
     "lifecycle",
+    "self_hosted",
     "one_install",
     "switch",
     "one_pod",

@@ -1,4 +1,4 @@
-"""The installations of docs/guides/production.md, each on a cluster without the CRDs. The clouds are fakes."""
+"""The cloud installations of docs/guides/production.md, each on a cluster without the CRDs. The clouds are fakes."""
 
 from __future__ import annotations
 
@@ -135,14 +135,6 @@ def cloudflare() -> Iterator[FakeCloudflare]:
     with background_loop() as loop:
         yield asyncio.run_coroutine_threadsafe(fake.__aenter__(), loop).result(30)
         asyncio.run_coroutine_threadsafe(fake.__aexit__(), loop).result(30)
-
-
-def test_one_install_publishes_on_the_built_in_servers(cluster: Cluster) -> None:
-    load_balancer = f"--set=providers.hosted.server.service.externalIPs={{{node.ADDRESS}}}"
-    succeeds(helm(cluster, "install", "hosted", "", "--wait", load_balancer))
-    wait_for_state(cluster, "Live")
-    cluster.site.wait_for_answer(HOST, [ADDRESS])
-    assert not check_the_result(cluster)
 
 
 def test_one_install_publishes_on_cloudflare(cluster: Cluster, cloudflare: FakeCloudflare) -> None:

@@ -106,7 +106,7 @@ def test_trial_from_the_wheel_leads_to_the_chart(pushed: dict[str, str], cluster
 
 def test_chart_runs_the_name_servers_with_its_own_preset(pushed: dict[str, str], cluster: Cluster) -> None:
     succeeds(cluster.helm.run("pull", *CHART, "--untar"))
-    zones = yaml.safe_load(documented_values("hosted"))["zones"]
+    zones = yaml.safe_load(documented_values("hosted").replace("192.0.2.53", node.ADDRESS))["zones"]
     load_balancer = f"--set=providers.hosted.server.service.externalIPs={{{node.ADDRESS}}}"
     install(cluster, yaml.safe_dump({"zones": zones}), "--values=dns-api/values-hosted.yaml", load_balancer)
     cluster.site.wait_for_answer(HOST, [ADDRESS])

@@ -8,7 +8,7 @@ import shutil
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -133,9 +133,10 @@ class ThirdPartyServer:
     """A name server of one of the KINDS, by default on a free port.
 
     BIND binds only the configured addresses of an interface, so it cannot use all of 127.0.0.0/8.
+    `prefix` is a command that runs the server, such as nsenter.
     """
 
-    def __init__(self, kind: str, folder: Path, port: int = 0, host: str = HOST) -> None:
+    def __init__(self, kind: str, folder: Path, port: int = 0, host: str = HOST, prefix: Sequence[str] = ()) -> None:
         folder.mkdir(parents=True, exist_ok=True)
         self.kind = kind
         self.folder = folder
@@ -145,7 +146,9 @@ class ThirdPartyServer:
         self.log_file = folder / "log"
         self._program = _PROGRAMS[kind]
         binary = find_binary(kind) or self._program.binary
-        self.process = ManagedProcess([binary, *self._program.arguments, "-c", self.config_file], self.log_file)
+        self.process = ManagedProcess(
+            [*prefix, binary, *self._program.arguments, "-c", self.config_file], self.log_file
+        )
 
     def preamble(self, options: str = "", key: dns.tsig.Key | None = None) -> str:
         """Return a configuration without zones. `options` are added to the section of global settings."""
