@@ -138,7 +138,7 @@ def test_missing_soa_parameters_use_defaults() -> None:
     sets = exported(zone_class(), zone())
     (rdata,) = sets[to_wire("example.com"), SOA_TYPE].rdatas
     assert rdata.startswith(to_wire("ns1.example.net") + to_wire("hostmaster.example.com"))
-    assert soa_numbers(sets)[1:] == [7200, 900, 1209600, 300]
+    assert soa_numbers(sets)[1:] == [600, 120, 1209600, 300]
 
 
 def test_hosted_zone_overrides_the_zone_class() -> None:

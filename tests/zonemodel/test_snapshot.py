@@ -233,7 +233,7 @@ def test_soa_and_apex_ns_are_generated_from_manifest() -> None:
     found = by_key(inline())
     apex = to_wire(DOMAIN)
     soa = found[apex, rdtype.SOA]
-    numbers = b"".join(each.to_bytes(4, "big") for each in (7, 7200, 900, 1209600, 300))
+    numbers = b"".join(each.to_bytes(4, "big") for each in (7, 600, 120, 1209600, 300))
     assert soa == RRset(
         apex, rdtype.SOA, 3600, (to_wire("ns1.example.com") + to_wire("hostmaster.example.com") + numbers,)
     )
