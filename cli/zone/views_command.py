@@ -60,7 +60,8 @@ def sources_command(
         _list_option("NAME=VALUE", "Default for proxied, targets, override-addresses, ttl, address-families or alias."),
     ] = None,
     option: Annotated[
-        list[str] | None, _list_option("NAME", "Turn on ignore-ingress-tls or cover-child-zones.")
+        list[str] | None,
+        _list_option("NAME", "Turn on ignore-ingress-tls, ignore-target-annotations or cover-child-zones."),
     ] = None,
     force: ForceOption = False,
     flags: WriteFlags,

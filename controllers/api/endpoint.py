@@ -73,6 +73,7 @@ class EndpointReason(StrEnum):
     AMBIGUOUS_ZONE = "AmbiguousZone"
     NOT_SELECTED = "NotSelected"
     ADDRESSES_EXCLUDED = "AddressesExcluded"
+    PROXY_REQUIRED = "ProxyRequired"
     SOURCE_UNKNOWN = "SourceUnknown"
     ZONE_NOT_FOUND = "ZoneNotFound"
     ZONE_DELETING = "ZoneDeleting"
@@ -106,6 +107,7 @@ class PlacementReason(StrEnum):
     OVERRIDDEN = "Overridden"
     NOT_SELECTED = "NotSelected"
     ADDRESSES_EXCLUDED = "AddressesExcluded"
+    PROXY_REQUIRED = "ProxyRequired"
     NO_TARGETS = "NoTargets"
     AMBIGUOUS = "Ambiguous"
     UNSUPPORTED_ANNOTATION = "UnsupportedAnnotation"
@@ -397,6 +399,14 @@ class Origin(Model):
     inferred: Annotated[
         bool | None,
         Field(description="Whether the targets were discovered, so that they give way to declared ones."),
+    ] = None
+    discovered: Annotated[
+        tuple[EndpointTarget, ...] | None,
+        Field(
+            max_length=MAX_TARGETS,
+            description="The targets that a target annotation replaces, for the Zones that ignore such annotations.",
+            json_schema_extra=_ATOMIC,
+        ),
     ] = None
 
     @property

@@ -214,6 +214,13 @@ class ZoneSources(Model):
         bool | None,
         Field(alias="ignoreIngressTLS", description="Whether to leave out hosts that an Ingress has only in spec.tls."),
     ] = None
+    ignore_target_annotations: Annotated[
+        bool | None,
+        Field(
+            description="Whether to publish the address of a source's load balancer or Gateway even if a target "
+            "annotation names another. Set this in a LAN view if the annotations lead to a tunnel or a router."
+        ),
+    ] = None
     cover_child_zones: Annotated[
         bool | None,
         Field(

@@ -309,6 +309,21 @@ spec:
                           inferred:
                             type: boolean
                             description: Whether the targets were discovered, so that they give way to declared ones.
+                          discovered:
+                            type: array
+                            description: The targets that a target annotation replaces, for the Zones that ignore such annotations.
+                            maxItems: 100
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: object
+                              description: An IP address or hostname that the endpoint resolves to.
+                              properties:
+                                type:
+                                  type: string
+                                  description: 'Type of the target: Hostname or IPAddress.'
+                                value:
+                                  type: string
+                                  description: IP address in canonical form, or a lowercase hostname without a trailing dot.
               origins:
                 type: array
                 description: The object that requested the hostnames, once for each Gateway of a route. Sources set this field.
@@ -344,6 +359,21 @@ spec:
                     inferred:
                       type: boolean
                       description: Whether the targets were discovered, so that they give way to declared ones.
+                    discovered:
+                      type: array
+                      description: The targets that a target annotation replaces, for the Zones that ignore such annotations.
+                      maxItems: 100
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: An IP address or hostname that the endpoint resolves to.
+                        properties:
+                          type:
+                            type: string
+                            description: 'Type of the target: Hostname or IPAddress.'
+                          value:
+                            type: string
+                            description: IP address in canonical form, or a lowercase hostname without a trailing dot.
               skippedOrigins:
                 type: array
                 description: Like origins, for the hostnames that the source has skipped.
@@ -378,6 +408,21 @@ spec:
                     inferred:
                       type: boolean
                       description: Whether the targets were discovered, so that they give way to declared ones.
+                    discovered:
+                      type: array
+                      description: The targets that a target annotation replaces, for the Zones that ignore such annotations.
+                      maxItems: 100
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: An IP address or hostname that the endpoint resolves to.
+                        properties:
+                          type:
+                            type: string
+                            description: 'Type of the target: Hostname or IPAddress.'
+                          value:
+                            type: string
+                            description: IP address in canonical form, or a lowercase hostname without a trailing dot.
               tlsOnlyHostnames:
                 type: array
                 description: Hostnames that the Ingress lists only in spec.tls.
@@ -527,6 +572,7 @@ spec:
                             - Overridden
                             - NotSelected
                             - AddressesExcluded
+                            - ProxyRequired
                             - NoTargets
                             - Ambiguous
                             - UnsupportedAnnotation

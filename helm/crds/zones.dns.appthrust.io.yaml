@@ -484,6 +484,10 @@ spec:
                   ignoreIngressTLS:
                     type: boolean
                     description: Whether to leave out hosts that an Ingress has only in spec.tls.
+                  ignoreTargetAnnotations:
+                    type: boolean
+                    description: Whether to publish the address of a source's load balancer or Gateway even if a target annotation
+                      names another. Set this in a LAN view if the annotations lead to a tunnel or a router.
                   coverChildZones:
                     type: boolean
                     description: Whether to publish the hostnames of this namespace's child Zones of other ZoneClasses too,

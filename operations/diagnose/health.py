@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from controllers.api.condition import AdvisoryType, Reason
 from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding
 from controllers.audit.findings import Directory as AuditIndex
 from kube.errors import Forbidden
@@ -18,6 +19,7 @@ from operations.diagnose.audit import read_audited_record, read_empty_zones
 from operations.diagnose.directory import Directory
 from operations.diagnose.finding import Finding, Status
 from operations.diagnose.hidden import HIDDEN, Barrier, explain_barrier, find_barriers
+from operations.read.conditions import find_condition
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.selection import with_domain
@@ -192,11 +194,23 @@ def _explain(
             fault = explain_barrier(record, barrier, zones[record.zone_key], directory)
         elif found := result.broken.get(record.key):
             fault = report_broken(found)
+        elif unproxied := _report_unproxied_tunnel(record):
+            fault = unproxied
         else:
             continue
         if record.status == LIVE:  # Any other status already says that the record does not work, and why.
             faults.setdefault(record.zone_key, {})[record.key] = fault
     return faults
+
+
+def _report_unproxied_tunnel(record: Record) -> Finding | None:
+    warning = find_condition(record.manifest, AdvisoryType.WARNING)
+    if warning is None or warning.get("reason") != Reason.TUNNEL_NOT_PROXIED:
+        return None
+    message = "The CNAME leads to a Cloudflare Tunnel, which works only if Cloudflare proxies it."
+    fix = "Proxy the record if the Zone is at Cloudflare. Otherwise, use the application's address."
+    owner, subject = f"RecordSet {record.key}", f"{record.name} {record.type}"
+    return Finding(Status.PROBLEM, message, owner, fix, subject=subject, cause=Reason.TUNNEL_NOT_PROXIED)
 
 
 def report_broken(found: AuditFinding) -> Finding:

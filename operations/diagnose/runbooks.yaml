@@ -109,7 +109,7 @@ Healthy:
   action: None.
 TunnelNotProxied:
   meaning: A CNAME leads to a Cloudflare Tunnel but is not proxied, so clients cannot reach it.
-  action: Set options.proxied in the RecordSet, the cloudflare-proxied annotation on its source, or spec.sources.defaults.proxied in the Zone.
+  action: Set options.proxied in the RecordSet, the cloudflare-proxied annotation on its source, or spec.sources.defaults.proxied in the Zone. In a Zone that is not at Cloudflare, use the application's address instead.
 HiddenByDelegation:
   meaning: The records are published, but they are below a delegation, so queries get a referral.
   action: Create the records in the child zone, or delete the delegation named in the message.
@@ -304,11 +304,14 @@ NotSelected:
 AddressesExcluded:
   meaning: Every address of the source is in a network that the Zone excludes.
   action: Give the source a public address or a target annotation, or publish it in an internal Zone.
+ProxyRequired:
+  meaning: The source's target, such as a Cloudflare Tunnel, works only behind Cloudflare's proxy, and no Zone at Cloudflare selects the source.
+  action: Select the source in a Zone at Cloudflare, or set spec.sources.ignoreTargetAnnotations in the Zone to publish the source's own address.
 SourceDisabled:
   meaning: The source for this type of Service is not enabled.
   action: Enable the source that the message names, or set a target annotation on the Service.
 SourceUnknown:
-  meaning: A Zone has selectors, but the source of an EndpointRecordSet has not been compared with them.
+  meaning: A Zone has selectors or ignores target annotations, but the source of an EndpointRecordSet has not reported what the Zone needs for that.
   action: Enable that source, update the CRDs, or reduce the object to 512 annotations.
 SourceUnreadable:
   meaning: The manager cannot list the source's kind or one that it depends on, or the source was deleted together with its CRD.

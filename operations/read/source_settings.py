@@ -45,7 +45,11 @@ _DEFAULTS: Final = {
     "address-families": "addressFamilies",
     "alias": "alias",
 }
-_OPTIONS: Final = {"ignore-ingress-tls": "ignoreIngressTLS", "cover-child-zones": "coverChildZones"}
+_OPTIONS: Final = {
+    "ignore-ingress-tls": "ignoreIngressTLS",
+    "ignore-target-annotations": "ignoreTargetAnnotations",
+    "cover-child-zones": "coverChildZones",
+}
 _CHOICES: Final = {
     "kinds": SourceKind,
     "serviceTypes": ServiceType,

@@ -30,7 +30,7 @@ WWW, LIVE = "www.example.test", "Live/Programmed"
 
 @pytest.fixture
 def site() -> Iterator[Site]:
-    sources = frozenset({"ingress", "gateway", "dnsendpoint"})
+    sources = frozenset({"service", "ingress", "gateway", "dnsendpoint"})
     with run_cluster(Features(providers=("cloudflare",), sources=sources)) as cluster:
         create_namespaces(cluster)
         created = Site(cluster, "example", "cloudflare")
@@ -246,3 +246,64 @@ def test_lan_view_covers_the_child_zone_of_the_public_view(site: Site) -> None:
     assert (at_cloudflare(site, "app.dev"), set(states(site).values())) == ([], {LIVE})
     ingress(site, "nas.dev", {})
     assert (child.answers("nas"), lan.answers("nas.dev")) == (only(PUBLIC), only(PRIVATE))
+
+
+def test_lan_view_ignores_target_annotations(site: Site) -> None:
+    lan = add_lan(site)
+    annotated = {ANNOTATION + "target": PUBLIC}
+    www = ingress(site, "www", annotated, PRIVATE)
+    site.cluster.patch(gateway(site, "external", "10.0.0.2"), {"metadata": {"annotations": annotated}})
+    gateway(site, "internal", "10.0.0.3")
+    route(site, "app", "external")
+    route(site, "both", "external", "internal")
+    metadata = {"annotations": annotated | {ANNOTATION + "hostname": "db.example.test"}}
+    service = manifest("Service", SHOP, "db", {"type": "LoadBalancer", "ports": [{"port": 5432}]}, "v1")
+    service["metadata"] |= metadata
+    apply(site, service, {"loadBalancer": {"ingress": [{"ip": "10.0.0.4"}]}})
+    labels = ("www", "app", "both", "db")
+    endpoints = [each["spec"] for each in site.cluster.list(ENDPOINT_RECORD_SETS)]
+
+    assert "ignore-target-annotations" in configure(site, "--option=ignore-target-annotations", zone="lan")
+    expected = [only(PRIVATE), only("10.0.0.2"), only("10.0.0.2", "10.0.0.3"), only("10.0.0.4")]
+    assert [lan.answers(each) for each in labels] == expected
+    assert [site.public.answers(each) for each in labels] == [only(PUBLIC)] * len(labels)
+    assert [each["spec"] for each in site.cluster.list(ENDPOINT_RECORD_SETS)] == endpoints
+    ingress(site, "new", annotated, "")
+    assert (lan.answers("new"), site.public.answers("new")) == (only(), only(PUBLIC))
+
+    # A load balancer that restarts has the usual grace period.
+    site.cluster.apply(without(www, "spec") | {"status": {}}, subresource="status")
+    site.cluster.world.sleep(NO_TARGETS_GRACE_S - SETTLE_S)
+    assert lan.answers("www") == only(PRIVATE)
+    site.cluster.world.sleep(3 * SETTLE_S)
+    assert (lan.answers("www"), site.public.answers("www")) == (only(), only(PUBLIC))
+
+    configure(site, "--option=none", zone="lan")
+    assert [lan.answers(each) for each in labels] == [only(PUBLIC)] * len(labels)
+
+
+def test_records_that_need_the_proxy_stay_out_of_the_lan_view(site: Site) -> None:
+    lan = add_lan(site)
+    configure(site, "--select=kind=DNSEndpoint", "--default=proxied=true")
+    site.cluster.patch(lan.zone(), {"spec": {"include": {"name": "example"}}})
+    entries = [
+        {"dnsName": "edge.example.test", "recordType": "CNAME", "targets": [TUNNEL]},
+        {"dnsName": "tunnel.example.test", "recordType": "CNAME", "targets": [TUNNEL]},
+        {"dnsName": "worker.example.test", "recordType": "AAAA", "targets": ["100::"]},
+    ]
+    site.cluster.apply(manifest("DNSEndpoint", SHOP, "edge", {"endpoints": entries}, "externaldns.k8s.io/v1alpha1"))
+    ingress(site, "edge", {}, PRIVATE)
+    ingress(site, "www", {ANNOTATION + "target": TUNNEL}, PRIVATE)
+    site.cluster.world.sleep(2 * SETTLE_S)
+
+    assert (at_cloudflare(site, "edge"), lan.answers("edge")) == ([(TUNNEL, True, 1)], only(PRIVATE))
+    in_lan = [each["spec"] for each in site.cluster.list(RECORD_SETS) if each["spec"]["zoneRef"]["name"] == "lan"]
+    assert {"tunnel", "worker", "www"}.isdisjoint(each["name"] for each in in_lan)
+    assert states(site) == {WWW: "Refused/ProxyRequired"} | {each["dnsName"]: LIVE for each in entries}
+    failures = [each["message"] for each in site.cluster.list(EVENTS) if each["reason"] == "IncludeFailed"]
+    assert [any(label in each for each in failures) for label in ("tunnel", "worker")] == [True, True]
+
+    site.cluster.cli.run("record", "add", "by-hand", "CNAME", f"{TUNNEL}.", "--zone=lan", "-n", PLATFORM)
+    site.cluster.world.sleep(SETTLE_S)
+    listed = site.cluster.cli.run("record", "list", "--zone=lan", "-n", PLATFORM).stdout
+    assert ["Broken" in each for each in listed.splitlines() if each.startswith("by-hand")] == [True], listed

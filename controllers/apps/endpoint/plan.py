@@ -385,6 +385,8 @@ def _explain_refusals(hostname: str, placements: Sequence[Placement], endpoint: 
     for each in verdicts.values():
         if each.reason is PlacementReason.NO_TARGETS:
             return _failed_plan(hostname, None, EndpointReason.NO_TARGETS, each.message)
+        if each.reason is PlacementReason.PROXY_REQUIRED:
+            return _failed_plan(hostname, None, EndpointReason.PROXY_REQUIRED, each.message)
     is_excluded = any(each.reason is PlacementReason.ADDRESSES_EXCLUDED for each in verdicts.values())
     reason = EndpointReason.ADDRESSES_EXCLUDED if is_excluded else EndpointReason.NOT_SELECTED
     return _failed_plan(

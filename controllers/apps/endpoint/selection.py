@@ -25,6 +25,7 @@ from controllers.api.endpoint import (
 )
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.pattern import PatternError
+from controllers.api.proxy import has_no_proxy, needs_proxy
 from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_sources import (
     ALL_SOURCES,
@@ -35,6 +36,7 @@ from controllers.api.zone_sources import (
     unsupported_defaults,
 )
 from controllers.apps.endpoint.defaults import apply_defaults, default_targets, defaults_of, is_of_allowed_family
+from controllers.apps.endpoint.discovered import is_discovery_unknown, own_targets, with_discovered_targets
 from controllers.apps.endpoint.matching import Match, SourceMetadata, match_origin
 from controllers.apps.endpoint.scopes import find_unusable, without_foreign_routing, without_unusable
 from kube.objects import ObjectKey
@@ -176,8 +178,10 @@ class Placement:
 
 def place(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) -> Placement:
     """Decide what a Zone publishes for a hostname. `claims` are in order of precedence."""
+    claims = [_choose_targets(zone, each) for each in claims]
     claims = [_narrow_to_gateways(zone, zones_of_domain, _narrow_to_provider(zone, each)) for each in claims]
     verdicts = {each.endpoint: _select(zone, zones_of_domain, each) for each in claims}
+    verdicts |= _find_undiscovered(zone, claims, verdicts)
     for verdict in verdicts.values():
         if verdict.reason in UNDECIDED:
             return Placement(zone, verdicts, hold=verdict)
@@ -211,6 +215,25 @@ def explain_left_out(claim: Claim, zones_for_domain: Callable[[str], Sequence[Zo
             return None
         messages.append(f"Zone {key}: {verdict.message}")
     return " ".join(messages) or None
+
+
+def _choose_targets(zone: Zone, claim: Claim) -> Claim:
+    if not _sources_of(zone).ignore_target_annotations:
+        return claim
+    spec = with_discovered_targets(claim.spec)
+    return replace(claim, spec=spec, origins=spec.origins or claim.origins)
+
+
+def _find_undiscovered(
+    zone: Zone, claims: Sequence[Claim], verdicts: Mapping[ObjectKey, Verdict]
+) -> dict[ObjectKey, Verdict]:
+    """Return a new verdict for each selected claim whose annotation the Zone would publish although it ignores them."""
+    if not _sources_of(zone).ignore_target_annotations:
+        return {}
+    message = f"Zone {zone.key} ignores target annotations, but the source has not reported its own addresses."
+    selected = (each for each in claims if verdicts[each.endpoint].reason in PUBLISHED)
+    unknown = (each.endpoint for each in selected if is_discovery_unknown(each.spec, each.origins))
+    return dict.fromkeys(unknown, Verdict(PlacementReason.SOURCE_UNKNOWN, message))
 
 
 def _narrow_to_provider(zone: Zone, claim: Claim) -> Claim:
@@ -253,15 +276,8 @@ def _narrow_to_gateways(zone: Zone, zones_of_domain: Sequence[Zone], claim: Clai
         return claim
     declared = [each for each in selected if not each.inferred]
     origins = tuple(declared or selected)
-    targets = _merge_targets([_own_targets(each, claim.spec.targets or ()) for each in origins])
+    targets = _merge_targets([own_targets(each, claim.spec.targets or ()) for each in origins])
     return replace(claim, spec=claim.spec.model_copy(update={"targets": targets}), origins=origins)
-
-
-def _own_targets(origin: Origin, targets: tuple[EndpointTarget, ...]) -> tuple[EndpointTarget, ...]:
-    if origin.targets is None:
-        return targets
-    values = set(origin.targets)
-    return tuple(each for each in targets if each.value in values)
 
 
 def _filter_hostname(zone: Zone, claim: Claim) -> Verdict | None:
@@ -356,18 +372,33 @@ def _add_targets(zone: Zone, claim: Claim, verdict: Verdict) -> Verdict:
     # Admission rejects these, unless the Zone has moved.
     unsupported = [each for each in unsupported_defaults(zone.spec.provider.name) if getattr(defaults, each)]
     notes = [f"The provider ignores spec.sources.defaults.{each}." for each in unsupported]
+    if _sources_of(zone).ignore_target_annotations and any(each.discovered is not None for each in claim.origins):
+        notes.append("spec.sources.ignoreTargetAnnotations leaves out its target annotation.")
     is_overridden = defaults.override_addresses and claim.is_inferred
     if defaults.targets and (claim.is_empty or is_overridden):
         targets = default_targets(zone)
         notes.append("It gets spec.sources.defaults.targets.")
     elif claim.is_empty and claim.spec.origins:
-        return Verdict(PlacementReason.NO_TARGETS, "The source has no address.")
+        return Verdict(PlacementReason.NO_TARGETS, " ".join(("The source has no address.", *notes)))
+
+    if unreachable := _find_unreachable(zone, claim, targets):
+        targets = tuple(each for each in targets if each not in unreachable)
+        notes.append(f"{unreachable[0].value} works only behind Cloudflare's proxy.")
+        if not targets and not claim.spec.records:
+            return Verdict(PlacementReason.PROXY_REQUIRED, " ".join(notes))
 
     remaining, exclusions = _exclude_addresses(zone, targets)
     notes += exclusions
     if exclusions and not remaining and not claim.spec.records:
         return Verdict(PlacementReason.ADDRESSES_EXCLUDED, " ".join(notes))
     return Verdict(verdict.reason, " ".join((verdict.message, *notes)), remaining)
+
+
+def _find_unreachable(zone: Zone, claim: Claim, targets: Sequence[EndpointTarget]) -> list[EndpointTarget]:
+    """Return the targets that would lead a Zone's clients nowhere. They must not displace another source's address."""
+    if not has_no_proxy(zone.spec.provider.name):
+        return []
+    return [each for each in targets if needs_proxy(each.value, is_proxied=bool(claim.spec.options.proxied))]
 
 
 def _exclude_addresses(zone: Zone, targets: tuple[EndpointTarget, ...]) -> tuple[tuple[EndpointTarget, ...], list[str]]:

@@ -64,6 +64,9 @@ _FIXES: Final[dict[str, str]] = {
         f"If this lasts, check that the source is enabled and readable, and has at most {MAX_METADATA_ENTRIES} annotations."
     ),
     EndpointReason.ADDRESSES_EXCLUDED: "Use an address that the Zone allows, or a hostname in an internal Zone.",
+    EndpointReason.PROXY_REQUIRED: (
+        "Publish it in a Zone at Cloudflare, or ask the Zone's owner to set spec.sources.ignoreTargetAnnotations."
+    ),
     EndpointReason.ZONE_DELETING: "Use another hostname, or ask the Zone's owner to keep the Zone.",
     EndpointReason.NOT_ALLOWED_BY_ZONE: (
         "Ask the Zone's owner to grant the name to the namespace in spec.allowedRecordSets, or use a granted name."

@@ -76,7 +76,12 @@ PRIVATE_ADDRESS_EVENT: Final = "EndpointPrivateAddress"
 MAX_EXPLAINED_PLACEMENTS: Final = 1200
 """With more hostnames and Zones than this, the messages could exceed the object size limit."""
 _ABSENT: Final = frozenset(
-    {PlacementReason.NOT_SELECTED, PlacementReason.ADDRESSES_EXCLUDED, PlacementReason.NO_TARGETS}
+    {
+        PlacementReason.NOT_SELECTED,
+        PlacementReason.ADDRESSES_EXCLUDED,
+        PlacementReason.PROXY_REQUIRED,
+        PlacementReason.NO_TARGETS,
+    }
 )
 
 

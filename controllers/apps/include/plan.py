@@ -14,6 +14,7 @@ from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.derived import INCLUDED, derivation_of, gives_way, tenant_of
 from controllers.api.include import COPY_PREFIX, FOLLOWS_ANNOTATION, may_displace_copy, overrides
 from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.api.proxy import has_no_proxy, needs_proxy
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.translation import translate_spec
@@ -111,6 +112,11 @@ def plan_include(target: ZoneState, source: ZoneState, tenancy: Tenancy) -> Deri
         accepted = accepted_spec(original, claim, source.zone)
         if accepted is None or local_records.contest(original.item):
             undecided.add(key)
+        elif has_no_proxy(target.zone.spec.provider.name) and _needs_proxy(accepted):
+            problems.append(
+                f"{original.item.title} cannot be included, because {accepted.name} works only behind Cloudflare's proxy. "
+                "Declare the name in this Zone, or let your resolver ask the public DNS for it."
+            )
         elif (spec := translate(accepted, target.zone)) is not None:
             choice = claim.meta.annotations.get(PTR_ANNOTATION) if claim is not None else None
             desired.append(_build_copy(target.zone, source.zone, spec, tenant, choice))
@@ -157,6 +163,15 @@ def accepted_spec(original: Original, claim: RecordSet | None, source: Zone) -> 
         options, provider = claim.spec.options, claim.spec.provider
     content = {name: getattr(item, name) for name in ("name", "type", "ttl", *RecordBodies.model_fields)}
     return RecordSetSpec(zone_ref=claim.spec.zone_ref, provider=provider, options=options, **content)
+
+
+def _needs_proxy(spec: RecordSetSpec) -> bool:
+    addresses = spec.a or spec.aaaa
+    targets = list(addresses.addresses) if addresses else []
+    if spec.cname:
+        targets.append(spec.cname.target)
+    is_proxied = bool((spec.options or {}).get("proxied"))
+    return any(needs_proxy(each, is_proxied=is_proxied) for each in targets)
 
 
 def _build_copy(zone: Zone, source: Zone, spec: RecordSetSpec, tenant: str, ptr_choice: str | None) -> DerivedRecord:

@@ -31,6 +31,7 @@ from controllers.apps.source.plan import (
     parse_targets,
     read_all_annotations,
     skip_without_targets,
+    with_discovered,
 )
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 from kube.text import format_list
@@ -148,7 +149,10 @@ class ListenerSet:
 
 @dataclass(frozen=True, slots=True)
 class Gateway:
-    """The Gateway fields that affect DNS. With `listener_set`, the listeners and addresses are those of that set."""
+    """The Gateway fields that affect DNS. With `listener_set`, the listeners and addresses are those of that set.
+
+    `discovered` has the addresses in its status if a target annotation replaces them.
+    """
 
     meta: ObjectMeta
     annotations: Annotations
@@ -156,6 +160,7 @@ class Gateway:
     addresses: Targets
     allowed_listeners: AllowedNamespaces
     listener_set: ListenerSet | None = None
+    discovered: Targets | None = None
 
     @property
     def parent(self) -> str:
@@ -221,10 +226,14 @@ def parse_gateway(obj: Mapping[str, Any]) -> Gateway:
     addresses = (obj.get("status") or {}).get("addresses") or ()
     meta = ObjectMeta.parse(obj)
     annotations = parse_annotations(meta.annotations, _PARENT_ANNOTATIONS)
-    targets = classify_targets(annotations.targets) if annotations.targets else _parse_addresses(addresses)
     listeners = tuple(_parse_listener(each, meta.namespace) for each in spec.get("listeners") or ())
     allowed = _parse_allowed(spec.get("allowedListeners") or {}, meta.namespace, default="None")
-    return Gateway(meta, annotations, listeners, targets, allowed)
+    gateway = Gateway(meta, annotations, listeners, _parse_addresses(addresses), allowed)
+    return _with_annotated(gateway, classify_targets(annotations.targets)) if annotations.targets else gateway
+
+
+def _with_annotated(gateway: Gateway, targets: Targets) -> Gateway:
+    return replace(gateway, addresses=targets, discovered=gateway.discovered or gateway.addresses)
 
 
 def parse_listener_set(obj: Mapping[str, Any]) -> ListenerSet:
@@ -363,8 +372,9 @@ def through_listener_set(
         conditions = listener_set.listener_conditions.get(each.name, ())
         of_listener = _evaluate(f"Listener {each.name} of {label}", conditions, meta.generation, now, grace_s)
         listeners.append(replace(each, evaluation=_require_all([of_set, of_listener])))
-    addresses = listener_set.targets if listener_set.annotations.targets else gateway.addresses
-    return replace(gateway, listeners=tuple(listeners), addresses=addresses, listener_set=listener_set)
+    if listener_set.annotations.targets:
+        gateway = _with_annotated(gateway, listener_set.targets)
+    return replace(gateway, listeners=tuple(listeners), listener_set=listener_set)
 
 
 def _require_all(evaluations: Sequence[RouteEvaluation]) -> RouteEvaluation:
@@ -473,7 +483,12 @@ def _is_too_large(route: Route, by_hostname: Mapping[str, Sequence[_Attachment]]
     if len(route.supported_parents) == 1:
         return False
     origins = [each.gateway for attachments in by_hostname.values() for each in attachments]
-    return sum(max(1, len(each.addresses.valid) + len(each.addresses.errors)) for each in origins) > MAX_LIST_ITEMS
+    return sum(map(_count_addresses, origins)) > MAX_LIST_ITEMS
+
+
+def _count_addresses(gateway: Gateway) -> int:
+    discovered = gateway.discovered or Targets()
+    return max(1, len(gateway.addresses.valid) + len(gateway.addresses.errors), len(discovered.valid))
 
 
 def _describe_parents(route: Route, gateways: Sequence[Gateway]) -> tuple[Origin, ...]:
@@ -499,7 +514,9 @@ class _RoutePlan:
         self._evaluation = evaluation
         existing = {each.parent for each in gateways}
         self._missing = [each for each in route.supported_parents if str(each) not in existing]
-        self._origins = {each.parent: _build_route_origin(route, each) for each in gateways}
+        self._origins = {
+            each.parent: with_discovered(_build_route_origin(route, each), each.discovered) for each in gateways
+        }
         self._skipped: list[SkippedHostname] = []
 
     def build(self, by_hostname: Mapping[str, Sequence[_Attachment]]) -> DesiredEndpoint:

@@ -62,7 +62,8 @@ def plan_ingress(ingress: Ingress, published: Published) -> DesiredEndpoint:
     hostnames = annotations.select_hostnames(ingress.hostnames)
     # A solver exists only during a renewal, and must not change where an existing hostname points.
     is_solver = SOLVER_LABEL in ingress.meta.labels
-    hostname = DesiredHostname(targets, annotations.options, standby=is_solver)
+    discovered = ingress.addresses if annotations.targets else None
+    hostname = DesiredHostname(targets, annotations.options, standby=is_solver, discovered=discovered)
     class_name = ingress.class_name[:MAX_CLASS_CHARS] or None
     origin = build_origin(SourceKind.INGRESS, inferred=not annotations.targets, ingress_class=class_name)
     tls_only = ingress.tls_only.difference(annotations.select_hostnames(()))

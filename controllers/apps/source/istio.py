@@ -6,7 +6,7 @@ VirtualService has those of the Gateways that admit its hosts (Istio reference, 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
@@ -251,7 +251,8 @@ class IstioPlanner:
         annotations = gateway.annotations
         names = annotations.select_hostnames(sorted(host for _, host in gateway.hosts if "." in host))
         targets = self._find_targets(gateway)
-        hostnames = dict.fromkeys(names, DesiredHostname(targets, annotations.options))
+        discovered = self._discover(gateway) if annotations.targets else None
+        hostnames = dict.fromkeys(names, DesiredHostname(targets, annotations.options, discovered=discovered))
         skipped = [skip_without_targets(name, _NO_ADDRESS) for name in names if targets == Targets()]
         origin = build_origin(SourceKind.ISTIO_GATEWAY, inferred=not annotations.targets)
         return annotations.apply(DesiredEndpoint(hostnames, skipped).with_origin(origin), published)
@@ -270,21 +271,27 @@ class IstioPlanner:
             declared = classify_targets(annotations.targets)
             targets = dict.fromkeys(names, declared)
         else:
-            targets = self._find_admitted(route, names)
-        hostnames = {
-            name: DesiredHostname(targets.get(name, Targets()), annotations.options, takes_default=name in targets)
-            for name in names
-        }
+            targets = self._find_admitted(route, names, self._find_targets)
+        discovered = self._find_admitted(route, names, self._discover)
+        hostnames = {}
+        for name in names:
+            chosen, own = targets.get(name, Targets()), discovered.get(name, Targets())
+            is_replaced = bool(annotations.targets) or own != chosen
+            hostnames[name] = DesiredHostname(
+                chosen, annotations.options, takes_default=name in targets, discovered=own if is_replaced else None
+            )
         skipped = [skip_without_targets(name, _NOT_ADMITTED) for name in names if name not in targets]
         skipped += [skip_without_targets(name, _NO_ADDRESS) for name, each in targets.items() if each == Targets()]
         origin = build_origin(SourceKind.VIRTUAL_SERVICE, inferred=not annotations.targets)
         return annotations.apply(DesiredEndpoint(hostnames, skipped).with_origin(origin), published)
 
-    def _find_admitted(self, route: VirtualService, names: Sequence[str]) -> dict[str, Targets]:
+    def _find_admitted(
+        self, route: VirtualService, names: Sequence[str], targets_of: Callable[[IstioGateway], Targets]
+    ) -> dict[str, Targets]:
         """Return each name that a Gateway admits, with the targets of all Gateways that do."""
         visible = [key for key in route.gateways if route.exported_to & {_ANY, key.namespace}]
         gateways = {key: gateway for key in visible if (gateway := self._gateways.get(key))}
-        targets = {key: self._find_targets(gateway) for key, gateway in gateways.items()}
+        targets = {key: targets_of(gateway) for key, gateway in gateways.items()}
 
         admitted = {}
         for name in names:
@@ -294,8 +301,9 @@ class IstioPlanner:
         return _merge_by_name(admitted, targets)
 
     def _find_targets(self, gateway: IstioGateway) -> Targets:
-        if gateway.annotations.targets:
-            return gateway.annotated_targets
+        return gateway.annotated_targets if gateway.annotations.targets else self._discover(gateway)
+
+    def _discover(self, gateway: IstioGateway) -> Targets:
         if gateway.ingress is not None:
             return self._ingresses.get(gateway.ingress) or Targets()
         # Any tenant can copy the selector into a Service of its own, which must not get the traffic.

@@ -125,6 +125,7 @@ class DesiredHostname:
     targets replace the kept ones instead of being merged with them. An `incomplete` hostname lacks some of its
     published targets, and keeps its published state for the same time before it gets the remaining ones.
     `takes_default` is false if the hostname lacks more than an address, so that a Zone's default targets do not help.
+    `discovered` is set if a target annotation replaces those targets, and becomes part of the origin.
     """
 
     targets: Targets = field(default_factory=Targets)
@@ -136,6 +137,7 @@ class DesiredHostname:
     sources: tuple[str, ...] | None = None
     origins: tuple[Origin, ...] | None = None
     takes_default: bool = True
+    discovered: Targets | None = None
 
     @property
     def lacks_only_address(self) -> bool:
@@ -146,6 +148,10 @@ class DesiredHostname:
 def build_origin(kind: SourceKind, *, inferred: bool, **fields: str | None) -> Origin:
     """Describe a source object. Its targets are `inferred` unless the user has written them down for DNS."""
     return Origin.model_validate({"kind": kind, "inferred": inferred or None, **fields})
+
+
+def with_discovered(origin: Origin, discovered: Targets | None) -> Origin:
+    return origin if discovered is None else origin.model_copy(update={"discovered": discovered.valid})
 
 
 KEEP: Final = DesiredHostname(keep_s=math.inf)
@@ -182,7 +188,8 @@ class DesiredEndpoint:
     def with_origin(self, origin: Origin) -> DesiredEndpoint:
         """Return the endpoint with `origin` as the object that requests all its hostnames."""
         hostnames = {
-            name: each if each == KEEP else replace(each, origins=(origin,)) for name, each in self.hostnames.items()
+            name: each if each == KEEP else replace(each, origins=(with_discovered(origin, each.discovered),))
+            for name, each in self.hostnames.items()
         }
         return replace(self, hostnames=hostnames, origins=(origin,))
 

@@ -190,6 +190,14 @@ def _lacks_cluster_ip(service: Service, internal: bool) -> bool:
     return service.source == "clusterip" or (internal and service.source == "service")
 
 
+def _merge_hostnames(requests: Sequence[DesiredHostname]) -> DesiredHostname:
+    """Return the last of a Service's requests for one name, with the targets of all."""
+    merged = replace(requests[-1], targets=merge_targets([each.targets for each in requests]))
+    if all(each.discovered is None for each in requests):
+        return merged
+    return replace(merged, discovered=merge_targets([each.discovered or each.targets for each in requests]))
+
+
 def _is_served(informer: Informer[Any]) -> bool:
     """Return whether the API server has a built-in kind. The embedded one has no Nodes or Pods."""
     return not isinstance(informer.persistent_error, NotFound | ResourceNotServed)
@@ -234,8 +242,7 @@ class ServicePlanner:
         hostnames = dict(public.hostnames)
         for name, desired in internal.hostnames.items():
             # A name in both annotations gets the targets of both.
-            targets = [each.targets for each in (hostnames.get(name), desired) if each is not None]
-            hostnames[name] = replace(desired, targets=merge_targets(targets))
+            hostnames[name] = _merge_hostnames([each for each in (hostnames.get(name), desired) if each is not None])
         desired_endpoint = DesiredEndpoint(hostnames, [*public.skipped, *internal.skipped])
         origin = build_origin(
             SourceKind.SERVICE, inferred=not annotations.targets, service_type=_TYPES_BY_SOURCE[service.source]
@@ -255,14 +262,18 @@ class ServicePlanner:
             reason: Final = EndpointReason.SOURCE_DISABLED
             skipped = [SkippedHostname(hostname=each[:253], reason=reason, message=message) for each in (*names, *kept)]
             return DesiredEndpoint(kept, skipped)
-        found: dict[str, list[Targets]] = {}
-        candidates = product(self._find_targets(service, internal), names)
-        for (prefix, targets), name in islice(candidates, MAX_CANDIDATES):
-            found.setdefault(prefix + name, []).append(targets)
         template = DesiredHostname(
             options=service.annotations.options, sources=None if source == "service" else (source,)
         )
-        hostnames = {name: replace(template, targets=merge_targets(each)) for name, each in found.items()}
+        discovered = self._discover(service, internal)
+        found: dict[str, list[DesiredHostname]] = {}
+        candidates = product(self._find_annotated(service, discovered).items(), names)
+        for (prefix, targets), name in islice(candidates, MAX_CANDIDATES):
+            own = discovered.get(prefix, Targets())
+            is_replaced = bool(service.annotations.targets) or own != targets
+            hostname = replace(template, targets=targets, discovered=own if is_replaced else None)
+            found.setdefault(prefix + name, []).append(hostname)
+        hostnames = {name: _merge_hostnames(each) for name, each in found.items()}
         if _lacks_cluster_ip(service, internal):
             skipped = [skip_without_targets(each, "The Service has no spec.clusterIP.") for each in names]
         elif not hostnames:
@@ -288,17 +299,25 @@ class ServicePlanner:
             if _is_requested(each, names) and self._enabled.isdisjoint(each.sources or ["service"]):
                 yield name
 
-    def _find_targets(self, service: Service, internal: bool) -> list[tuple[str, Targets]]:
-        """Return pairs of a hostname prefix and its targets."""
+    def _find_annotated(self, service: Service, discovered: Mapping[str, Targets]) -> Mapping[str, Targets]:
+        """Return the targets by hostname prefix, with the annotations of the Service and its Pods applied."""
         if service.annotations.targets:
-            return [("", classify_targets(service.annotations.targets))]
-        if internal and service.source == "service":
-            return [("", service.cluster_ip)]
+            return {"": classify_targets(service.annotations.targets)}
         if service.source == "headless":
-            return [(prefix, classify_targets(each)) for prefix, each in self._pod_targets(service).items()]
-        return [("", self._node_targets(service) if service.source == "nodeport" else service.addresses)]
+            return self._pod_targets(service, annotated=True)
+        return discovered
 
-    def _pod_targets(self, service: Service) -> dict[str, list[str]]:
+    def _discover(self, service: Service, internal: bool) -> Mapping[str, Targets]:
+        """Return the targets by hostname prefix, regardless of target annotations."""
+        if internal and service.source in ("service", "clusterip"):
+            return {"": service.cluster_ip}
+        if service.source not in self._enabled:
+            return {}  # An annotation must not reveal the addresses that the operator has chosen not to publish.
+        if service.source == "headless":
+            return self._pod_targets(service, annotated=False)
+        return {"": self._node_targets(service) if service.source == "nodeport" else service.addresses}
+
+    def _pod_targets(self, service: Service, *, annotated: bool) -> dict[str, Targets]:
         """Return a headless Service's targets by hostname prefix."""
         found: dict[str, list[str]] = {}
         for backend in chain.from_iterable(self._slices.by_index(SERVICE_INDEX, service.meta.key)):
@@ -307,9 +326,10 @@ class ServicePlanner:
             selected = service.selects(pod) if pod else not self._pods.synced.is_set()
             if selected and (backend.ready or service.publish_not_ready):
                 hostname = (pod or backend).hostname
+                targets = pod.targets if annotated and pod and pod.targets else [backend.address]
                 for prefix in ("", f"{hostname}.") if hostname else ("",):
-                    found.setdefault(prefix, []).extend(pod.targets if pod and pod.targets else [backend.address])
-        return found
+                    found.setdefault(prefix, []).extend(targets)
+        return {prefix: classify_targets(each) for prefix, each in found.items()}
 
     def _node_targets(self, service: Service) -> Targets:
         """Return the external addresses of the Nodes that accept the traffic, or else their internal ones."""

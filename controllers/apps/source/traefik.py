@@ -26,6 +26,7 @@ from controllers.apps.source.plan import (
     DesiredEndpoint,
     DesiredHostname,
     Published,
+    Targets,
     build_origin,
     classify_targets,
     read_all_annotations,
@@ -92,7 +93,8 @@ def plan_ingress_route(kind: SourceKind, route: IngressRoute, published: Publish
     """Compute a route's endpoint from the hosts in its rules and its `hostname` annotation."""
     annotations = route.annotations
     names = annotations.select_hostnames(route.hostnames)
-    hostname = DesiredHostname(classify_targets(annotations.targets), annotations.options)
+    discovered = Targets() if annotations.targets else None
+    hostname = DesiredHostname(classify_targets(annotations.targets), annotations.options, discovered=discovered)
     skipped = [] if annotations.targets else [skip_without_targets(each, _NO_TARGET) for each in names]
     desired = DesiredEndpoint(dict.fromkeys(names, hostname), skipped)
     return annotations.apply(desired.with_origin(build_origin(kind, inferred=False)), published)

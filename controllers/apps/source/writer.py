@@ -221,7 +221,13 @@ class EndpointWriter:
         for name, desired in hostnames.items():
             has_content = bool(desired.targets.valid or desired.records)
             if has_content and not desired.incomplete:
-                specs.append(_build_hostname(name, desired))
+                spec = _build_hostname(name, desired)
+                if kept := _keep_discovered(spec, published.get(name)):
+                    since = self._kept_since.setdefault(owner, {})[name] = previous.get(name, now)
+                    remaining_s = math.inf if kept.restored else self._grace_s - (now - since)
+                    if remaining_s > 0:
+                        spec, delay_s = kept, min(delay_s, remaining_s)
+                specs.append(spec)
                 continue
             remaining_s = self._keep_time_s(desired, published.get(name))
             has_deadline = remaining_s < math.inf
@@ -362,6 +368,24 @@ def _build_hostname(name: str, desired: DesiredHostname) -> HostnameSpec:
         standby=desired.standby or None,
         origins=desired.origins,
     )
+
+
+def _keep_discovered(spec: HostnameSpec, published: HostnameSpec | None) -> HostnameSpec | None:
+    """Return a hostname with the addresses that it has lost behind a target annotation, or None if it has lost none.
+
+    They have the same grace period as published ones, because a Zone that ignores the annotation serves them.
+    """
+    if published is None:
+        return None
+    before = {(each.gateway, each.listener_set): each.discovered for each in published.origins or ()}
+    origins = []
+    for origin in spec.origins or ():
+        earlier = before.get((origin.gateway, origin.listener_set))
+        is_lost = origin.discovered == () and bool(earlier)
+        origins.append(origin.model_copy(update={"discovered": earlier}) if is_lost else origin)
+    if tuple(origins) == (spec.origins or ()):
+        return None
+    return spec.model_copy(update={"origins": tuple(origins), "restored": published.restored})
 
 
 def _build_spec(hostnames: list[HostnameSpec]) -> EndpointRecordSetSpec:

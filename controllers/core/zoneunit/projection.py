@@ -30,6 +30,7 @@ from controllers.api.condition import (
 )
 from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.ownership import OwnershipStatus
+from controllers.api.proxy import has_no_proxy, is_tunnel
 from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus, is_active
 from controllers.api.record_withdrawal import RecordWithdrawalStatus
 from controllers.api.ttl import read_ttl_adjustment
@@ -257,10 +258,11 @@ def _ignores_adoption(claim: RecordSet, zone_key: ObjectKey, item: UnitRecordSet
 def _is_unproxied_tunnel(claim: RecordSet, provider: ProviderRef) -> bool:
     """Return whether a CNAME leads to a Cloudflare Tunnel, which has no public address, without the proxy."""
     spec = claim.spec
-    if provider.name != CLOUDFLARE or spec.cname is None:
+    if spec.cname is None or not is_tunnel(spec.cname.target):
         return False
-    is_tunnel = spec.cname.target.removesuffix(".").endswith(".cfargotunnel.com")
-    return is_tunnel and not (spec.options or {}).get("proxied")
+    if provider.name == CLOUDFLARE:
+        return not (spec.options or {}).get("proxied")
+    return has_no_proxy(provider.name)
 
 
 def _find_warning(
@@ -283,7 +285,7 @@ def _find_warning(
         )
     if lacks_proxy:
         remarks[Reason.TUNNEL_NOT_PROXIED] = (
-            "The CNAME leads to a Cloudflare Tunnel, which works only if it is proxied."
+            "The CNAME leads to a Cloudflare Tunnel, which works only if Cloudflare proxies it."
         )
     if acceptance is not None and acceptance.accepted and acceptance.message:
         remarks[Reason.SHARED_HOSTNAME] = acceptance.message

@@ -331,7 +331,9 @@ def ingress(**metadata: Any) -> dict[str, Any]:
 )
 def test_ingress_describes_itself(metadata: Any, inferred: bool | None, standby: bool) -> None:
     desired = plan_ingress(parse_ingress(ingress(**metadata)), {}).hostnames[HOSTNAME]
-    origin = Origin(kind=SourceKind.INGRESS, ingress_class="public", inferred=inferred)
+    origin = Origin(
+        kind=SourceKind.INGRESS, ingress_class="public", inferred=inferred, discovered=None if inferred else ()
+    )
     assert (desired.origins, desired.standby) == ((origin,), standby)
 
 
@@ -544,3 +546,21 @@ def test_admission_rejects_defaults_that_the_provider_lacks(providers: Any, reje
     first, *moves = ({"provider": each.provider.dump()} for each in providers)
     spec = first | {"moves": moves, "sources": {"defaults": {"proxied": True, "alias": True, "ttl": 5}}}
     assert [each.field.rpartition(".")[2] for each in validate_provider_defaults(Field("spec", spec))] == rejected
+
+
+@pytest.mark.parametrize(
+    ("origin", "expected"),
+    [
+        ({"kind": "Ingress", "discovered": [target(PRIVATE)]}, [PRIVATE]),
+        ({"kind": "IngressRoute", "discovered": []}, ["10.0.0.99"]),
+        ({"kind": "Ingress", "inferred": True}, [PUBLIC]),
+        ({"kind": "DNSEndpoint"}, [PUBLIC]),
+        ({"kind": "Ingress"}, "SourceUnknown"),
+    ],
+)
+def test_zone_that_ignores_target_annotations_never_publishes_one(origin: Any, expected: Any) -> None:
+    views = Views()
+    views.endpoint("web", PUBLIC, {"origins": [origin]})
+    views.view("public", select=[{}])
+    views.view("lan", select=[{}], ignoreTargetAnnotations=True, defaults={"targets": ["10.0.0.99"]})
+    assert views.targets("web") == {"public": [PUBLIC], "lan": expected}

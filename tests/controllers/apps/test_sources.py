@@ -158,6 +158,30 @@ async def test_service_targets(
     assert not disabled.plan(parse_service(manifest(spec, hostname="other")), published).hostnames
 
 
+@pytest.mark.parametrize(
+    ("spec", "annotations", "source", "expected"),
+    [
+        ({"clusterIP": "10.2.0.1"}, {"target": "lb.test"}, "service", []),
+        ({"clusterIP": "10.2.0.1"}, {"target": "lb.test"}, "clusterip", ["10.2.0.1"]),
+        ({"type": "NodePort"}, {"target": "lb.test"}, "nodeport", ["192.0.2.1", "192.0.2.2"]),
+        ({"clusterIP": "None"}, {}, "headless", ["10.1.0.1", "10.1.0.3"]),
+    ],
+)
+async def test_addresses_behind_a_target_annotation_need_their_source(
+    spec: object, annotations: dict[str, str], source: str, expected: list[str]
+) -> None:
+    context = MagicMock(enabled={"service", source})
+    context.app.client.list_pages = list_cluster
+    services = ServicePlanner(context).source
+    for informer in services.related:
+        await informer._relist()
+    (origin,) = (
+        services.plan(parse_service(manifest(spec, hostname="a", **annotations)), {}).hostnames["a"].origins or ()
+    )
+    assert origin.discovered is not None
+    assert [each.value for each in origin.discovered] == expected
+
+
 def test_unusable_service_targets_are_reported() -> None:
     plan = ServicePlanner(MagicMock(enabled={"clusterip"})).plan
     assert "spec.clusterIP" in plan(parse_service(manifest({}, hostname="a")), {}).skipped[0].message

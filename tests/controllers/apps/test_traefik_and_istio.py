@@ -15,7 +15,7 @@ from controllers.apps.source.istio import (
     find_balancer_namespaces,
     parse_virtual_service,
 )
-from controllers.apps.source.plan import KEEP, Targets
+from controllers.apps.source.plan import KEEP, DesiredHostname, Targets
 from controllers.apps.source.traefik import MAX_RULE_CHARS, parse_ingress_route, plan_ingress_route, rule_hosts
 from kube.informer import Informer
 from tests.controllers.apps.caches import Caches
@@ -42,7 +42,13 @@ def test_oversized_rule_freezes_the_records() -> None:
     assert plan_ingress_route(SourceKind.INGRESS_ROUTE, route, PUBLISHED).hostnames == dict.fromkeys(PUBLISHED, KEEP)
 
 
-def targets_of(*objects: dict[str, Any], export_to: str = "*", gateways: Sequence[str] = ("edge/public",)) -> Targets:
+def targets_of(*objects: dict[str, Any], **options: Any) -> Targets:
+    return plan_www(*objects, **options).targets
+
+
+def plan_www(
+    *objects: dict[str, Any], export_to: str = "*", gateways: Sequence[str] = ("edge/public",)
+) -> DesiredHostname:
     context = replace(source_context(Caches()), istio_namespaces=frozenset({"istio", "mesh"}))
     source = IstioPlanner(context).sources[VIRTUAL_SERVICE_SOURCE.name]
     for informer in source.related:
@@ -50,7 +56,7 @@ def targets_of(*objects: dict[str, Any], export_to: str = "*", gateways: Sequenc
         for each in objects:
             informer.assume_manifest(each)
     route = parse_virtual_service(virtual_service("shop/www", *gateways, export_to=export_to))
-    return source.plan(route, {}).hostnames[hosts("www")].targets
+    return source.plan(route, {}).hostnames[hosts("www")]
 
 
 @pytest.mark.parametrize(
@@ -60,6 +66,15 @@ def targets_of(*objects: dict[str, Any], export_to: str = "*", gateways: Sequenc
 def test_gateway_must_admit_the_host_and_namespace(host: str, export_to: str, is_admitted: bool) -> None:
     found = targets_of(istio_gateway("edge/public", host, target="192.0.2.1"), export_to=export_to)
     assert bool(found.valid) == is_admitted
+
+
+def test_address_behind_a_target_annotation_is_recorded() -> None:
+    gateway = istio_gateway("edge/public", "*", target="tunnel.example.net")
+    (origin,) = plan_www(gateway, istio_balancer("edge/real", "10.0.0.1")).origins or ()
+    assert [each.value for each in origin.discovered or ()] == ["10.0.0.1"]
+    route = parse_ingress_route(traefik("web", "Host(`a.test`)", target="192.0.2.1"))
+    (origin,) = plan_ingress_route(SourceKind.INGRESS_ROUTE, route, {}).hostnames["a.test"].origins or ()
+    assert origin.discovered == ()
 
 
 def test_tenant_cannot_attract_traffic_by_copying_the_selector() -> None:
