@@ -6,3 +6,5 @@ providers:
   route53: {enabled: false}
   cloudflare: {enabled: false}
 endpoint: {ingressSource: {enabled: true}}
+# Only the Secrets that the values name can be read, even if another provider is enabled.
+manager: {secrets: {}}

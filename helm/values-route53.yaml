@@ -7,4 +7,7 @@ providers:
 endpoint: {ingressSource: {enabled: true}}
 # One pod, and no cert-manager. Before teams write DNS objects themselves, set webhook.service.enabled to true.
 webhook: {service: {enabled: false}}
-manager: {replicas: 1}
+manager:
+  replicas: 1
+  # Only the Secrets that the values name can be read, even if `zones` names none.
+  secrets: {}

@@ -235,8 +235,9 @@ webhook:
 manager:
   replicas: 2
   # Secrets that the manager may get besides those in `zones`, by namespace, such as {team-a: [cloudflare]}. "*" allows all of a namespace.
-  # If neither value names a Secret, the Cloudflare and RFC 2136 providers let the manager get every Secret in the cluster.
-  secrets: {}
+  # With {}, as in the providers' values files, it may get no others. With null and no Secret in `zones`, the Cloudflare and RFC 2136
+  # providers let it get every Secret in the cluster.
+  secrets: null
   image:
     repository: dns-api-manager
     # Image tag. Defaults to the chart's appVersion.

@@ -100,6 +100,8 @@ def test_change_guard_is_set_on_the_class(tmp_path: Path, guard: str) -> None:
 
 
 WEBHOOK = "provider: webhook, identity: {}, parameters: {endpoint: pdns}, domains: [{name: a.test}]"
+VIEW = "name: b, domains: [{name: example.com}]"
+SELECTOR = "sources: {select: [{ingressClasses: [internal, nginx]}]}"
 
 
 @pytest.mark.slow
@@ -307,7 +309,10 @@ def test_internal_child_is_not_delegated_in_a_public_parent(tmp_path: Path) -> N
         ("", "domains: [{name: a.test}]", "zones[1].name: zones[0] is named route53 too"),
         ("provider: route53, domains: [{name: a.test}]", WEBHOOK, "an entry that has a name"),
         ("", "name: b", "zones[1].domains[0].zoneID: zones[0].domains[0] has this ID too"),
-        ("", "name: b, domains: [{name: example.com}]", "set sources.select in both"),
+        ("", VIEW, "set sources.select in both"),
+        ("", f"{VIEW}, {SELECTOR}", "zones[0] does not say what it publishes"),
+        (SELECTOR, VIEW, "zones[1] does not say what it publishes"),
+        ("", f"name: b, domains: [{{name: example.com, {SELECTOR}}}]", "zones[0] does not say"),
         ("", "name: b, parameters: {zoneType: Private}, domains: [{name: a.test}]", "zoneID: is required"),
     ],
 )
@@ -325,6 +330,14 @@ def test_manager_reads_only_the_secrets_that_the_values_name(tmp_path: Path) -> 
     granted = granted_permissions(parse(template_values(tmp_path, "cloudflare", values)), "dns-api-manager")
     expected = {Permission("", "secrets", "get", NAMESPACE, name) for name in ("cloudflare", "bind")}
     assert {each for each in granted if each.resource == "secrets"} == expected
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("preset", PRESETS)
+def test_preset_without_zones_gives_access_to_no_secret(tmp_path: Path, preset: str) -> None:
+    values = {"providers": {"rfc2136": {"enabled": True}}, "zones": []}
+    granted = granted_permissions(parse(template_values(tmp_path, preset, values)), "dns-api-manager")
+    assert [each for each in granted if each.resource == "secrets"] == []
 
 
 def test_documented_values_are_short_and_match_the_readme() -> None:

@@ -14,7 +14,7 @@
 {{- $namespaced = concat $namespaced .namespaced }}
 {{- end }}
 {{- /* An identity can be in any namespace. If the values name their Secrets, secrets.yaml grants those instead of all. */}}
-{{- if include "dns-api.named-secrets" . | fromJson }}
+{{- if or (kindIs "map" .Values.manager.secrets) (include "dns-api.named-secrets" . | fromJson) }}
 {{- range $cluster }}{{ if has "secrets" .resources }}{{ $cluster = without $cluster . }}{{ end }}{{ end }}
 {{- end }}
 apiVersion: rbac.authorization.k8s.io/v1

@@ -119,6 +119,7 @@ annotations:
 {{- $classes := dict }}
 {{- $zoneNames := dict }}
 {{- $zoneIDs := dict }}
+{{- $views := dict }}
 {{- $unselective := dict }}
 {{- range $index, $entry := .Values.zones }}
 {{- $entryPath := printf "zones[%d]" $index }}
@@ -144,11 +145,13 @@ annotations:
 {{- end }}
 {{- $sources := dig "sources" $entry.sources $domain }}
 {{- if not (or ($sources).select ($sources).fallback) }}
-{{- with get $unselective $domain.name }}
-{{- fail (printf "%s: %s is also in %s, and neither says what it publishes; set sources.select in both, to [{}] for everything" $path $domain.name .) }}
-{{- end }}
 {{- $_ := set $unselective $domain.name $entryPath }}
 {{- end }}
+{{- /* A Zone without a selector loses every source that another view selects. */}}
+{{- if and (hasKey $views $domain.name) (hasKey $unselective $domain.name) }}
+{{- fail (printf "%s: %s is also in %s, and %s does not say what it publishes; set sources.select in both, to [{}] for everything" $path $domain.name (get $views $domain.name) (get $unselective $domain.name)) }}
+{{- end }}
+{{- $_ := set $views $domain.name $entryPath }}
 {{- end }}
 {{- end }}
 {{- end }}
