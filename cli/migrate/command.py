@@ -34,7 +34,6 @@ class TrialFormat(StrEnum):
     JSON = "json"
     YAML = "yaml"
     VALUES = "values"
-    MANIFESTS = "manifests"
 
 
 def register(app: typer.Typer) -> None:
@@ -57,7 +56,7 @@ def external_dns_command(
     ] = None,
     waive: Annotated[
         list[str] | None,
-        typer.Option(metavar="FLAG", help="Print values although this flag is not carried over. Repeatable."),
+        typer.Option(metavar="NAME", help="Print values despite the error that names this flag or check. Repeatable."),
     ] = None,
     adopt: Annotated[
         list[str] | None,
@@ -71,9 +70,7 @@ def external_dns_command(
     ] = SYSTEM_NAMESPACE,
     output: Annotated[
         TrialFormat,
-        typer.Option(
-            "--output", "-o", help="Output format. With values or manifests, the table goes to standard error."
-        ),
+        typer.Option("--output", "-o", help="Output format. With values, the table goes to standard error."),
     ] = TrialFormat.TABLE,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
@@ -81,7 +78,8 @@ def external_dns_command(
     """Show what dns-api would do with each record in the place of external-dns.
 
     The command reads the settings of every instance, the cluster's sources and, with your own credentials, the provider's
-    zones. It writes nothing, and dns-api need not be installed. `-o values` prints the Helm values for the switch.
+    zones. It writes nothing, and dns-api need not be installed. `-o values` prints the Helm values for the switch,
+    unless they would replace existing Zones.
 
     Exit codes: 0 success; 1 the trial cannot run, or withholds the values; 2 usage error; 3 some records or settings need review.
     """
@@ -132,8 +130,5 @@ def _print_report(report: TrialReport, output: TrialFormat) -> None:
     if output is TrialFormat.TABLE:
         return
     if report.values is None:
-        raise CommandError(f"the {output} are withheld", "remove or waive each setting that is not supported")
-    if output is TrialFormat.VALUES:
-        typer.echo(dump_yaml([report.values]), nl=False)
-    else:
-        typer.echo(dump_yaml(report.manifests), nl=False)
+        raise CommandError("the values are withheld", "correct or waive each error above")
+    typer.echo(dump_yaml([report.values]), nl=False)

@@ -18,6 +18,7 @@ import yaml
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
+from operations.imports.external_dns.values import declared_objects
 from tests.cli.command import run_process
 from tests.cli.console.test_admin import confirm
 from tests.cli.console.test_server import sign_in
@@ -172,10 +173,10 @@ def test_zone_is_migrated_imported_and_edited(up: Installation, kind: str) -> No
         up.apply({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec})
 
     publish("192.0.2.1")
-    migrate = ("migrate", "external-dns", "-n", "default")
+    migrate = ("migrate", "external-dns", "-n", "default", "--waive", "existing-zones")
     flags = ("--", f"--provider={kind}", "--source=ingress", "--txt-owner-id=prod", *migrated)
     assert "1 identical, 0 would be created, 0 would change" in up.run(*migrate, *flags)
-    *_, generated, zone = yaml.safe_load_all(up.run(*migrate, "-o", "manifests", *flags))
+    *_, generated, zone = declared_objects(yaml.safe_load(up.run(*migrate, "-o", "values", *flags)), "default")
     generated["metadata"]["name"] = zone["spec"]["zoneClassRef"]["name"] = class_name = f"{kind}-migrated"
     generated["spec"]["parameters"].pop("ownership", None)  # A snapshot would count as a write below.
     if kind == "rfc2136":

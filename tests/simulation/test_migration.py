@@ -17,6 +17,7 @@ from controllers.api.group import ZONES
 from controllers.apps.source.writer import EndpointWriter
 from kube.errors import KubeError
 from kube.objects import ObjectKey
+from operations.imports.external_dns.values import declared_objects
 from operations.read.tracking import derive_owner_id
 from tests.cli.command import Cli, Result
 from tests.controllers.providers.cloudflare import harness as cloudflare
@@ -81,7 +82,8 @@ class Migration:
     def run(self, *options: str, flags: tuple[str, ...] = ()) -> Result:
         theirs = (f"--provider={self.provider.replace('route53', 'aws')}", "--source=ingress", "--txt-owner-id=blue")
         cli = Cli({**self.cluster.cli.environment, **self.environment})
-        return cli.run("migrate", "external-dns", "-n", PLATFORM, *options, "--", *theirs, *flags)
+        namespace = () if "-n" in options else ("-n", PLATFORM)
+        return cli.run("migrate", "external-dns", *namespace, *options, "--", *theirs, *flags)
 
     def outcomes(self, *options: str, flags: tuple[str, ...] = ()) -> dict[str, str]:
         revision = self.backend.revision()
@@ -97,7 +99,7 @@ class Migration:
         return str(yaml.safe_load(self.run("-o", "values").stdout)["zones"][0]["ownerID"])
 
     def switch(self, *options: str, flags: tuple[str, ...] = ()) -> None:
-        declared = list(yaml.safe_load_all(self.run("-o", "manifests", *options, flags=flags).stdout))
+        declared = declared_objects(yaml.safe_load(self.run("-o", "values", *options, flags=flags).stdout), PLATFORM)
         for each in declared:
             if "identityRef" in each["spec"]:
                 each["spec"]["identityRef"] = {"name": self.provider}  # The cluster has this identity already.
@@ -259,12 +261,37 @@ def test_names_that_external_dns_filters_out_stay_unpublished(flag: str) -> None
         assert list(map(zone.addresses, ("shown", "hidden", "later"))) == [{OLD}, set(), {NEW}]
 
 
-def test_manifests_leave_out_the_other_sources_of_an_existing_installation() -> None:
+def test_values_that_would_replace_a_running_zone_are_withheld() -> None:
     with migrating() as zone:
-        cli = Cli({**zone.cluster.cli.environment, **zone.environment})
-        result = cli.run("migrate", "external-dns", "-o", "manifests", "--", "--provider=aws", "--source=crd")
-        *_, declared = yaml.safe_load_all(result.stdout)
-        assert declared["spec"]["sources"] == {"select": [{"kinds": ["DNSEndpoint"]}]}
+        nginx, alb = ("--ingress-class=nginx",), ("--ingress-class=alb",)
+        zone.switch(flags=nginx)
+        assert zone.run("-o", "values", flags=nginx).code == 0
+        for options, flags, effect in (
+            ((), alb, "would get other values for spec.sources"),
+            ((), (*nginx, "--txt-owner-id=green"), "would get other settings from ZoneClass"),
+            (("-n", SHOP), nginx, "would be declared a second time"),
+        ):
+            result = zone.run("-o", "values", *options, flags=flags)
+            assert (result.code, result.stdout) == (1, "")
+            assert f"Zone {PLATFORM}/{DOMAIN} {effect}" in result.stderr
+        assert zone.run(flags=alb).code == 3
+        assert "- alb" in zone.run("-o", "values", "--waive", "existing-zones", flags=alb).stdout
+
+
+def test_zone_of_another_domain_withholds_the_values_only_if_they_affect_it() -> None:
+    with run_cluster(features("route53")) as cluster:
+        create_namespaces(cluster)
+        zone = Migration(cluster, "route53")
+        cloud, hosted = View(cluster, "cloud", "other.example", "route53"), View(cluster, "lan", "lan.example")
+        zone.apply(cloud.zone_class(), other := cloud.zone())
+        flags = (f"--domain-filter={DOMAIN}",)
+        assert zone.run("-o", "values", flags=flags).code == 0
+
+        other["metadata"]["labels"] = {"helm.sh/chart": "dns-api-0.2.0"}
+        zone.apply(other, hosted.zone_class(), hosted.zone())
+        result = zone.run("-o", "values", flags=flags)
+        assert "would be dropped from the release" in result.stderr
+        assert "would lose its provider" in result.stderr
 
 
 def test_trial_announces_the_later_sources_that_will_be_refused() -> None:
@@ -317,12 +344,12 @@ def test_names_are_published_through_a_webhook_that_drops_txt_records(registry: 
         cluster.apply(ingress("web", OLD))
         flags = ("--provider=webhook", "--source=ingress", f"--domain-filter={DOMAIN}", f"--registry={registry}")
         adopt = ("--adopt", f"*.{DOMAIN}") if registry == "txt" else ()
-        options = ("-n", PLATFORM, *adopt, "-o", "manifests")
+        options = ("-n", PLATFORM, *adopt, "-o", "values")
         url = f"--webhook-provider-url=http://127.0.0.1:{WEBHOOK_PORT}"
         result = cluster.cli.run("migrate", "external-dns", *options, "--", *flags, url, "--policy=upsert-only")
         assert "ownership tracking is off" in result.stderr
 
-        cluster.apply(*yaml.safe_load_all(result.stdout))
+        cluster.apply(*declared_objects(yaml.safe_load(result.stdout), PLATFORM))
         cluster.world.sleep(QUIET_S)
         cluster.apply(ingress("web", NEW), ingress("new", NEW))
         view.wait_for("web", NEW)
@@ -412,9 +439,8 @@ def test_default_proxy_is_carried_over() -> None:
 def test_unsupported_flag_withholds_the_values_until_it_is_waived() -> None:
     with migrating() as zone:
         flags = ("--fqdn-template={{.Name}}", "--invented")
-        for output in ("values", "manifests"):
-            result = zone.run("-o", output, "--waive", "invented", flags=flags)
-            assert (result.code, result.stdout, "--waive fqdn-template" in result.stderr) == (1, "", True)
+        result = zone.run("-o", "values", "--waive", "invented", flags=flags)
+        assert (result.code, result.stdout, "--waive fqdn-template" in result.stderr) == (1, "", True)
         assert json.loads(zone.run("-o", "json", flags=flags).stdout)["values"] is None
         assert zone.run("-o", "values", "--waive", "invented", "--waive", "fqdn-template", flags=flags).code == 0
 

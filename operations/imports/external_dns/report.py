@@ -65,13 +65,11 @@ class TrialReport:
 
     Attributes:
         values: None if there are `errors`, which are the gaps that the user has not waived.
-        manifests: The alternative to the values if dns-api is installed already.
         warnings: They need the user's attention, and `notes` do not.
     """
 
     results: Sequence[Result]
     values: Manifest | None
-    manifests: Sequence[Manifest]
     errors: Sequence[str]
     warnings: Sequence[str]
     notes: Sequence[str]

@@ -39,13 +39,13 @@ from controllers.providers.shared.lifecycle.state import RecordSetState
 from controllers.providers.webhook.account import DEFAULT_URL
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
-from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey
 from kube.text import format_list
 from kube.timestamp import format_now
 from operations.change.predict.dry_run import parse_state
 from operations.change.predict.sources import SourcePrediction, predict_endpoints, predict_record_sets
 from operations.imports.external_dns.flags import Gap
+from operations.imports.external_dns.installed import EXISTING_ZONES, find_replaced, read_installed
 from operations.imports.external_dns.instances import Instance
 from operations.imports.external_dns.report import Outcome, Result, TrialReport, ZoneResults
 from operations.imports.external_dns.settings import WEBHOOK, Settings
@@ -91,6 +91,7 @@ class Trial:
         """Run the trial. Raises SettingError or CommandError if no migration is possible, or KubeError."""
         all_settings = list(map(Settings, number_repeats(map(_choose_name, instances)), instances))
         namespaces = (await self.client.list(NAMESPACES)).items
+        installed = await read_installed(self.client)
         async with AsyncExitStack() as stack:
             entries = group_zones(await self._read_zones(all_settings, stack), self.adoptions)
             webhooks = {
@@ -99,7 +100,7 @@ class Trial:
             apps = await self._configure_sources(all_settings)
             sidecars = Sidecars.build(webhooks, self.namespace)
             release = Release(self.namespace, _find_cluster_uid(namespaces), entries, apps, sidecars)
-            results, generated = await self._predict(release, self._build_empty_state(namespaces))
+            results, generated = await self._predict(release, self._build_empty_state(namespaces), installed)
         self._gaps += [*sidecars.gaps, *_find_split_by_prefix(all_settings)]
         self._warnings += [*sidecars.warnings, *self._find_unused_options(results)]
         errors = []
@@ -110,10 +111,16 @@ class Trial:
             else:
                 advice = f"to accept that, add --waive {gap.name}"
                 errors.append(instance.describe(f"{gap.subject} is not supported: {gap.consequence}; {advice}"))
-        values = None if errors else release.build_values()
-        manifests = [] if errors else release.build_manifests()
+        values = release.build_values()
+        replaced = list(find_replaced(installed, values, self.namespace))
+        if replaced:
+            problem = f"the values would replace those of the installation: {format_list(replaced, MAX_LISTED)}"
+            if EXISTING_ZONES in self.waived:
+                notes.append(problem)
+            else:
+                errors.append(f"{problem}; to print them and merge them into your own, add --waive {EXISTING_ZONES}")
         return TrialReport(
-            results, values, manifests, list(dict.fromkeys(errors)), self._warnings, list(dict.fromkeys(notes))
+            results, None if errors else values, list(dict.fromkeys(errors)), self._warnings, list(dict.fromkeys(notes))
         )
 
     async def _read_zones(self, all_settings: Sequence[Settings], stack: AsyncExitStack) -> list[MigratedZone]:
@@ -168,7 +175,9 @@ class Trial:
         providers = [each.provider_manifest() for each in REGISTRATIONS]
         return parse_state({NAMESPACES: [{"metadata": {"name": self.namespace}}, *namespaces], PROVIDERS: providers})
 
-    async def _predict(self, release: Release, empty: ClusterState) -> tuple[list[Result], SourcePrediction]:
+    async def _predict(
+        self, release: Release, empty: ClusterState, installed: ClusterState
+    ) -> tuple[list[Result], SourcePrediction]:
         entries = {zone_name(zone.domain, each.name): each for each in release.entries for zone in each.zones}
         zones = {zone_name(zone.domain, each.name): zone for each in release.entries for zone in each.zones}
         unrestricted = self._install(empty, release.build_values(lambda _: [_GRANT_EVERYTHING]), zones)
@@ -177,7 +186,8 @@ class Trial:
         for name, zone in zones.items():
             record_sets = [each for each in requested.record_sets.values() if each.spec.zone_ref.name == name]
             zone.decide(record_sets, requested.sources, self.adoptions)
-            zone.repeat_tokens = await self._find_repeat_tokens(name, zone, release.owner(entries[name]))
+            has_stayed = ObjectKey(self.namespace, name) in installed.zones
+            zone.repeat_tokens = await _find_repeat_tokens(zone, release.owner(entries[name]), has_stayed=has_stayed)
 
         state = self._install(empty, release.build_values(), zones)
         generated = await predict_record_sets(self.client, state, endpoints, endpoints)
@@ -194,17 +204,6 @@ class Trial:
                 ]
             results += found
         return results, generated
-
-    async def _find_repeat_tokens(self, name: str, zone: MigratedZone, owner: OwnerID | None) -> list[str]:
-        """Return what makes the manager import again, if an earlier switch has left a snapshot or the Zone."""
-        # A Zone that is created again needs the snapshot's token. One that has stayed needs any new token.
-        snapshot = await identify_snapshot(zone.listed.ownership, owner)
-        tokens = [snapshot] if snapshot else []
-        try:
-            await self.client.get(ZONES, namespace=self.namespace, name=name)
-        except (Forbidden, NotFound, ResourceNotServed):
-            return tokens
-        return [*tokens, f"trial-{format_now()}"]
 
     def _install(self, state: ClusterState, values: Manifest, zones: Mapping[str, MigratedZone]) -> ClusterState:
         """Add the objects of the values, as they are once the provider has adopted the zones."""
@@ -261,8 +260,16 @@ class Trial:
         for adoption in self.adoptions:
             if not any(fnmatchcase(each.name, adoption.pattern) for each in results):
                 yield f"--adopt {adoption.pattern} matches no name"
-        for name in sorted(set(self.waived) - {gap.name for _, gap in self._gaps}):
+        for name in sorted(set(self.waived) - {gap.name for _, gap in self._gaps} - {EXISTING_ZONES}):
             yield f"--waive {name} matches no unsupported setting"
+
+
+async def _find_repeat_tokens(zone: MigratedZone, owner: OwnerID | None, *, has_stayed: bool) -> list[str]:
+    """Return what makes the manager import again, if an earlier switch has left a snapshot or the Zone."""
+    # A Zone that is created again needs the snapshot's token. One that has stayed needs any new token.
+    snapshot = await identify_snapshot(zone.listed.ownership, owner)
+    tokens = [snapshot] if snapshot else []
+    return [*tokens, f"trial-{format_now()}"] if has_stayed else tokens
 
 
 def _choose_name(instance: Instance) -> str:

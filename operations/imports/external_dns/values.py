@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.group import ZONE_CLASSES, ZONES
@@ -107,15 +107,9 @@ class Release:
             "zones": zones,
             **for_sidecars,
             # Like external-dns, the release is one pod that needs no certificate.
-            "manager": {"replicas": 1, **for_sidecars.get("manager", {})},
+            "manager": {"replicas": 1, "secrets": {}, **for_sidecars.get("manager", {})},
             "webhook": {"service": {"enabled": False}},
         }
-
-    def build_manifests(self) -> list[Manifest]:
-        """Return the objects for an existing installation, whose other sources the Zones must not publish."""
-        # A selector against ClusterIP Services would also drop those that declare a target, which need no such source.
-        sources = self.apps.sources | {each.name for each in SOURCES if each.name != "clusterip"}
-        return declared_objects(replace(self, apps=replace(self.apps, sources=sources)).build_values(), self.namespace)
 
     def _build_entry(self, entry: Entry, grants: GrantBuilder) -> Manifest:
         values = {

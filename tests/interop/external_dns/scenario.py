@@ -15,11 +15,14 @@ from typing import Any
 
 import boto3
 import pytest
+import yaml
 from moto.route53.models import Route53Backend
 from moto.server import ThreadedMotoServer
 
 from controllers.api.switches import source_switch
 from controllers.apps.registry import SOURCES as OUR_SOURCES
+from operations.imports.external_dns.values import declared_objects
+from standalone.up.config import SYSTEM_NAMESPACE
 from tests.cluster.installation import SETTINGS, Installation
 from tests.cluster.product import ClusterProduct
 from tests.controllers.providers.route53 import harness as route53
@@ -273,8 +276,10 @@ def test_migrated_records_follow_their_sources_without_losing_a_name(
     before, registry = cluster.records(zone_id), cluster.records(zone_id, registry=True)
     names = history.pop(zone_id)[-1]
     flags = " ".join(["--provider=aws", f"--zone-id-filter={zone_id}", *(f"--source={each}" for each in SOURCES)])
-    cluster.shell(f"dns-api migrate external-dns --adopt {DOMAIN} -o manifests -- {flags} > plan.yaml")
-    cluster.shell("kubectl apply -f plan.yaml")
+    options = "--waive existing-zones -o values"  # The other tests have Zones in this installation.
+    cluster.shell(f"dns-api migrate external-dns --adopt {DOMAIN} {options} -- {flags} > values.yaml")
+    values = yaml.safe_load((cluster.product.data_dir / "values.yaml").read_text())
+    cluster.send(declared_objects(values, SYSTEM_NAMESPACE), "apply")
     cluster.wait_until_managed(before)
     assert cluster.records(zone_id) == before
 
