@@ -9,9 +9,10 @@ import pytest
 
 from controllers.api.endpoint import EndpointOptions, EndpointReason, Origin, merge_options
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
-from controllers.api.meta import selector_matches
+from controllers.api.meta import LabelSelector, selector_matches
 from controllers.api.zone_sources import SourceKind, ZoneSources
 from controllers.apps.endpoint.controller import EndpointController
+from controllers.apps.endpoint.matching import LABELS, result_key
 from controllers.apps.endpoint.plan import (
     HostnameRequest,
     build_requests,
@@ -507,6 +508,42 @@ def test_annotations_override_defaults(
     fragments = provider.convert(request.input) if isinstance(request, HostnameRequest) else ()
     parts = ([each.type, each.ttl, *(each.options or ())] for each in fragments)
     assert [" ".join(map(str, filter(None, each))) for each in parts] == expected
+
+
+def test_proxy_default_applies_if_only_one_address_is_public() -> None:
+    views = Views()
+    store(views.informers.capabilities, "cloudflare", CLOUDFLARE.capability(), namespace="")
+    views.zone(spec={"provider": CLOUDFLARE.provider.dump(), "sources": {"defaults": {"proxied": True}}})
+    views.ingress("one", PUBLIC, {"targets": [target(PUBLIC), target(PRIVATE)]})
+    (placement,) = views.inputs().placements(HOSTNAME)
+    assert placement.spec is not None
+    assert placement.spec.options.proxied, "an unproxied record would expose the public address"
+
+
+def requiring(key: str, operator: str, *values: str) -> dict[str, Any]:
+    return {"matchExpressions": [{"key": key, "operator": operator, "values": list(values)}]}
+
+
+@pytest.mark.parametrize(
+    ("matching", "other"),
+    [
+        (requiring("view", "In", "a"), requiring("view", "In", "b")),
+        (requiring("view", "In", "a"), requiring("view", "NotIn", "a")),
+        (requiring("view", "In", "a"), requiring("tier", "In", "a")),
+        ({"matchLabels": {"view": "a"}}, {"matchLabels": {"view": "b"}}),
+        ({"matchLabels": {"view": "a"}}, {"matchLabels": {"tier": "a"}}),
+    ],
+)
+def test_views_whose_selectors_differ_in_one_part_do_not_share_a_result(matching: Any, other: Any) -> None:
+    views = Views()
+    views.view("inside", select=[{"labels": matching}])
+    views.view("outside", select=[{"labels": other}])
+    selectors = map(LabelSelector.model_validate, (matching, other))
+    results = {result_key(LABELS, each): selector_matches(each, {"view": "a"}) for each in selectors}
+    origins = [{"hostname": HOSTNAME, "origins": [{"kind": "Ingress"}]}]
+    spec = {"hostnames": [HOSTNAME], "targets": [target(PRIVATE)], "overrides": origins, "selectorResults": results}
+    store(views.informers.endpoints, "vault", {"spec": spec})
+    assert views.targets("vault") == {"inside": [PRIVATE], "outside": []}
 
 
 def test_default_target_gives_way_to_the_address_of_another_source() -> None:
