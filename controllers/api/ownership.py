@@ -75,6 +75,10 @@ class OwnershipStatus(Model):
         Field(description="Value that confirms the removal of exactly the listed orphans that are not retained."),
     ] = None
 
+    @property
+    def has_duplicate_owner(self) -> bool:
+        return self.problem is not None and self.problem.reason is TrackingFault.DUPLICATE_OWNER
+
 
 def format_orphans(ownership: OwnershipStatus) -> str:
     """Return the names and types of the first orphans, for a message."""

@@ -95,9 +95,14 @@ async def retained_records(evidence: Evidence) -> AsyncIterator[Concern]:
             yield Concern(f"{problem}, because the record deletion policy there is Retain")
         if is_hosted(effect.zone) or not removals:
             continue
+        deleted = [each for each in removals if each.new is None]
+        ownership = effect.zone.status.ownership
+        if deleted and ownership is not None and ownership.has_duplicate_owner:
+            cause = "because another cluster has this zone's owner ID"
+            yield Concern(f"the provider may keep serving deleted records, {cause}: {_list_changes(deleted)}")
         if not retains_records(effect.zone_class or await read_zone_class(evidence.reader.client, effect.zone)):
             continue
-        if deleted := [each for each in removals if each.new is None]:
+        if deleted:
             yield Concern(f"the provider keeps serving deleted records, {_RETAINED}: {_list_changes(deleted)}")
         for disabled in (each.new for each in removals if each.new):
             problem = f"{disabled} cannot be disabled, {_RETAINED}"

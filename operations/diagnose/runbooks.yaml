@@ -58,8 +58,8 @@ DeniedByPolicy:
     or the zone is full.
   action: Contact the owner of the policy named in the message. In a full zone, delete other RecordSets. Retrying does not help.
 DuplicateOwner:
-  meaning: Another cluster writes ownership records with this owner ID.
-  action: Give one of the clusters another owner ID. Until then, do not remove orphans, which may be the other's records.
+  meaning: Another cluster writes ownership records with this owner ID. Deletions leave their records in place, as orphans.
+  action: Stop one cluster's managers, or give it another owner ID. Until then, do not remove orphans, which may be the other's records.
 EndpointProviderCapabilityConflict:
   meaning: More than one EndpointProviderCapability refers to the same Provider version.
   action: Run `dns-api get endpointprovidercapabilities` and delete the one that is not part of the installation.

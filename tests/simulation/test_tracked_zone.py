@@ -179,6 +179,27 @@ def test_second_cluster_with_our_id_is_reported_and_the_name_returns() -> None:
             assert (records_at(first, "web"), fault_of(first)) == ({f"A {OLD}"}, "DuplicateOwner")
 
 
+def test_deleted_source_keeps_the_records_that_a_twin_declares() -> None:
+    with run_tracked_zone("route53") as (blue, zone):
+        expose(blue, "web", BALANCER)
+        blue.cluster.world.sleep(SETTLE_S)
+        with run_second_site(blue, zone, "prod") as green:
+            expose(green, "web", BALANCER)
+            check_drift(blue)
+            before = records_at(blue, "web")
+            assert (len(before), fault_of(blue)) == (2, "DuplicateOwner")
+
+            blue.cluster.apply(blue.public.record_set(Change(PLATFORM, "mail", OLD)))
+            wait_for_records(blue, "mail", f"A {OLD}")
+            assert "may keep serving" in blue.cluster.cli.run("record", "delete", f"mail.{blue.domain}", "A").stderr
+            blue.cluster.delete(ingress("web"))
+            blue.cluster.world.sleep(SETTLE_S)
+            assert (records_at(blue, "web"), programmed_reasons(blue.cluster, SHOP)) == (before, [])
+            assert blue.cluster.list(ENDPOINT_RECORD_SETS) == []
+            expose(green, "web", NEW)
+            wait_for_records(green, "web", f"A {NEW}")
+
+
 def test_first_names_of_two_clusters_with_one_id_are_published() -> None:
     with run_tracked_zone("route53") as (first, zone), run_second_site(first, zone, "prod") as twin:
         expose(first, "a", OLD)

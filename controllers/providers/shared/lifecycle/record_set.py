@@ -319,8 +319,9 @@ class RecordSetSyncer:
             if plan.adopts and plan.is_done:
                 self.events.on_record_set(plan.key, ADOPTED, f"Adopted {description}.")
             if plan.is_deleted and plan.foreign and plan.item.name_and_type not in desired:
-                message = f"Retained {description} because dns-api did not create or adopt them."
-                self.events.on_record_set(plan.key, RETAINED, message)
+                was_ours = any(record.id in self.store.record_sets[plan.key].ids for record in plan.foreign)
+                cause = "another cluster has this owner ID" if was_ours else "dns-api did not create or adopt them"
+                self.events.on_record_set(plan.key, RETAINED, f"Retained {description} because {cause}.")
 
     async def _check_served(self, plans: Sequence[Plan], results: Results) -> Results:
         """Return the results that keep RecordSets from becoming Programmed before their records can be relied on."""

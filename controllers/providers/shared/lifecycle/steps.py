@@ -8,7 +8,6 @@ from typing import Final
 
 from controllers.api.condition import PROGRAMMED, ConditionResult, Reason, condition_false
 from controllers.api.group import RECONCILE_REQUEST
-from controllers.api.ownership import TrackingFault
 from controllers.api.replacement import find_replacements
 from controllers.api.zone_unit import ZoneUnit, with_disabled
 from controllers.providers.shared.api import DeletionPolicy
@@ -288,7 +287,7 @@ class Steps:
             self.memory.snapshot = None
             return None
         if snapshot is None or (snapshot.zone_id, snapshot.owner) != (zone.id, owner):
-            snapshot = self.memory.snapshot = SnapshotMemory(zone.id, owner, must_announce=self._may_have_twin(owner))
+            snapshot = self.memory.snapshot = self._create_snapshot_memory(zone, owner)
         return Tracking(
             memory=snapshot,
             zone_namespace=manager.spec.ref.namespace,
@@ -301,11 +300,16 @@ class Steps:
             now=self.now,
         )
 
-    def _may_have_twin(self, owner: OwnerID) -> bool:
-        """Return whether to ask if a second cluster has this ID. From here, its snapshot looks like that of a rebuild."""
-        problem = self.store.ownership.problem if self.store.ownership is not None else None
-        was_reported = problem is not None and problem.reason is TrackingFault.DUPLICATE_OWNER
-        return was_reported or owner not in self.store.owner_ids
+    def _create_snapshot_memory(self, zone: RemoteZone, owner: OwnerID) -> SnapshotMemory:
+        """Ask whether a second cluster has a new ID, because from here its snapshot looks like that of a rebuild."""
+        status = self.store.ownership
+        if status is not None and status.has_duplicate_owner and status.owner_id == owner:
+            # A restart must not let deletions through until the second cluster has answered.
+            return SnapshotMemory(zone.id, owner, must_announce=True, duplicate_seen_at=self.now())
+        return SnapshotMemory(zone.id, owner, must_announce=owner not in self.store.owner_ids)
+
+    def _reports_twin(self) -> bool:
+        return self.store.ownership is not None and self.store.ownership.has_duplicate_owner
 
     def _is_removal_confirmed(self) -> bool:
         token, status = self.main.spec.zone.remove_orphans, self.store.ownership
@@ -400,7 +404,7 @@ class Steps:
             store.registry_import = store.registry_import.with_retained(store.zone.zone_id, tenants)
 
     def _is_retained(self) -> bool:
-        if self.main.spec.zone.keep_records:
+        if self.main.spec.zone.keep_records or self._reports_twin():
             return True
         if self.access.settings is not None:
             return self.access.settings.parameters.zone_deletion_policy is DeletionPolicy.RETAIN
@@ -413,6 +417,8 @@ class Steps:
             return
         has_policy = self.access.settings is not None
         cause = "zoneDeletionPolicy is Retain" if has_policy else "its ZoneClass was deleted and the policy is unknown"
+        if self._reports_twin():
+            cause = "another cluster has this owner ID"
         if self.main.spec.zone.keep_records:
             cause = "the Zone was deleted with the request to keep its records"
         domain = self.main.spec.zone.domain_name

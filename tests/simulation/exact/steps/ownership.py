@@ -8,8 +8,10 @@ from copy import deepcopy
 from dataclasses import replace
 from random import Random
 from typing import Final
+from unittest.mock import patch
 
 from controllers.api.group import RECONCILE_REQUEST
+from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMemory
 from tests.product.harness import condition, is_programmed
 from tests.simulation import faults
 from tests.simulation.backends import IMPORTING, CloudflareBackend, Route53Backend, register
@@ -413,17 +415,35 @@ def start_twin(run: Run, dice: Dice) -> None:
         _install(run, twin, _owner_id(run))
         if dice.chance("at once", 0.5):
             run.create(main, SHOP, (f"racing-{run.new_name()}", "A"), _FOREIGN)
-        theirs = _publish_elsewhere(run, twin, name, _FOREIGN)
+        _publish_elsewhere(run, twin, name, _FOREIGN)
         run.check()
         _request_drift_check(run, run.cluster)
         run.wait_for("twin_is_reported", problems)
-        _change_live_names(run, dice)
+        if _live(run):
+            _edit(run, dice, dice.pick("edited", _live(run)))
         main.tenancy.unmanaged[name, "A"] = replace(main.tenancy.unmanaged[name, "A"], tenant=OWNER)
-        if dice.chance("clean up", 0.5):
-            del main.tenancy.unmanaged[name, "A"]
-            _delete_elsewhere(run, twin, theirs)
         run.check()
         _await_snapshot(run)
+    _outlast_twin(run)
+
+
+def _outlast_twin(run: Run) -> None:
+    """Wait until the stopped twin is forgotten, and deletions remove records again. An hour would take too long."""
+
+    def problems() -> Iterator[str]:
+        if _tracking_status(run, run.cluster).get("problem", {}).get("reason") == "DuplicateOwner":
+            yield "the Zone still reports a twin that has stopped"
+
+    _request_drift_check(run, run.cluster)
+    run.check()
+    with patch.object(SnapshotMemory, "has_twin", _forget_twin):
+        _request_drift_check(run, run.cluster)
+        run.wait_for("twin_is_reported", problems)
+
+
+def _forget_twin(memory: SnapshotMemory, _now: float) -> bool:
+    memory.duplicate_seen_at = None
+    return False
 
 
 @step(in_use=1.5)

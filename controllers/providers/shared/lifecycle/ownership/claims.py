@@ -22,7 +22,7 @@ from ownership.policy import Claimant, Members, RecordSetPolicy, Units
 from ownership.view import RecordKey, ZoneOwnership
 from zonemodel.records import RecordType
 
-_OTHER_FAMILY: Final = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}
+OTHER_FAMILY: Final = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}
 
 
 def key_of(item: Item) -> RecordKey:
@@ -123,9 +123,9 @@ class Claims:
     def _is_beside_proxied(self, key: RecordKey) -> bool:
         """Cloudflare proxies all addresses of a name if it proxies one, so the other family is an origin too."""
         name, record_type = key
-        if record_type not in _OTHER_FAMILY:
+        if record_type not in OTHER_FAMILY:
             return False
-        other_key = name, _OTHER_FAMILY[record_type]
+        other_key = name, OTHER_FAMILY[record_type]
         other = self.live_items.get(other_key)
         if other is not None and not other.error and self.codec.abilities.is_proxied(other.desired):
             return True

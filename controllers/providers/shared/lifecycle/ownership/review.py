@@ -11,12 +11,13 @@ from controllers.api.condition import Reason, condition_false
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.replacement import find_replacements
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
-from controllers.providers.shared.lifecycle.ownership.claims import Claims, key_of, merge
+from controllers.providers.shared.lifecycle.ownership.claims import OTHER_FAMILY, Claims, key_of, merge
 from controllers.providers.shared.lifecycle.ownership.snapshot import describe_competing_histories
 from controllers.providers.shared.lifecycle.peers import (
     find_peer_conflict,
 )
 from controllers.providers.shared.lifecycle.plan import Plan
+from controllers.providers.shared.lifecycle.state import RecordSetState
 from controllers.providers.shared.ownership import RESERVED_NAME, ownership_error_condition
 from kube.objects import ObjectKey
 from ownership.entry import Entry
@@ -49,6 +50,26 @@ def block_reserved_name(plan: Plan, zone: Fqdn) -> Plan:
     if depends_on_ownership(plan) and not plan.item.deleting and is_ownership_name(plan.item.name, zone):
         return replace(plan.block(RESERVED_NAME), foreign=())
     return plan
+
+
+def leave_to_twin(claims: Claims, plans: Sequence[Plan]) -> list[Plan]:
+    """Finish deletions without their records, which a second cluster with this owner ID may still declare.
+
+    The records become orphans, so nothing deletes them later without a confirmation. An eviction still applies, and so
+    does a deletion that only changes how a name resolves.
+    """
+    sources = [item.source for item in claims.items]
+    retyped = {key for each in find_replacements(sources, claims.codec.abilities.types_conflict) for key in each.old}
+
+    def removes_name(item: Item) -> bool:
+        is_evicted = not item.source.allowed
+        has_other_family = (item.name, OTHER_FAMILY.get(item.source.type)) in claims.live_items
+        return item.deleting and not (is_evicted or item.source.disabled or item.key in retyped or has_other_family)
+
+    return [
+        Plan(plan.item, RecordSetState(), foreign=plan.owned) if plan.change and removes_name(plan.item) else plan
+        for plan in plans
+    ]
 
 
 @dataclass(frozen=True)

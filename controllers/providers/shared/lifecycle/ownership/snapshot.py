@@ -108,6 +108,10 @@ class SnapshotMemory:
         published = self.view.published if self.view is not None else {}
         return sorted(key for key in {*published, *self.pending} if self.get_entries(key))
 
+    def has_twin(self, now: float) -> bool:
+        """Return whether a second cluster has recently used this owner ID."""
+        return self.duplicate_seen_at is not None and now - self.duplicate_seen_at < DUPLICATE_REPORT_S
+
     def retry_now(self) -> None:
         self.due = None
         self.rejected_entries = {}
@@ -389,11 +393,11 @@ class SnapshotSyncer:
             return TrackingProblem(reason=TrackingFault.COMPETING_HISTORIES, message=message)
         if memory.write_problem is not None:
             return memory.write_problem
-        if memory.duplicate_seen_at is not None and self.now() - memory.duplicate_seen_at < DUPLICATE_REPORT_S:
+        if memory.has_twin(self.now()):
             message = (
                 f"Another writer has changed the snapshot of owner {quote(memory.owner)} within the last hour. A second "
-                "cluster with this ID takes these records for its own. Stop it, or give it another ownerID. "
-                "This then clears within an hour."
+                "cluster with this ID takes these records for its own, so deletions leave the records in place. "
+                "Stop it, or give it another ownerID. This then clears within an hour."
             )
             return TrackingProblem(reason=TrackingFault.DUPLICATE_OWNER, message=message)
         if unreadable := [each for each in ambiguities if not each.is_repairable_by(memory.owner)]:

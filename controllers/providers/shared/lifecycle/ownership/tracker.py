@@ -24,6 +24,7 @@ from controllers.providers.shared.lifecycle.ownership.review import (
     Review,
     block_reserved_name,
     depends_on_ownership,
+    leave_to_twin,
 )
 from controllers.providers.shared.lifecycle.ownership.snapshot import (
     PERMANENT_ERRORS,
@@ -159,6 +160,8 @@ class OwnershipTracker:
                 self._memory.set_entries(key, self._memory.get_entries(key) or entries)
         self._review = Review(claims)
         plans = self._review.check(plans, replan)
+        if self._memory.has_twin(self._tracking.now()):
+            plans = leave_to_twin(claims, plans)
         if self._is_stopped or self._tracking.only_deletes:
             return plans
         if self._tracking.retains_records:

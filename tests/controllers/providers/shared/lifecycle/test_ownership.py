@@ -739,6 +739,66 @@ def test_idle_clusters_with_one_id_report_each_other_for_as_long_as_both_run(res
             check_drift(twin)
 
 
+def with_twin(*items: Item, **parameters: Any) -> Cluster:
+    """Return a cluster that reports a second one with its ID and its records."""
+    first = tracked(*items, **parameters)
+    rebuild(first, *items)
+    check_drift(first)
+    assert fault(first) is TrackingFault.DUPLICATE_OWNER
+    return first
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_deletion_beside_a_twin_finishes_and_is_never_replayed(restarts: bool) -> None:
+    cluster = with_twin(a())
+    if restarts:
+        cluster.restart()
+    cluster.apply(a(deleting=True))
+    assert (cluster.is_deleted("www"), cluster.names) == (True, ["www"])
+    assert RETAINED in str(cluster.events)
+
+    cluster.apply()
+    run_for(cluster, 2 * DUPLICATE_REPORT_S)
+    assert (fault(cluster), orphans(cluster), listed(cluster)) == (None, ["www A"], {f"www {ADDRESS}"})
+    cluster.apply(a())
+    cluster.apply(a(deleting=True))
+    assert cluster.names == []
+
+
+def test_deletion_that_discovers_the_twin_leaves_its_records() -> None:
+    first = tracked(a())
+    rebuild(first, a())
+    first.apply(a(deleting=True))
+    assert (first.names, fault(first)) == (["www"], TrackingFault.DUPLICATE_OWNER)
+
+
+@pytest.mark.parametrize(
+    ("items", "expected"),
+    [
+        ([a(deleting=True, allowed=False)], []),
+        ([a(deleting=True, declared={"disabled": True})], []),
+        ([a(deleting=True), cname("new", name="www")], [TARGET]),
+        (
+            [a(deleting=True), item("new", name="www", type="AAAA", aaaa={"addresses": ["2001:db8::1"]})],
+            ["2001:db8::1"],
+        ),
+    ],
+    ids=["evicted", "disabled", "cname", "other-family"],
+)
+def test_eviction_and_type_change_apply_beside_a_twin(items: list[Item], expected: list[str]) -> None:
+    cluster = with_twin(a())
+    cluster.apply(*items)
+    assert values(cluster) == expected
+
+
+def test_zone_that_is_deleted_beside_a_twin_stays_at_the_provider() -> None:
+    cluster = with_twin(a(), zoneDeletionPolicy="Delete")
+    cluster.declare(a(deleting=True))
+    cluster.delete_zone()
+    cluster.settle()
+    assert (cluster.names, cluster.has_finalizer) == (["www"], False)
+
+
 def test_rebuilt_cluster_does_not_report_its_predecessor() -> None:
     cluster = rebuild(tracked(a()), a())
     before = revision(cluster)
