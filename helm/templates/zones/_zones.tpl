@@ -144,7 +144,7 @@ annotations:
 {{- $_ := set $zoneIDs $domain.zoneID $path }}
 {{- end }}
 {{- $sources := dig "sources" $entry.sources $domain }}
-{{- if not (or ($sources).select ($sources).fallback) }}
+{{- if not (or ($sources).select ($sources).fallback $domain.catalog) }}
 {{- $_ := set $unselective $domain.name $entryPath }}
 {{- end }}
 {{- /* A Zone without a selector loses every source that another view selects. */}}
