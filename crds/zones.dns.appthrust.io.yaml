@@ -710,18 +710,606 @@ spec:
                 properties:
                   cause:
                     type: string
-                    description: ChangeGuard, DeletionProtection, LastingDelegation or HiddenNames.
+                    description: ChangeGuard, DeletionProtection, LastingDelegation, HiddenNames or FrozenNames.
                     enum:
                     - ChangeGuard
                     - DeletionProtection
                     - LastingDelegation
                     - HiddenNames
+                    - FrozenNames
                   confirmation:
                     type: string
                     description: Value of the annotation dns.appthrust.io/confirm-change that confirms exactly this change.
                   message:
                     type: string
                     description: What is blocked, and why.
+              sourceHistory:
+                type: object
+                description: What tells an edit of spec.sources, which freezes names, from a change of their sources.
+                properties:
+                  settings:
+                    type: array
+                    description: The current settings, and earlier ones that were the last to select a published name.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: Everything in the Zones of a domain that decides what one of them publishes for a source.
+                      properties:
+                        sources:
+                          type: object
+                          description: The Zone's spec.sources.
+                          properties:
+                            select:
+                              type: array
+                              description: The Zone publishes the sources that match one of these selectors. Without select
+                                and fallback, it publishes those that no other Zone of its domain selects.
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A selector for sources. A source must match every field that is set, so an empty
+                                  selector matches all.
+                                properties:
+                                  kinds:
+                                    type: array
+                                    description: Kinds of objects to match.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                                      description: The kinds of objects that request hostnames.
+                                      enum: &id003
+                                      - Service
+                                      - Ingress
+                                      - HTTPRoute
+                                      - GRPCRoute
+                                      - TLSRoute
+                                      - TCPRoute
+                                      - UDPRoute
+                                      - DNSEndpoint
+                                      - IngressRoute
+                                      - IngressRouteTCP
+                                      - IngressRouteUDP
+                                      - IstioGateway
+                                      - VirtualService
+                                      - EndpointRecordSet
+                                  parentKinds:
+                                    type: array
+                                    description: Matches the routes that are attached directly to a Gateway, or through a
+                                      ListenerSet.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                                      description: The kinds of objects that a route can be attached to.
+                                      enum: &id004
+                                      - Gateway
+                                      - ListenerSet
+                                  ingressClasses:
+                                    type: array
+                                    description: Matches the Ingresses of these classes.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                                  gateways:
+                                    type: array
+                                    description: Matches the routes that are attached to these Gateways. A namespace or name
+                                      can be *.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: object
+                                      description: A reference to an object, with an optional namespace.
+                                      required: &id005
+                                      - name
+                                      properties:
+                                        namespace:
+                                          type: string
+                                          description: Namespace of the referenced object. Defaults to the local namespace.
+                                        name:
+                                          type: string
+                                          description: Name of the referenced object.
+                                  labels:
+                                    type: object
+                                    description: Matches the labels of the Service, Ingress, route or other object.
+                                    properties:
+                                      matchLabels:
+                                        type: object
+                                        description: Labels that must be present with these values.
+                                        additionalProperties:
+                                          type: string
+                                      matchExpressions:
+                                        type: array
+                                        description: Requirements that must all match.
+                                        x-kubernetes-list-type: atomic
+                                        items:
+                                          type: object
+                                          description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                          required: &id001
+                                          - key
+                                          - operator
+                                          properties:
+                                            key:
+                                              type: string
+                                              description: Label key that the requirement applies to.
+                                            operator:
+                                              type: string
+                                              description: In, NotIn, Exists or DoesNotExist.
+                                              enum: &id002
+                                              - In
+                                              - NotIn
+                                              - Exists
+                                              - DoesNotExist
+                                            values:
+                                              type: array
+                                              description: Label values for In and NotIn.
+                                              x-kubernetes-list-type: atomic
+                                              items:
+                                                type: string
+                                  annotations:
+                                    type: object
+                                    description: Matches the annotations of that object. Never matches an EndpointRecordSet
+                                      that you wrote.
+                                    properties:
+                                      matchLabels:
+                                        type: object
+                                        description: Labels that must be present with these values.
+                                        additionalProperties:
+                                          type: string
+                                      matchExpressions:
+                                        type: array
+                                        description: Requirements that must all match.
+                                        x-kubernetes-list-type: atomic
+                                        items:
+                                          type: object
+                                          description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                          required: *id001
+                                          properties:
+                                            key:
+                                              type: string
+                                              description: Label key that the requirement applies to.
+                                            operator:
+                                              type: string
+                                              description: In, NotIn, Exists or DoesNotExist.
+                                              enum: *id002
+                                            values:
+                                              type: array
+                                              description: Label values for In and NotIn.
+                                              x-kubernetes-list-type: atomic
+                                              items:
+                                                type: string
+                                  namespaces:
+                                    type: array
+                                    description: Matches the objects in these namespaces.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                                  gatewayLabels:
+                                    type: object
+                                    description: Matches the routes that are attached to Gateways with these labels.
+                                    properties:
+                                      matchLabels:
+                                        type: object
+                                        description: Labels that must be present with these values.
+                                        additionalProperties:
+                                          type: string
+                                      matchExpressions:
+                                        type: array
+                                        description: Requirements that must all match.
+                                        x-kubernetes-list-type: atomic
+                                        items:
+                                          type: object
+                                          description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                          required: *id001
+                                          properties:
+                                            key:
+                                              type: string
+                                              description: Label key that the requirement applies to.
+                                            operator:
+                                              type: string
+                                              description: In, NotIn, Exists or DoesNotExist.
+                                              enum: *id002
+                                            values:
+                                              type: array
+                                              description: Label values for In and NotIn.
+                                              x-kubernetes-list-type: atomic
+                                              items:
+                                                type: string
+                                  serviceTypes:
+                                    type: array
+                                    description: Matches the Services of these types.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                                      description: The type of a Service. A headless Service does not count as ClusterIP.
+                                      enum: &id006
+                                      - LoadBalancer
+                                      - NodePort
+                                      - ClusterIP
+                                      - Headless
+                                      - ExternalName
+                            fallback:
+                              type: array
+                              description: Further sources, which are published only for hostnames that no selected source
+                                has.
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A selector for sources. A source must match every field that is set, so an empty
+                                  selector matches all.
+                                properties:
+                                  kinds:
+                                    type: array
+                                    description: Kinds of objects to match.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                                      description: The kinds of objects that request hostnames.
+                                      enum: *id003
+                                  parentKinds:
+                                    type: array
+                                    description: Matches the routes that are attached directly to a Gateway, or through a
+                                      ListenerSet.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                                      description: The kinds of objects that a route can be attached to.
+                                      enum: *id004
+                                  ingressClasses:
+                                    type: array
+                                    description: Matches the Ingresses of these classes.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                                  gateways:
+                                    type: array
+                                    description: Matches the routes that are attached to these Gateways. A namespace or name
+                                      can be *.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: object
+                                      description: A reference to an object, with an optional namespace.
+                                      required: *id005
+                                      properties:
+                                        namespace:
+                                          type: string
+                                          description: Namespace of the referenced object. Defaults to the local namespace.
+                                        name:
+                                          type: string
+                                          description: Name of the referenced object.
+                                  labels:
+                                    type: object
+                                    description: Matches the labels of the Service, Ingress, route or other object.
+                                    properties:
+                                      matchLabels:
+                                        type: object
+                                        description: Labels that must be present with these values.
+                                        additionalProperties:
+                                          type: string
+                                      matchExpressions:
+                                        type: array
+                                        description: Requirements that must all match.
+                                        x-kubernetes-list-type: atomic
+                                        items:
+                                          type: object
+                                          description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                          required: *id001
+                                          properties:
+                                            key:
+                                              type: string
+                                              description: Label key that the requirement applies to.
+                                            operator:
+                                              type: string
+                                              description: In, NotIn, Exists or DoesNotExist.
+                                              enum: *id002
+                                            values:
+                                              type: array
+                                              description: Label values for In and NotIn.
+                                              x-kubernetes-list-type: atomic
+                                              items:
+                                                type: string
+                                  annotations:
+                                    type: object
+                                    description: Matches the annotations of that object. Never matches an EndpointRecordSet
+                                      that you wrote.
+                                    properties:
+                                      matchLabels:
+                                        type: object
+                                        description: Labels that must be present with these values.
+                                        additionalProperties:
+                                          type: string
+                                      matchExpressions:
+                                        type: array
+                                        description: Requirements that must all match.
+                                        x-kubernetes-list-type: atomic
+                                        items:
+                                          type: object
+                                          description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                          required: *id001
+                                          properties:
+                                            key:
+                                              type: string
+                                              description: Label key that the requirement applies to.
+                                            operator:
+                                              type: string
+                                              description: In, NotIn, Exists or DoesNotExist.
+                                              enum: *id002
+                                            values:
+                                              type: array
+                                              description: Label values for In and NotIn.
+                                              x-kubernetes-list-type: atomic
+                                              items:
+                                                type: string
+                                  namespaces:
+                                    type: array
+                                    description: Matches the objects in these namespaces.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                                  gatewayLabels:
+                                    type: object
+                                    description: Matches the routes that are attached to Gateways with these labels.
+                                    properties:
+                                      matchLabels:
+                                        type: object
+                                        description: Labels that must be present with these values.
+                                        additionalProperties:
+                                          type: string
+                                      matchExpressions:
+                                        type: array
+                                        description: Requirements that must all match.
+                                        x-kubernetes-list-type: atomic
+                                        items:
+                                          type: object
+                                          description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                          required: *id001
+                                          properties:
+                                            key:
+                                              type: string
+                                              description: Label key that the requirement applies to.
+                                            operator:
+                                              type: string
+                                              description: In, NotIn, Exists or DoesNotExist.
+                                              enum: *id002
+                                            values:
+                                              type: array
+                                              description: Label values for In and NotIn.
+                                              x-kubernetes-list-type: atomic
+                                              items:
+                                                type: string
+                                  serviceTypes:
+                                    type: array
+                                    description: Matches the Services of these types.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                                      description: The type of a Service. A headless Service does not count as ClusterIP.
+                                      enum: *id006
+                            excludeNetworks:
+                              type: array
+                              description: Networks such as 10.0.0.0/8 whose addresses sources cannot publish. The entry `private`
+                                stands for all private, shared, link-local and loopback networks.
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: string
+                            hostnames:
+                              type: object
+                              description: The hostnames that sources can publish.
+                              properties:
+                                include:
+                                  type: array
+                                  description: Patterns of the hostnames to publish. Defaults to all.
+                                  x-kubernetes-list-type: atomic
+                                  items:
+                                    type: string
+                                exclude:
+                                  type: array
+                                  description: Patterns of the hostnames to leave out, even if included.
+                                  x-kubernetes-list-type: atomic
+                                  items:
+                                    type: string
+                            ignoreIngressTLS:
+                              type: boolean
+                              description: Whether to leave out hosts that an Ingress has only in spec.tls.
+                            coverChildZones:
+                              type: boolean
+                              description: Whether to publish the hostnames of this namespace's child Zones of other ZoneClasses
+                                too, instead of delegating to them. Set this in a view that lacks the child zones of another
+                                view.
+                            defaults:
+                              type: object
+                              description: Settings that annotations override.
+                              properties:
+                                proxied:
+                                  type: boolean
+                                  description: Whether Cloudflare proxies hostnames, except those with private addresses or
+                                    underscores.
+                                targets:
+                                  type: array
+                                  description: IP addresses, or one hostname, for sources without an address.
+                                  x-kubernetes-list-type: atomic
+                                  items:
+                                    type: string
+                                overrideAddresses:
+                                  type: boolean
+                                  description: Whether targets also replaces discovered addresses, such as a load balancer's.
+                                ttl:
+                                  type: integer
+                                  description: Time to live in seconds. At Cloudflare, 1 means automatic.
+                                  minimum: 1
+                                  maximum: 2147483647
+                                addressFamilies:
+                                  type: array
+                                  description: Families of the addresses and aliases to publish. Defaults to both.
+                                  x-kubernetes-list-type: atomic
+                                  items:
+                                    type: string
+                                    description: An IP version.
+                                    enum:
+                                    - IPv4
+                                    - IPv6
+                                alias:
+                                  type: boolean
+                                  description: Whether to prefer an alias to a CNAME below the apex, on Route 53 and in hosted
+                                    zones.
+                        selectedElsewhere:
+                          type: array
+                          description: The selectors of the domain's other Zones, if this one has none.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A selector for sources. A source must match every field that is set, so an empty
+                              selector matches all.
+                            properties:
+                              kinds:
+                                type: array
+                                description: Kinds of objects to match.
+                                x-kubernetes-list-type: atomic
+                                items:
+                                  type: string
+                                  description: The kinds of objects that request hostnames.
+                                  enum: *id003
+                              parentKinds:
+                                type: array
+                                description: Matches the routes that are attached directly to a Gateway, or through a ListenerSet.
+                                x-kubernetes-list-type: atomic
+                                items:
+                                  type: string
+                                  description: The kinds of objects that a route can be attached to.
+                                  enum: *id004
+                              ingressClasses:
+                                type: array
+                                description: Matches the Ingresses of these classes.
+                                x-kubernetes-list-type: atomic
+                                items:
+                                  type: string
+                              gateways:
+                                type: array
+                                description: Matches the routes that are attached to these Gateways. A namespace or name can
+                                  be *.
+                                x-kubernetes-list-type: atomic
+                                items:
+                                  type: object
+                                  description: A reference to an object, with an optional namespace.
+                                  required: *id005
+                                  properties:
+                                    namespace:
+                                      type: string
+                                      description: Namespace of the referenced object. Defaults to the local namespace.
+                                    name:
+                                      type: string
+                                      description: Name of the referenced object.
+                              labels:
+                                type: object
+                                description: Matches the labels of the Service, Ingress, route or other object.
+                                properties:
+                                  matchLabels:
+                                    type: object
+                                    description: Labels that must be present with these values.
+                                    additionalProperties:
+                                      type: string
+                                  matchExpressions:
+                                    type: array
+                                    description: Requirements that must all match.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: object
+                                      description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                      required: *id001
+                                      properties:
+                                        key:
+                                          type: string
+                                          description: Label key that the requirement applies to.
+                                        operator:
+                                          type: string
+                                          description: In, NotIn, Exists or DoesNotExist.
+                                          enum: *id002
+                                        values:
+                                          type: array
+                                          description: Label values for In and NotIn.
+                                          x-kubernetes-list-type: atomic
+                                          items:
+                                            type: string
+                              annotations:
+                                type: object
+                                description: Matches the annotations of that object. Never matches an EndpointRecordSet that
+                                  you wrote.
+                                properties:
+                                  matchLabels:
+                                    type: object
+                                    description: Labels that must be present with these values.
+                                    additionalProperties:
+                                      type: string
+                                  matchExpressions:
+                                    type: array
+                                    description: Requirements that must all match.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: object
+                                      description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                      required: *id001
+                                      properties:
+                                        key:
+                                          type: string
+                                          description: Label key that the requirement applies to.
+                                        operator:
+                                          type: string
+                                          description: In, NotIn, Exists or DoesNotExist.
+                                          enum: *id002
+                                        values:
+                                          type: array
+                                          description: Label values for In and NotIn.
+                                          x-kubernetes-list-type: atomic
+                                          items:
+                                            type: string
+                              namespaces:
+                                type: array
+                                description: Matches the objects in these namespaces.
+                                x-kubernetes-list-type: atomic
+                                items:
+                                  type: string
+                              gatewayLabels:
+                                type: object
+                                description: Matches the routes that are attached to Gateways with these labels.
+                                properties:
+                                  matchLabels:
+                                    type: object
+                                    description: Labels that must be present with these values.
+                                    additionalProperties:
+                                      type: string
+                                  matchExpressions:
+                                    type: array
+                                    description: Requirements that must all match.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: object
+                                      description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                      required: *id001
+                                      properties:
+                                        key:
+                                          type: string
+                                          description: Label key that the requirement applies to.
+                                        operator:
+                                          type: string
+                                          description: In, NotIn, Exists or DoesNotExist.
+                                          enum: *id002
+                                        values:
+                                          type: array
+                                          description: Label values for In and NotIn.
+                                          x-kubernetes-list-type: atomic
+                                          items:
+                                            type: string
+                              serviceTypes:
+                                type: array
+                                description: Matches the Services of these types.
+                                x-kubernetes-list-type: atomic
+                                items:
+                                  type: string
+                                  description: The type of a Service. A headless Service does not count as ClusterIP.
+                                  enum: *id006
+                  confirmed:
+                    type: string
+                    description: Digest of the current settings, if the names that they leave out may be deleted.
+                  confirmations:
+                    type: integer
+                    description: Number of such confirmations so far. Each hash is valid only once.
+                    minimum: 0
               servedBy:
                 type: object
                 description: Where the zone is published.
@@ -821,7 +1409,7 @@ spec:
                       ownership:
                         type: object
                         description: Set before the switch, if the destination tracks ownership.
-                        required: &id001
+                        required: &id007
                         - ownerID
                         properties:
                           ownerID:
@@ -830,14 +1418,14 @@ spec:
                           problem:
                             type: object
                             description: Set while tracking does not work.
-                            required: &id002
+                            required: &id008
                             - reason
                             - message
                             properties:
                               reason:
                                 type: string
                                 description: Kind of problem.
-                                enum: &id003
+                                enum: &id009
                                 - WriteRefused
                                 - NotStored
                                 - SnapshotFull
@@ -859,7 +1447,7 @@ spec:
                               type: object
                               description: Records with one name and type that the owner's snapshot lists, but that nothing
                                 declares.
-                              required: &id004
+                              required: &id010
                               - name
                               - type
                               properties:
@@ -887,7 +1475,7 @@ spec:
               ownership:
                 type: object
                 description: Set if the zone tracks ownership.
-                required: *id001
+                required: *id007
                 properties:
                   ownerID:
                     type: string
@@ -895,12 +1483,12 @@ spec:
                   problem:
                     type: object
                     description: Set while tracking does not work.
-                    required: *id002
+                    required: *id008
                     properties:
                       reason:
                         type: string
                         description: Kind of problem.
-                        enum: *id003
+                        enum: *id009
                       message:
                         type: string
                         description: The problem, what it blocks, and the fix.
@@ -915,7 +1503,7 @@ spec:
                     items:
                       type: object
                       description: Records with one name and type that the owner's snapshot lists, but that nothing declares.
-                      required: *id004
+                      required: *id010
                       properties:
                         name:
                           type: string

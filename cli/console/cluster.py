@@ -237,6 +237,8 @@ def _find_zone_problems(zone: StoredZone) -> Iterator[Problem]:
             fix = "The records are still published. Review the deletion, and approve it if it is intended."
         if blocked.cause is BlockCause.HIDDEN_NAMES:
             fix = "The parent zone still answers. Add the records to this zone, or approve their loss."
+        if blocked.cause is BlockCause.FROZEN_NAMES:
+            fix = "Restore the previous source settings, or review and approve the deletion."
         yield report(Status.WARNING, "Approval required", blocked.message, fix, f"{path}/approve")
     for place in tracked_places(zone):
         if place.ownership.problem is not None:

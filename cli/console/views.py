@@ -16,8 +16,10 @@ from operations.read.source_settings import SOURCE_FIELDS, build_sources_patch, 
 from operations.read.store import find_owner
 from operations.read.switches import read_switches
 from operations.read.views import build_include_patch, list_other_views
+from operations.zones.approval import ConfirmRemoval
 from operations.zones.reverse import FIELD as REVERSE_FIELD
 from operations.zones.reverse import build_reverse_patch, format_forward_zones
+from operations.zones.sources import propose_sources
 from zonemodel.reverse import is_reverse_domain
 
 
@@ -30,9 +32,10 @@ async def sources(request: Request) -> Page | Redirect:
     if request.is_post:
         with collect_errors(errors):
             spec = await _read_patch(request, zone, included)
-            proposal = (await PatchZone.build(client, zone, spec, force=False)).propose()
+            proposal = await propose_sources(request.cluster, await PatchZone.build(client, zone, spec, force=False))
             done = Redirect(f"{zone_path(zone)}/sources", "Saved. The records follow within a few seconds.")
-            return await review_change(request, proposal, Dialog(done, zone, always_asks=False))
+            deletes_records = bool(proposal.steps_of(ConfirmRemoval))
+            return await review_change(request, proposal, Dialog(done, zone, always_asks=deletes_records))
     stored = {name: "\n".join(entries) for name, entries in format_sources(zone).items()} | {"include": included}
     stored[REVERSE_FIELD] = "\n".join(format_forward_zones(zone))
     values = request.form if errors else stored

@@ -26,9 +26,9 @@ def confirm_command(
     *,
     flags: WriteFlags,
 ) -> None:
-    """Show a change that the change guard or deletion protection blocks, and confirm it.
+    """Show a blocked change, or the names that an edit of the source settings has frozen, and confirm it.
 
-    To discard the change instead, use `zone rollback` or `zone undelete`.
+    To discard the change instead, use `zone rollback` or `zone undelete`, or undo the edit.
     """
 
     async def propose(reader: Reader) -> Proposal:

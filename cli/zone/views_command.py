@@ -11,8 +11,9 @@ from cli.change import run_change
 from cli.connection import run_with_client
 from cli.flags import OutputFormat
 from cli.write_flags import ForceOption, WriteFlags
-from cli.zone.arguments import ZoneArgument
+from cli.zone.arguments import YesOption, ZoneArgument
 from kube.client import Client
+from operations.change.plan import Plan
 from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
 from operations.output.notices import warn
@@ -23,6 +24,8 @@ from operations.read.reader import Reader
 from operations.read.source_settings import SOURCE_FIELDS, build_sources_patch, format_sources
 from operations.read.store import get_zone
 from operations.read.views import NONE, build_include_patch, wait_for_included_records
+from operations.zones.approval import ConfirmRemoval
+from operations.zones.sources import propose_sources
 
 _LABELS: Final = {
     "select": "Select:",
@@ -64,13 +67,14 @@ def sources_command(
         _list_option("NAME", "Turn on ignore-ingress-tls, ignore-target-annotations or cover-child-zones."),
     ] = None,
     force: ForceOption = False,
+    yes: YesOption = False,
     flags: WriteFlags,
 ) -> None:
     """Show or change which Services, Ingresses and routes a zone publishes.
 
     A selector is `all`, or terms that must all match: kind=, namespace=, ingress-class=, service-type=, parent-kind=,
     gateway=[NAMESPACE/]NAME and, last, labels=, annotations= and gateway-labels=, each with a label selector.
-    Each option replaces its whole list. The records follow within a few seconds.
+    Each option replaces its whole list. If that leaves out published names, the command shows them and asks.
 
     Example: `dns-api zone sources internal --select ingress-class=internal --fallback all`
     """
@@ -90,10 +94,14 @@ def sources_command(
 
     async def propose(reader: Reader) -> Proposal:
         zone = await get_zone(reader.client, name, reader.namespace)
-        return Proposal([await _patch(reader.client, zone, build_sources_patch(zone, edits), force, flags)])
+        step = await _patch(reader.client, zone, build_sources_patch(zone, edits), force, flags)
+        return await propose_sources(reader, step)
+
+    def ask(plan: Plan) -> str:
+        return "Save the settings and delete these records?" if plan.proposal.steps_of(ConfirmRemoval) else ""
 
     if edits:
-        (step,) = run_change(flags, propose).proposal.steps_of(PatchZone)
+        (step,) = run_change(flags, propose, ask=None if yes else ask).proposal.steps_of(PatchZone)
         report(step.result)
     else:
         connection = flags.connect()

@@ -74,6 +74,7 @@ class EndpointReason(StrEnum):
     NOT_SELECTED = "NotSelected"
     ADDRESSES_EXCLUDED = "AddressesExcluded"
     PROXY_REQUIRED = "ProxyRequired"
+    REMOVAL_NOT_CONFIRMED = "RemovalNotConfirmed"
     SOURCE_UNKNOWN = "SourceUnknown"
     ZONE_NOT_FOUND = "ZoneNotFound"
     ZONE_DELETING = "ZoneDeleting"

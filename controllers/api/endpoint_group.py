@@ -28,6 +28,10 @@ SELECTED_ANNOTATION: Final = f"{ENDPOINT_GROUP}/selected"
 
 One endpoint owns a hostname's RecordSets in all views. This tells users which object to edit, and decides nothing.
 """
+SELECTED_BY_ANNOTATION: Final = f"{ENDPOINT_GROUP}/selected-by"
+"""RecordSet annotation with the digest of the source settings that last selected it. See `source_history`."""
+FROZEN_BY_ANNOTATION: Final = f"{ENDPOINT_GROUP}/frozen-by"
+"""RecordSet annotation with the digest of the source settings that leave it out, while its deletion is not confirmed."""
 LEAVING_ANNOTATION: Final = f"{ENDPOINT_GROUP}/leaving"
 """RecordSet annotation that announces its deletion. The other types of its hostname stay published until then."""
 ADOPTION_ANNOTATION: Final = f"{ENDPOINT_GROUP}/route53-recordset-adoption"

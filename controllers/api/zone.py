@@ -15,7 +15,7 @@ from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser, selector_matches
 from controllers.api.move import Move, MoveStatus, MoveStep, Place, place_name
 from controllers.api.ownership import OwnershipStatus
-from controllers.api.zone_sources import ZoneSources
+from controllers.api.zone_sources import SourceHistory, ZoneSources
 from kube.objects import ObjectKey
 from zonemodel.hostname import hostnames_of
 from zonemodel.model import Model
@@ -364,13 +364,14 @@ class BlockCause(StrEnum):
     DELETION_PROTECTION = "DeletionProtection"
     LASTING_DELEGATION = "LastingDelegation"
     HIDDEN_NAMES = "HiddenNames"
+    FROZEN_NAMES = "FrozenNames"
 
 
 class BlockedChange(Model):
     """A change that waits for a user's confirmation."""
 
     cause: Annotated[
-        BlockCause, Field(description="ChangeGuard, DeletionProtection, LastingDelegation or HiddenNames.")
+        BlockCause, Field(description="ChangeGuard, DeletionProtection, LastingDelegation, HiddenNames or FrozenNames.")
     ]
     confirmation: Annotated[
         str, Field(description=f"Value of the annotation {CONFIRM_CHANGE} that confirms exactly this change.")
@@ -413,6 +414,10 @@ class ZoneStatus(Model):
     provider: Annotated[ProviderData | None, Field(description="Provider-specific status of the zone.")] = None
     blocked_change: Annotated[
         BlockedChange | None, Field(description="Change that is held back until it is confirmed.")
+    ] = None
+    source_history: Annotated[
+        SourceHistory | None,
+        Field(description="What tells an edit of spec.sources, which freezes names, from a change of their sources."),
     ] = None
     served_by: Annotated[ServedBy | None, Field(description="Where the zone is published.")] = None
     removals: Annotated[

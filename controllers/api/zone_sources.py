@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from enum import StrEnum
 from functools import cached_property, lru_cache
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
@@ -11,7 +12,7 @@ from pydantic import Field
 
 from controllers.api.group import GROUP
 from controllers.api.meta import LabelSelector, NamespacedRef
-from zonemodel.model import Model
+from zonemodel.model import Model, encode_canonical
 from zonemodel.records import MAX_TTL_S
 
 if TYPE_CHECKING:
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 
 MAX_SELECTORS: Final = 16
 MAX_LIST_ITEMS: Final = 64
+DIGEST_CHARS: Final = 16
 ANY: Final = "*"
 """Matches every namespace or name of a Gateway."""
 PRIVATE: Final = "private"
@@ -132,6 +134,9 @@ class SourceSelector(Model):
         tuple[ServiceType, ...] | None,
         Field(description="Matches the Services of these types.", json_schema_extra=_ATOMIC),
     ] = None
+
+
+MATCH_ALL: Final = SourceSelector()
 
 
 class HostnameFilter(Model):
@@ -248,6 +253,46 @@ class ZoneSources(Model):
 
 
 ALL_SOURCES: Final = ZoneSources()
+
+
+class SourceSettings(Model):
+    """Everything in the Zones of a domain that decides what one of them publishes for a source."""
+
+    sources: Annotated[ZoneSources | None, Field(description="The Zone's spec.sources.")] = None
+    selected_elsewhere: Annotated[
+        tuple[SourceSelector, ...] | None,
+        Field(
+            description="The selectors of the domain's other Zones, if this one has none.", json_schema_extra=_ATOMIC
+        ),
+    ] = None
+
+    @cached_property
+    def digest(self) -> str:
+        """The value by which RecordSets refer to these settings. A new field must default to None to keep it stable."""
+        return hashlib.sha256(encode_canonical(self.dump())).hexdigest()[:DIGEST_CHARS]
+
+    @property
+    def selectors(self) -> tuple[SourceSelector, ...]:
+        return (*(self.sources or ALL_SOURCES).selectors, *(self.selected_elsewhere or ()))
+
+
+class SourceHistory(Model):
+    """The settings that have selected the sources of a Zone's records."""
+
+    settings: Annotated[
+        tuple[SourceSettings, ...] | None,
+        Field(
+            description="The current settings, and earlier ones that were the last to select a published name.",
+            json_schema_extra=_ATOMIC,
+        ),
+    ] = None
+    confirmed: Annotated[
+        str | None,
+        Field(description="Digest of the current settings, if the names that they leave out may be deleted."),
+    ] = None
+    confirmations: Annotated[
+        int | None, Field(ge=0, description="Number of such confirmations so far. Each hash is valid only once.")
+    ] = None
 
 
 @lru_cache(maxsize=1024)

@@ -38,10 +38,10 @@ DRIFT_REPAIRS: Final = Counter(
     "dns_api_drift_repairs", "Total number of changes submitted to repair drift.", ("provider",)
 )
 GUARD_HOLDS: Final = Counter(
-    "dns_api_change_guard_holds", "Total number of times that a change guard blocked a zone's changes."
+    "dns_api_change_guard_holds", "Total number of times that a zone began to wait for a confirmation."
 )
 GUARD_HELD_ZONES: Final = Gauge(
-    "dns_api_change_guard_held_zones", "Number of zones with changes blocked by a change guard."
+    "dns_api_change_guard_held_zones", "Number of zones with a blocked change or frozen names."
 )
 UNPROGRAMMED: Final = Gauge(
     "dns_api_unprogrammed_objects",

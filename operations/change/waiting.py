@@ -21,7 +21,7 @@ from operations.read.conditions import WaitState
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import fetch_zone
-from operations.read.store import guard_message
+from operations.read.store import blocks_record_changes, guard_message
 from operations.read.waiting import wait_for
 
 PROGRESS_DELAY_S: Final = 3
@@ -113,7 +113,9 @@ async def _find_block(client: Client, zone: StoredZone, timeout_s: float) -> str
     """Return the guard's message, or an empty string if there is none or the user cannot watch the Zone."""
 
     def is_blocked(obj: Manifest | None) -> WaitState:
-        return WaitState(obj is not None and guard_message(obj) not in ("", guard_message(zone.manifest)))
+        if obj is None or not blocks_record_changes(obj):
+            return WaitState(False)
+        return WaitState(guard_message(obj) != guard_message(zone.manifest))
 
     if not zone.is_readable:
         return ""
@@ -125,7 +127,7 @@ async def _find_block(client: Client, zone: StoredZone, timeout_s: float) -> str
             seen = current.status.blocked_change
             await asyncio.sleep(_SETTLE_S)
             current = await fetch_zone(client, zone.key)
-        return guard_message(current.manifest)
+        return guard_message(current.manifest) if blocks_record_changes(current.manifest) else ""
     return ""
 
 

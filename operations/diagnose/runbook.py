@@ -13,7 +13,7 @@ from controllers.api.condition import Reason
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from operations.read.conditions import get_conditions
 from operations.read.objects import StoredZone
-from operations.read.store import Record, guard_message, short_name, summarize_status
+from operations.read.store import Record, blocks_record_changes, has_frozen_names, short_name, summarize_status
 
 _OWNERSHIP_ACTIONS: Final = {
     TRACKING_BLOCKED: "Fix the problem with the zone's ownership records that the message or the Zone's status names.",
@@ -52,11 +52,11 @@ def explain_reason(obj: Mapping[str, Any], reason: str) -> tuple[str, str]:
 
 def explain_status(obj: StoredZone | Record, zone: StoredZone) -> tuple[str, str]:
     """Return why a Zone or RecordSet is not live, and the fix, as clauses."""
-    if guard_message(zone.manifest):
-        return (
-            "a change to the zone needs confirmation",
-            f"review it with `dns-api zone confirm {short_name(zone.key)}`",
-        )
+    review = f"review it with `dns-api zone confirm {short_name(zone.key)}`"
+    if blocks_record_changes(zone.manifest):
+        return "a change to the zone needs confirmation", review
+    if has_frozen_names(obj.manifest):
+        return "an edit of the source settings leaves out names that are still published", f"undo it, or {review}"
     reason = summarize_status(obj.manifest)
     message, action = explain_reason(obj.manifest, reason)
     explanation = ": ".join(filter(None, (reason, message.removesuffix("."))))

@@ -23,6 +23,7 @@ from controllers.api.group import DESCRIPTION, HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.managed_by import find_tool
 from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
+from controllers.api.zone import BlockCause
 from controllers.api.zone_sources import SourceKind
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
@@ -172,6 +173,17 @@ def guard_message(zone: Mapping[str, Any]) -> str:
     if "blockedChange" not in (zone.get("status") or {}):
         return ""
     return str((find_condition(zone, "Programmed") or {}).get("message", ""))
+
+
+def has_frozen_names(zone: Mapping[str, Any]) -> bool:
+    """Return whether a Zone waits for the confirmation to delete the names that its source settings leave out."""
+    blocked = (zone.get("status") or {}).get("blockedChange") or {}
+    return bool(blocked.get("cause") == BlockCause.FROZEN_NAMES)
+
+
+def blocks_record_changes(zone: Mapping[str, Any]) -> bool:
+    """Return whether changes to a Zone's RecordSets may be waiting for a confirmation."""
+    return bool(guard_message(zone)) and not has_frozen_names(zone)
 
 
 @dataclass(frozen=True)

@@ -1,16 +1,17 @@
-"""Review and confirmation of a change that the change guard or deletion protection blocks."""
+"""Review and confirmation of a change that a safeguard blocks, such as the change guard."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
+from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
 from controllers.api.group import CONFIRM_CHANGE, ZONES
 from kube.client import Client
 from kube.errors import Forbidden
-from operations.change.diff import Row, Section
+from operations.change.diff import Row, Section, compare_changes
 from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from operations.change.records import Change, wait_for_changes
 from operations.change.waiting import as_wait
@@ -18,7 +19,7 @@ from operations.read.conditions import WaitState, find_condition
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import is_partial
-from operations.read.store import Record, list_units
+from operations.read.store import Record, has_frozen_names, list_units
 from operations.read.waiting import wait_for
 from operations.zones.history import format_content
 
@@ -45,14 +46,45 @@ class Approve(Step):
         return ()  # One write cannot stop halfway, and those who may not approve a change can still look at it.
 
     async def write(self, context: WriteContext) -> Wait:
-        patch = {"metadata": {"annotations": {CONFIRM_CHANGE: guard_hash(self.zone)}}}
-        await context.client.patch_merge(ZONES, patch, **self.zone.key._asdict())
+        await _annotate(context.client, self.zone, guard_hash(self.zone))
         return as_wait(partial(self._wait, context.client))
 
     async def _wait(self, client: Client, timeout_s: float) -> list[str]:
         is_released = partial(_is_released, guard_hash(self.zone))
         problems = await wait_for(client, ZONES, [self.zone.manifest], is_released, timeout_s)
         return problems or await wait_for_changes(client, self.writes, timeout_s)
+
+
+@dataclass(frozen=True, slots=True)
+class ConfirmRemoval(Step):
+    """Let the manager delete the `records` of sources that a Zone's settings leave out, now or after a later step."""
+
+    zone: StoredZone
+    confirmation: str
+    records: Sequence[Record]
+
+    @property
+    def _deletions(self) -> list[Change]:
+        # Without the owner, because no source will undo these deletions.
+        return [Change(replace(each, owner=None), None) for each in self.records]
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect(self.zone, self._deletions)]
+
+    def sections(self) -> Sequence[Section]:
+        return [Section(compare_changes(self._deletions), f"Left out of Zone {self.zone.key}")]
+
+    async def validate(self, client: Client, *, is_thorough: bool) -> Sequence[Change]:
+        return ()
+
+    async def write(self, context: WriteContext) -> Wait:
+        await _annotate(context.client, self.zone, self.confirmation)
+        return as_wait(partial(wait_for_changes, context.client, self._deletions))
+
+
+async def _annotate(client: Client, zone: StoredZone, confirmation: str) -> None:
+    patch = {"metadata": {"annotations": {CONFIRM_CHANGE: confirmation}}}
+    await client.patch_merge(ZONES, patch, **zone.key._asdict())
 
 
 def guard_hash(zone: StoredZone) -> str:
@@ -69,10 +101,21 @@ def guard_reason(zone: StoredZone) -> str:
 
 async def propose_approval(client: Client, zone: StoredZone, records: Sequence[Record]) -> Proposal:
     """Propose to confirm the change that the guard blocks. Raises KubeError."""
-    from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD  # Slow to import.
-
     if not guard_hash(zone):
         return Proposal(notes=[f"no change to {zone.domain} needs confirmation"])
+    notes = [guard_reason(zone)]
+    if hidden := sorted({each.key.namespace for each in records if is_partial(each.manifest)}):
+        notes.append(f"This also approves any blocked changes in namespaces that you cannot read: {', '.join(hidden)}.")
+    if has_frozen_names(zone.manifest):
+        frozen = [each for each in records if FROZEN_BY_ANNOTATION in each.meta.annotations]
+        # The hash does not depend on the names, so the user confirms the plan as it is shown.
+        return Proposal([ConfirmRemoval(zone, guard_hash(zone), frozen)], notes=notes)
+    return Proposal([await _build_approval(client, zone, records)], notes=notes, scope=guard_hash(zone))
+
+
+async def _build_approval(client: Client, zone: StoredZone, records: Sequence[Record]) -> Approve:
+    from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD  # Slow to import.
+
     published = {}
     with suppress(Forbidden):
         for unit in await list_units(client, zone.key):
@@ -89,11 +132,7 @@ async def propose_approval(client: Client, zone: StoredZone, records: Sequence[R
         elif is_outdated or accepted.get("message") == BLOCKED_BY_GUARD.message:
             blocked.append(Row(each.fqdn, each.type, format_content(each.type, item), declared))
             writes.append(Change(each, each))
-    notes = [guard_reason(zone)]
-    if hidden := sorted({each.key.namespace for each in records if is_partial(each.manifest)}):
-        notes.append(f"This also approves any blocked changes in namespaces that you cannot read: {', '.join(hidden)}.")
-    step = Approve(zone, blocked, [each for each in writes if not is_partial(each.record.manifest)])
-    return Proposal([step], notes=notes, scope=guard_hash(zone))
+    return Approve(zone, blocked, [each for each in writes if not is_partial(each.record.manifest)])
 
 
 def _is_released(approved: str, zone: Manifest | None) -> WaitState:

@@ -37,7 +37,7 @@ from operations.read.glue import Glue, read_glue
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
-from operations.read.store import Record, find_owner, guard_message, is_overridable, list_units
+from operations.read.store import Record, blocks_record_changes, find_owner, is_overridable, list_units
 from zonemodel.name import APEX, Fqdn, owner_fqdn
 
 FIELD_MANAGER: Final = "dns-api-rollback"
@@ -211,7 +211,7 @@ def _select_revision(history: History, zone: StoredZone, requested: int | None) 
     """Return the revision to restore. Raises CommandError if the history cannot reach it."""
     if requested is not None:
         revision = requested
-    elif guard_message(zone.manifest):
+    elif blocks_record_changes(zone.manifest):
         revision = history.latest  # The blocked changes have no revision yet.
     else:
         revision = max(history.latest - 1, 0)

@@ -43,7 +43,7 @@ def site() -> Iterator[Site]:
 
 
 def configure(site: Site, *options: str, zone: str = "example") -> str:
-    done = site.cluster.cli.run("zone", "sources", zone, "-n", PLATFORM, *options)
+    done = site.cluster.cli.run("zone", "sources", zone, "-n", PLATFORM, "--yes", *options)
     assert done.code == 0, done
     site.cluster.world.sleep(2 * SETTLE_S)
     return done.stdout

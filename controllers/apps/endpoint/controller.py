@@ -31,7 +31,7 @@ from controllers.api.endpoint_group import (
     MANAGED_BY_LABEL,
     RETIREMENT_ANNOTATION,
 )
-from controllers.api.group import GO_ENDPOINT_FINALIZER
+from controllers.api.group import CONFIRM_CHANGE, GO_ENDPOINT_FINALIZER
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
 from controllers.api.ttl import default_ttl_s
@@ -43,6 +43,7 @@ from controllers.apps.endpoint.conversion_client import (
     EndpointConversionResult,
     EndpointFailure,
 )
+from controllers.apps.endpoint.freezing import FrozenRecordSet, find_frozen, find_outdated_annotations, without_frozen
 from controllers.apps.endpoint.inputs import (
     HOSTNAME_INDEX,
     NAMESPACE_INDEX,
@@ -107,7 +108,7 @@ FAILED_RETRY_S: Final = 600.0
 HOSTNAME_KIND: Final = "Hostname"
 """The `kind` label of requested hostnames in the gauges of unprogrammed objects."""
 _KNOWN_REASONS: Final = frozenset({*Reason, *EndpointReason})
-ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION)
+ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION, CONFIRM_CHANGE)
 
 
 def attach(
@@ -190,23 +191,28 @@ class EndpointController:
         if endpoint is not None and self._awaits_other_sources(endpoint, inputs):
             return Requeue(BACKLOG_RETRY_S)
         plans, delays_s = await self._plan(endpoint, inputs) if endpoint is not None else ({}, [])
-        kept = self._delay.remaining_s(key, removed_hostnames(inputs), self._context.clock())
+        frozen = find_frozen(inputs, plans)
+        deletable = without_frozen(inputs, frozen)
+        kept = self._delay.remaining_s(key, removed_hostnames(deletable), self._context.clock())
         delays_s += kept.values()
-        plans, previous_rejected = await self._writer.apply(without_removed(inputs, kept), plans)
+        plans, previous_rejected = await self._writer.apply(without_removed(deletable, kept), plans)
+        annotations_rejected = await self._writer.annotate(find_outdated_annotations(inputs, plans, frozen))
         failures = {plan.failure.reason for each in plans.values() for plan in each if plan.failure is not None}
-        if previous_rejected or failures & REJECTION_REASONS:
+        if previous_rejected or annotations_rejected or failures & REJECTION_REASONS:
             delays_s.append(REJECTED_RETRY_S)
         if endpoint is not None:
-            if quiet_s := await self._report(endpoint, inputs, plans):
+            if quiet_s := await self._report(endpoint, inputs, plans, frozen):
                 delays_s.append(quiet_s)
         elif inputs.endpoint is not None and not inputs.by_hostname:
             await self._remove_go_finalizer(inputs.endpoint.meta)
         return Requeue(min(delays_s)) if delays_s else None
 
-    async def _report(self, endpoint: EndpointRecordSet, inputs: EndpointInputs, plans: Plans) -> float:
+    async def _report(
+        self, endpoint: EndpointRecordSet, inputs: EndpointInputs, plans: Plans, frozen: Sequence[FrozenRecordSet]
+    ) -> float:
         """Write the status, or return for how many seconds it can wait because it shows only ordinary progress."""
         key = endpoint.key
-        status = build_status(endpoint, inputs, plans, format_time(self._context.wall_clock()))
+        status = build_status(endpoint, inputs, plans, format_time(self._context.wall_clock()), frozen)
         is_generated = endpoint.meta.labels.get(MANAGED_BY_LABEL) in SOURCE_MANAGERS
         is_unreported = key in self._unreported and key not in self._uncached_statuses
         if is_generated and is_unreported and adds_only_progress(endpoint.status, status):
@@ -214,7 +220,7 @@ class EndpointController:
                 self._count_hostnames(key, status)
                 return quiet_s
             # Events and alerts take the age of a wait from the status.
-            status = build_status(endpoint, inputs, plans, format_time(self._unreported.began(key)))
+            status = build_status(endpoint, inputs, plans, format_time(self._unreported.began(key)), frozen)
         await self._patch_status(endpoint, status)
         return 0.0
 
@@ -449,6 +455,7 @@ def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
         accepted,
         delegated.status if delegated is not None else None,
         zone.status.name_servers,
+        zone.status.source_history,
         hosted_zone_id(zone),
         other_place(zone),
     )

@@ -25,8 +25,10 @@ from controllers.api.endpoint_group import (
 from controllers.api.meta import ProviderRef
 from controllers.api.provider import ProviderVersion
 from controllers.api.record_set import RecordSet
+from controllers.api.source_history import current_settings
 from controllers.api.ttl import default_ttl_s
 from controllers.api.zone import Zone
+from controllers.api.zone_sources import SourceSettings
 from controllers.apps.endpoint.selection import (
     Claim,
     Placement,
@@ -104,6 +106,8 @@ class EndpointInputs:
     informers: EndpointInformers
     placed: dict[tuple[str, ObjectKey], Placement] = field(default_factory=dict)
     seen_zones: dict[ObjectKey, Zone | None] = field(default_factory=dict)
+    seen_domains: dict[str, list[Zone]] = field(default_factory=dict)
+    seen_settings: dict[ObjectKey, SourceSettings] = field(default_factory=dict)
 
     @property
     def live_endpoint(self) -> EndpointRecordSet | None:
@@ -130,9 +134,17 @@ class EndpointInputs:
         """Return what a Zone publishes for a hostname. The result stays the same for the whole reconcile."""
         key = (hostname, zone.key)
         if key not in self.placed:
-            claims = [Claim.of(each, hostname) for each in self.members.get(hostname, ())]
-            self.placed[key] = place(zone, self.zones_for_domain(zone.spec.domain_name), claims)
+            self.placed[key] = place(zone, self.zones_for_domain(zone.spec.domain_name), self.claims(hostname))
         return self.placed[key]
+
+    def claims(self, hostname: str) -> list[Claim]:
+        return [Claim.of(each, hostname) for each in self.members.get(hostname, ())]
+
+    def settings_of(self, zone: Zone) -> SourceSettings:
+        """Return the settings that a Zone's placements follow from."""
+        if zone.key not in self.seen_settings:
+            self.seen_settings[zone.key] = current_settings(zone, self.zones_for_domain(zone.spec.domain_name))
+        return self.seen_settings[zone.key]
 
     def weighted_namespaces(self, hostname: str) -> set[str]:
         """Return the namespaces that request weighted members for a hostname."""
@@ -153,9 +165,17 @@ class EndpointInputs:
         return zone is not None and is_usable(zone) and self.placement(hostname, zone).is_vacant
 
     def zones_for_domain(self, domain: str) -> list[Zone]:
-        """Return the Zones of a domain, except those that the authority rule denies."""
-        zones = (self.zone(each.key) for each in self.context.zones.by_index(DOMAIN_INDEX, domain))
-        return [zone for zone in zones if zone is not None and not self.context.is_denied(zone)]
+        """Return the Zones of a domain, except those that the authority rule denies.
+
+        The result stays the same for the whole reconcile. Otherwise a RecordSet could be annotated with the settings of
+        a view that has just appeared, as if those had selected it.
+        """
+        if domain not in self.seen_domains:
+            zones = (self.zone(each.key) for each in self.context.zones.by_index(DOMAIN_INDEX, domain))
+            self.seen_domains[domain] = [
+                each for each in zones if each is not None and not self.context.is_denied(each)
+            ]
+        return list(self.seen_domains[domain])
 
     def capabilities_for(self, provider: ProviderRef) -> list[EndpointProviderCapability]:
         return self.informers.capabilities.by_index(CAPABILITY_INDEX, provider)

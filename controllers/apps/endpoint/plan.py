@@ -1,7 +1,8 @@
 """Pure planning of the RecordSets to apply and delete for an EndpointRecordSet.
 
 A failure never deletes records. A RecordSet is deleted only when its hostname is removed, its terminating Zone
-has released it, its Zone does not select it, or it has been replaced.
+has released it, its Zone does not select it, or it has been replaced. `freezing` keeps those that only an edit of a
+Zone has left out.
 A replacement in another Zone must be Programmed first; until then the old
 RecordSet keeps tracking the targets.
 """
@@ -46,6 +47,7 @@ from controllers.api.endpoint_group import (
     OWNER_NAMESPACE_LABEL,
     RETIREMENT_ANNOTATION,
     SELECTED_ANNOTATION,
+    SELECTED_BY_ANNOTATION,
 )
 from controllers.api.group import KEEP_RECORDS, RECORD_SETS
 from controllers.api.meta import ProviderRef
@@ -53,6 +55,7 @@ from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.replacement import can_replace
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.routing import ROUTING
+from controllers.api.source_history import NO_SETTINGS, selected_by
 from controllers.api.translation import restate
 from controllers.api.ttl import AUTOMATIC_TTL, DEFAULT_TTL_S
 from controllers.api.zone import Zone
@@ -104,13 +107,18 @@ class HostnameRequest:
 
 @dataclass(frozen=True, slots=True)
 class GeneratedRecordSet:
-    """A desired RecordSet. `existing` is the cached object of the same name, if any."""
+    """A desired RecordSet. `existing` is the cached object of the same name, if any.
+
+    `selected_by` is the annotation of that name. It is not among `annotations`, because the records are as they should be
+    without it.
+    """
 
     key: ObjectKey
     spec: RecordSetSpec
     labels: Mapping[str, str]
     annotations: Mapping[str, str]
     existing: RecordSet | None
+    selected_by: str | None = None
 
     @property
     def up_to_date(self) -> bool:
@@ -144,6 +152,8 @@ class GeneratedRecordSet:
             "labels": dict(self.labels),
             "annotations": dict(self.annotations),
         }
+        if self.selected_by is not None:
+            metadata["annotations"][SELECTED_BY_ANNOTATION] = self.selected_by
         if self.existing is not None:
             metadata["uid"] = self.existing.meta.uid
         ref = RECORD_SETS
@@ -445,7 +455,16 @@ def _build_record_set(
             **{each: owner.annotations[each] for each in COPIED_ANNOTATIONS if each in owner.annotations},
         },
         existing=inputs.record_set(name),
+        selected_by=_selected_by(hostname, zone, inputs.record_set(name), inputs),
     )
+
+
+def _selected_by(hostname: str, zone: Zone, existing: RecordSet | None, inputs: EndpointInputs) -> str | None:
+    digest = inputs.settings_of(zone).digest
+    is_moving_out = all(each.zone.key != zone.key for each in inputs.placements(hostname))
+    if existing is not None and is_moving_out:
+        digest = selected_by(existing)  # The current settings may be the reason, if they no longer cover a child Zone.
+    return None if digest == NO_SETTINGS.digest else digest
 
 
 def _selected_annotation(placement: Placement, owner: ObjectKey) -> dict[str, str]:
@@ -594,7 +613,7 @@ def _is_orphaned(existing: RecordSet, hostname: str | None, plans: Plans, inputs
         return _may_leave_terminating(existing, zone, plans[hostname], inputs)
     if zone is None and _is_served_below(existing, plans[hostname], inputs):
         return False  # The child is being undeleted or restored, and resolvers still ask it.
-    return inputs.is_unwanted(hostname, existing) or _is_replaced(existing, zone, plans[hostname], inputs)
+    return inputs.is_unwanted(hostname, existing) or is_replaced(existing, zone, plans[hostname], inputs)
 
 
 def _may_leave_terminating(
@@ -627,7 +646,7 @@ def _is_served_below(existing: RecordSet, plans: Sequence[HostnamePlan], inputs:
     return is_child and inputs.context.is_published(existing)
 
 
-def _is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[HostnamePlan], inputs: EndpointInputs) -> bool:
+def is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[HostnamePlan], inputs: EndpointInputs) -> bool:
     """Return whether the plans have taken the place of a RecordSet, in its own Zone or in others."""
     for plan in plans:
         if zone is not None and plan.zone is not None and plan.zone.key == zone.key:

@@ -29,6 +29,7 @@ from controllers.api.proxy import has_no_proxy, needs_proxy
 from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_sources import (
     ALL_SOURCES,
+    MATCH_ALL,
     SourceKind,
     SourceSelector,
     ZoneSources,
@@ -50,7 +51,6 @@ SOURCE_MANAGERS: Final = frozenset(f"dns-api-{kind.lower()}" for kind in _OWNER_
 """The managed-by labels of the EndpointRecordSets that sources generate."""
 PUBLISHED: Final = frozenset({PlacementReason.SELECTED, PlacementReason.FALLBACK, PlacementReason.DEFAULT})
 UNDECIDED: Final = frozenset({PlacementReason.AMBIGUOUS, PlacementReason.SOURCE_UNKNOWN})
-_MATCH_ALL: Final = SourceSelector()
 _GATEWAY_PRECEDENCE: Final = (
     PlacementReason.SOURCE_UNKNOWN,  # Using only the other Gateways could delete this one's addresses.
     PlacementReason.SELECTED,
@@ -317,7 +317,7 @@ def _select_by_default(zones_of_domain: Sequence[Zone], claim: Claim) -> Verdict
     """Decide for a Zone without selectors, which gets the sources that no other Zone names."""
     # A rejected or terminating Zone counts too. Its sources must not become public because it has a problem.
     for other in zones_of_domain:
-        specific = [each for each in _sources_of(other).select or () if each != _MATCH_ALL]
+        specific = [each for each in _sources_of(other).select or () if each != MATCH_ALL]
         match = _match(specific, other, claim)
         if match is Match.YES:
             return Verdict(
@@ -345,7 +345,7 @@ def _unknown_source(zone: Zone, claim: Claim) -> Verdict:
 
 
 def _match(selectors: Sequence[SourceSelector], zone: Zone, claim: Claim) -> Match:
-    if _MATCH_ALL in selectors:
+    if MATCH_ALL in selectors:
         return Match.YES
     if selectors and not claim.origins:
         return Match.UNKNOWN

@@ -37,7 +37,7 @@ from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, is_
 from controllers.apps.endpoint.reach import find_undelegated
 from controllers.apps.endpoint.selection import Claim, candidate_zones, explain_left_out
 from controllers.apps.shared.hostnames import SkippedHostname, read_skipped_hostnames
-from kube.objects import MAX_METADATA_ENTRIES
+from kube.objects import MAX_METADATA_ENTRIES, ObjectKey
 from zonemodel.name import ancestors
 
 LIVE: Final = Publication(state=HostnameState.LIVE, reason=Reason.PROGRAMMED)
@@ -60,6 +60,9 @@ _FIXES: Final[dict[str, str]] = {
     EndpointReason.TARGET_CONFLICT: "Give the sources the same target, or remove the hostname from one of them.",
     EndpointReason.AMBIGUOUS_ZONE: "Ask the owner of the Zones to say in spec.sources which sources each one publishes.",
     EndpointReason.NOT_SELECTED: "To publish it, make the source match, or ask the Zone's owner to change spec.sources.",
+    EndpointReason.REMOVAL_NOT_CONFIRMED: (
+        "Ask the Zone's owner to undo the edit of spec.sources, or to confirm the deletion with `dns-api zone confirm`."
+    ),
     EndpointReason.SOURCE_UNKNOWN: (
         f"If this lasts, check that the source is enabled and readable, and has at most {MAX_METADATA_ENTRIES} annotations."
     ),
@@ -158,6 +161,13 @@ def skipped_state(skipped: SkippedHostname) -> Publication:
     """Return the state of a hostname that its source could not put into the spec."""
     state = HostnameState.WAITING if skipped.waiting else HostnameState.REFUSED
     return explain(state, skipped.reason, skipped.message)
+
+
+def with_frozen_records(state: Publication | None, zone: ObjectKey) -> Publication:
+    """Return the state of a hostname that has frozen records in a Zone, given its `state` without them."""
+    message = f"An edit of the settings of Zone {zone} or another view leaves out records, which stay as they were."
+    frozen = explain(HostnameState.FROZEN, EndpointReason.REMOVAL_NOT_CONFIRMED, message)
+    return frozen if state is None else min(frozen, state, key=worst_first)
 
 
 def without_source(state: Publication | None) -> Publication | None:

@@ -43,6 +43,7 @@ from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import PRIVATE_NETWORKS, is_in_networks
+from controllers.apps.endpoint.freezing import FrozenRecordSet
 from controllers.apps.endpoint.inputs import (
     EndpointInputs,
 )
@@ -62,6 +63,7 @@ from controllers.apps.endpoint.state import (
     is_served,
     planned_state,
     skipped_state,
+    with_frozen_records,
     with_start_time,
     without_source,
     worst_first,
@@ -86,7 +88,11 @@ _ABSENT: Final = frozenset(
 
 
 def build_status(
-    endpoint: EndpointRecordSet, inputs: EndpointInputs, all_plans: Plans, now: str
+    endpoint: EndpointRecordSet,
+    inputs: EndpointInputs,
+    all_plans: Plans,
+    now: str,
+    frozen: Sequence[FrozenRecordSet] = (),
 ) -> EndpointRecordSetStatus:
     """Build the status, with an entry for every hostname, including those that the source skipped."""
     plans = {hostname: _own_plan(each, inputs) for hostname, each in all_plans.items()}
@@ -94,6 +100,7 @@ def build_status(
     generation = endpoint.meta.generation
     skipped = {each.hostname: each for each in find_skipped(endpoint, inputs)}
     is_source_disabled = endpoint.meta.labels.get(MANAGED_BY_LABEL) in inputs.context.disabled_managers
+    frozen_in = {each.hostname: each.zone.key for each in frozen if endpoint.key in each.endpoints}
     found = []
     for hostname in (*sorted(plans), *(each for each in skipped if each not in plans)):
         old = before.get(hostname)
@@ -103,6 +110,8 @@ def build_status(
         else:
             entry = _skipped_status(skipped[hostname], old, generation, now)
             state = None if is_outside_zones(skipped[hostname], inputs) else skipped_state(skipped[hostname])
+        if hostname in frozen_in:
+            state = with_frozen_records(state, frozen_in[hostname])
         if is_source_disabled:
             state = without_source(state)
         publication = with_start_time(state, old.publication if old else None, now)

@@ -17,11 +17,14 @@ import structlog
 from controllers.api.condition import Reason
 from controllers.api.endpoint import EndpointReason
 from controllers.api.endpoint_group import (
+    ENDPOINT_MANAGER,
+    FROZEN_BY_ANNOTATION,
     LEAVING_ANNOTATION,
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
     RETIREMENT_ANNOTATION,
+    SELECTED_BY_ANNOTATION,
 )
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS
 from controllers.api.meta import ProviderRef
@@ -34,6 +37,7 @@ from controllers.api.record_withdrawal import (
     address_label,
 )
 from controllers.api.zone import Zone
+from controllers.apps.endpoint.freezing import Annotations
 from controllers.apps.endpoint.inputs import (
     RECORD_KEY_INDEX,
     EndpointInputs,
@@ -53,7 +57,7 @@ from controllers.runtime.writes import delete_unchanged, run_concurrently
 from kube.client import Client
 from kube.errors import AlreadyExists, Forbidden, Invalid, KubeError, NotFound
 from kube.informer import Change
-from kube.objects import ObjectKey, ObjectReference
+from kube.objects import ObjectKey, ObjectMeta, ObjectReference
 from zonemodel.records.address import format_address
 
 _log = structlog.get_logger(__name__)
@@ -279,6 +283,23 @@ class RecordSetWriter:
         await run_concurrently(self._delete_together(each, inputs) for each in _by_name(find_orphans(inputs, after)))
         return after, bool(rejected)
 
+    async def annotate(self, changes: Iterable[tuple[RecordSet, Annotations]]) -> bool:
+        """Change only the annotations of RecordSets. Return whether any was rejected. Raises KubeError if retryable."""
+        rejected = []
+
+        async def patch(meta: ObjectMeta, annotations: Annotations) -> None:
+            body = {"metadata": {"uid": meta.uid, "annotations": dict(annotations)}}
+            try:
+                await self._client.patch_merge(RECORD_SETS, body, **meta.key._asdict(), field_manager=ENDPOINT_MANAGER)
+            except NotFound:
+                return
+            except REJECTION_ERRORS as error:
+                _log.warning("RecordSet annotations rejected", record_set=str(meta.key), message=error.message)
+                rejected.append(meta.key)
+
+        await run_concurrently(patch(existing.meta, annotations) for existing, annotations in changes)
+        return bool(rejected)
+
     async def _delete_together(self, record_sets: Sequence[RecordSet], inputs: EndpointInputs) -> None:
         """Delete RecordSets that have the same name in one Zone.
 
@@ -323,7 +344,8 @@ class RecordSetWriter:
     async def _apply(self, desired: GeneratedRecordSet) -> None:
         manifest = desired.manifest()
         await self._admit(RECORD_SETS, manifest)
-        await write_generated(self._client, RECORD_SETS, manifest, desired.existing, OPTIONAL_ANNOTATIONS)
+        optional = (*OPTIONAL_ANNOTATIONS, SELECTED_BY_ANNOTATION, FROZEN_BY_ANNOTATION)
+        await write_generated(self._client, RECORD_SETS, manifest, desired.existing, optional)
 
     async def _delete(self, existing: RecordSet) -> None:
         """Delete a RecordSet unless it has changed since its ownership was checked."""

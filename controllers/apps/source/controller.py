@@ -18,6 +18,7 @@ from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.context import AttachedApp, SourceContext
 from controllers.apps.source.plan import KEEP, AllAnnotations, DesiredEndpoint, Published, freeze_unreadable
 from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner, recorded_source, source_kind
+from controllers.apps.source.zones import earlier_settings
 from controllers.runtime.controller import BATCH_DELAY_S, Blocked, Controller, Requeue, Watches, old_and_new
 from kube.errors import NotFound
 from kube.informer import Change, Informer
@@ -224,10 +225,11 @@ class SourceController(Generic[T]):
     def _map_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
         """Yield the objects with hostnames in a Zone whose source settings have changed or taken effect."""
         zones = list(old_and_new(change))
-        states = [(each.meta.uid, each.spec.sources, is_usable(each)) for each in zones]
+        states = [(each.meta.uid, each.spec.sources, earlier_settings(each), is_usable(each)) for each in zones]
         if len(states) == 2 and states[0] == states[1]:
             return
-        for domain in sorted({each.spec.domain_name for each in zones if each.spec.sources is not None}):
+        with_settings = (each for each in zones if each.spec.sources is not None or earlier_settings(each))
+        for domain in sorted({each.spec.domain_name for each in with_settings}):
             endpoints = self._endpoints.by_index(SUFFIX_INDEX, domain)
             yield from filter(None, (find_owner(self._source.ref, each.meta) for each in endpoints))
 

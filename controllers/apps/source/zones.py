@@ -7,9 +7,9 @@ from itertools import islice
 
 from controllers.api.endpoint import MAX_SELECTOR_RESULTS, EndpointRecordSetSpec
 from controllers.api.meta import selector_matches
+from controllers.api.source_history import stored_settings
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import ALL_SOURCES
-from controllers.apps.endpoint.defaults import defaults_of
+from controllers.api.zone_sources import ALL_SOURCES, NO_DEFAULTS, SourceSettings
 from controllers.apps.endpoint.inputs import DOMAIN_INDEX
 from controllers.apps.endpoint.matching import label_selectors, result_key
 from controllers.apps.endpoint.selection import (
@@ -24,6 +24,12 @@ from controllers.apps.source.plan import Selectable
 from kube.objects import ObjectKey
 
 
+def earlier_settings(zone: Zone) -> list[SourceSettings]:
+    """Return a Zone's stored settings, except those that have nothing but its current `spec.sources`."""
+    current = SourceSettings(sources=zone.spec.sources)
+    return [each for each in stored_settings(zone) if each != current]
+
+
 class SourceZones:
     """Lookups in the cache of Zones."""
 
@@ -34,7 +40,8 @@ class SourceZones:
         # The defaults of an invalid Zone are unknown, and a hostname that leaves the spec loses its records.
         if not self._context.invalid_zones_by_domain().keys().isdisjoint(domain_suffixes(hostname)):
             return True
-        return any(defaults_of(zone).targets for zone in self._containing([hostname]))
+        all_sources = (each.sources or ALL_SOURCES for each in self._settings_for([hostname]))
+        return any((each.defaults or NO_DEFAULTS).targets for each in all_sources)
 
     def evaluate_selectors(
         self, hostnames: Iterable[str], gateways: Iterable[str], selectable: Selectable, previous: Mapping[str, bool]
@@ -43,8 +50,8 @@ class SourceZones:
         gateways = sorted(gateways)
         requested = (
             each
-            for zone in self._containing(hostnames)
-            for selector in (zone.spec.sources or ALL_SOURCES).selectors
+            for settings in self._settings_for(hostnames)
+            for selector in settings.selectors
             for each in label_selectors(selector, gateways)
         )
         results = {}
@@ -61,6 +68,13 @@ class SourceZones:
         inside = [each for each in hostnames if candidate_zones(each, self._of_domain)]
         claims = (Claim.from_spec(endpoint, spec, each) for each in inside)
         return bool(inside) and all(explain_left_out(each, self._of_domain) for each in claims)
+
+    def _settings_for(self, hostnames: Iterable[str]) -> Iterator[SourceSettings]:
+        """Yield the settings of the hostnames' Zones, and then the earlier ones, which decide what stays frozen."""
+        zones = list(self._containing(hostnames))
+        yield from (SourceSettings(sources=each.spec.sources) for each in zones if each.spec.sources is not None)
+        for zone in zones:
+            yield from earlier_settings(zone)
 
     def _containing(self, hostnames: Iterable[str]) -> Iterator[Zone]:
         """Yield the Zones at and above the hostnames, nearest first. A parent keeps a name until its child serves it."""

@@ -22,6 +22,7 @@ from controllers.api.condition import (
     find_condition,
 )
 from controllers.api.derived import derivation_of, possible_tenants
+from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
 from controllers.api.meta import ApiObject
 from controllers.api.provider import ConversionWebhook, Provider
 from controllers.api.record_set import RecordSet
@@ -32,7 +33,7 @@ from controllers.api.record_withdrawal import (
     WithdrawalCondition,
     WithdrawalReason,
 )
-from controllers.api.zone import Zone
+from controllers.api.zone import BlockedChange, Zone
 from controllers.api.zone_class import ZoneClass, ZoneClassStatus
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus, select_active
 from controllers.core.declaration.hostname import guess_endpoint_namespaces
@@ -48,12 +49,15 @@ from controllers.core.state.inputs import (
     IncludeInputs,
     Namespaces,
     PlaceReader,
+    SettingsKey,
+    SourceInputs,
     WithdrawalInputs,
     ZoneInputs,
     class_key_of,
     gather,
     resolve_versions,
     resolve_withdrawal_versions,
+    settings_keys_of,
     zone_key_of,
 )
 from controllers.core.state.withdrawal_informers import withdrawal_zone_key
@@ -268,6 +272,7 @@ class ZoneDiff:
         unchanged: The number of objects omitted from `record_sets` and `withdrawals`.
         guard_result: The condition that the change guard would report if it blocks the change.
         confirmation: The hash that confirms a blocked change.
+        frozen: What the Zone would report about names that its source settings leave out.
         parts: The ZoneUnit specs after the change, or None if they stay as they are.
         move_obstacles: Why the Zone's pending move would be refused, if the caller asked about the Zone.
     """
@@ -281,6 +286,7 @@ class ZoneDiff:
     unchanged: int
     guard_result: ConditionResult | None = None
     confirmation: str | None = None
+    frozen: BlockedChange | None = None
     withdrawals: tuple[WithdrawalPlan, ...] = ()
     parts: Mapping[int, ZoneUnitSpec] | None = field(default=None, compare=False, repr=False)
     move_obstacles: tuple[str, ...] = ()
@@ -379,11 +385,14 @@ class _IndexedState:
         self._contracts = ContractCache()
         self._places = PlaceReader(state.zone_classes.get, state.providers.get, self._contracts)
         self._claims: dict[ObjectKey, list[RecordSet]] = defaultdict(list)
+        self._by_settings: dict[SettingsKey, list[ObjectKey]] = defaultdict(list)
         self._units: dict[ObjectKey, list[ZoneUnit]] = defaultdict(list)
         self._withdrawals: dict[ObjectKey, list[RecordWithdrawal]] = defaultdict(list)
         self._waivers: dict[str, list[RecordWithdrawalWaiver]] = defaultdict(list)
         for claim in state.record_sets.values():
             self._claims[zone_key_of(claim)].append(claim)
+            for settings_key in settings_keys_of(claim):
+                self._by_settings[settings_key].append(claim.key)
         self._all_units: dict[ObjectKey, list[ZoneUnit]] = defaultdict(list)
         for unit in state.zone_units.values():
             self._all_units[unit.spec.zone.ref.key].append(unit)
@@ -490,8 +499,14 @@ class _IndexedState:
                 waivers={name: tuple(self._waivers.get(name, ())) for name in claimants},
                 versions=resolve_withdrawal_versions(self._contracts, provider, withdrawals),
             ),
+            sources=self._read_sources(zone) if zone else SourceInputs(),
         )
         return self._places.with_standby(inputs, self._all_units.get(key, ()))
+
+    def _read_sources(self, zone: Zone) -> SourceInputs:
+        same_domain = (each for each in self._state.zones.values() if each.spec.domain_name == zone.spec.domain_name)
+        views = (each for each in same_domain if each.key != zone.key and not self._directory.is_denied(each))
+        return SourceInputs.read(zone, views, lambda key: self._by_settings.get(key, ()))
 
 
 def _is_new_or_changed(zone_class: ZoneClass, before: ZoneClass | None) -> bool:
@@ -513,6 +528,7 @@ def _should_report_zone(plan: ZoneDiff) -> bool:
         plan.action is not PlanAction.NONE
         or bool(plan.record_sets or plan.withdrawals)
         or plan.guard_result is not None
+        or plan.frozen is not None
     )
     return has_changes or (plan.result or ACCEPTED) is not ACCEPTED
 
@@ -541,16 +557,18 @@ def _plan_zone(before: ZoneInputs, after: ZoneInputs, requested: _RequestedClaim
         withdrawals=withdrawals,
         parts=new.parts,
     )
-    if selected or new.change_set != old.change_set:
+    if selected or (new.change_set, new.frozen_hold) != (old.change_set, old.frozen_hold):
         return _with_guard_result(diff, new)
     return diff
 
 
 def _with_guard_result(diff: ZoneDiff, composition: Composition) -> ZoneDiff:
-    change_set = composition.change_set
-    if change_set is None or change_set.blocked_result is None:
-        return diff
-    return replace(diff, guard_result=change_set.blocked_result, confirmation=confirmation_hash(change_set.blocked))
+    change_set, frozen = composition.change_set, composition.frozen_hold
+    if frozen is not None and frozen.blocked_change is not None:
+        diff = replace(diff, frozen=frozen.blocked_change)
+    if change_set is not None and change_set.blocked_result is not None:
+        return replace(diff, guard_result=change_set.blocked_result, confirmation=confirmation_hash(change_set.blocked))
+    return diff
 
 
 def _zone_withdrawals(inputs: ZoneInputs, composition: Composition) -> ZoneWithdrawals:
@@ -667,4 +685,5 @@ def _metadata_changes(old: ObjectMeta | None, new: ObjectMeta) -> Iterator[Field
     for name in ("labels", "annotations"):
         before = getattr(old, name) if old is not None else {}
         for change in diff_fields(before, getattr(new, name)):
-            yield replace(change, field=f"metadata.{name}[{change.field}]")
+            if change.field != FROZEN_BY_ANNOTATION:  # The Zone reports these RecordSets, which do not change.
+                yield replace(change, field=f"metadata.{name}[{change.field}]")

@@ -9,15 +9,18 @@ from operator import attrgetter
 from typing import Any, Final
 
 from controllers.api.condition import ConditionResult
-from controllers.api.derived import CHILD_DS, DELEGATION, derivation_of, source_of, tenant_of
+from controllers.api.derived import CHILD_DS, DELEGATION, derivation_of, is_generated, source_of, tenant_of
+from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION, SELECTED_BY_ANNOTATION
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.move import Place
 from controllers.api.provider import Provider, parse_provider
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalWaiver
+from controllers.api.source_history import current_settings, is_removal_confirmed, next_history, removal_hash
 from controllers.api.zone import BlockedChange, Zone, parse_zone
 from controllers.api.zone_class import ChangeGuard, ZoneClass, parse_zone_class
+from controllers.api.zone_sources import SourceHistory
 from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, ZoneUnitParser, items_of
 from controllers.core.providercontract.contract import Contract, ContractCache, UnresolvedVersion, provider_not_found
 from controllers.core.providercontract.conversion import ConversionKey, ConversionOutcome
@@ -34,8 +37,11 @@ DOMAIN_INDEX: Final = "core/domain"
 CLASS_INDEX: Final = "zone_class"
 PROVIDER_INDEX: Final = "provider"
 CHILD_INDEX: Final = "core/child"
+SETTINGS_INDEX: Final = "core/source-settings"
+"""Index of generated RecordSets by their Zone and the name and value of an annotation that refers to its settings."""
 
 Resolution = Contract | UnresolvedVersion
+SettingsKey = tuple[ObjectKey, str, str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,6 +172,33 @@ class DelegationInputs:
 
 
 @dataclass(frozen=True, slots=True)
+class SourceInputs:
+    """What edits of a Zone's source settings have left behind.
+
+    Attributes:
+        history: The Zone's next `status.sourceHistory`.
+        frozen: The RecordSets that the current settings leave out, unless their deletion is confirmed.
+        confirmation: The hash that confirms their deletion.
+    """
+
+    history: SourceHistory | None = None
+    frozen: Sequence[ObjectKey] = ()
+    confirmation: str = ""
+
+    @classmethod
+    def read(
+        cls, zone: Zone, zones_of_domain: Iterable[Zone], find: Callable[[SettingsKey], Sequence[ObjectKey]]
+    ) -> SourceInputs:
+        """`find` returns the RecordSets that have a key of SETTINGS_INDEX."""
+        current = current_settings(zone, zones_of_domain)
+        history = next_history(zone, current, lambda digest: bool(find((zone.key, SELECTED_BY_ANNOTATION, digest))))
+        frozen = find((zone.key, FROZEN_BY_ANNOTATION, current.digest))
+        if not frozen or is_removal_confirmed(zone, current):
+            return cls(history)
+        return cls(history, frozen, removal_hash(zone, current))
+
+
+@dataclass(frozen=True, slots=True)
 class MoveInputs:
     """The number of the place that the ZoneUnits have or will have, and the other place of a Zone that is moving."""
 
@@ -202,6 +235,7 @@ class ZoneInputs:
     include: IncludeInputs = field(default_factory=IncludeInputs)
     withdrawals: WithdrawalInputs = field(default_factory=WithdrawalInputs)
     delegation: DelegationInputs = field(default_factory=DelegationInputs)
+    sources: SourceInputs = field(default_factory=SourceInputs)
     move: MoveInputs = field(default_factory=MoveInputs)
 
     def with_endpoint_namespaces(self, names: frozenset[str]) -> ZoneInputs:
@@ -333,6 +367,7 @@ class CoreInformers:
         """Add the lookup indexes. Call this before starting the informers."""
         self.record_sets.add_index(ZONE_INDEX, lambda claim: (zone_key_of(claim),))
         self.record_sets.add_index(CHILD_INDEX, child_keys_of)
+        self.record_sets.add_index(SETTINGS_INDEX, settings_keys_of)
         self.zone_units.add_index(DOMAIN_INDEX, lambda unit: domain_keys(unit.spec.zone.domain_name))
         self.zones.add_index(DOMAIN_INDEX, lambda zone: domain_keys(zone.spec.domain_name))
         self.zones.add_index(CLASS_INDEX, lambda zone: [class_key_at(zone, each) for each in zone.spec.places])
@@ -353,6 +388,24 @@ def child_keys_of(claim: RecordSet) -> tuple[ObjectKey, ...]:
         return ()
     source = source_of(claim)
     return (ObjectKey(claim.meta.namespace, source),) if source else ()
+
+
+def settings_keys_of(claim: RecordSet) -> list[SettingsKey]:
+    """Return a RecordSet's keys in SETTINGS_INDEX."""
+    if claim.deleting or not is_generated(claim):
+        return []
+    annotations = claim.meta.annotations
+    names = (each for each in (SELECTED_BY_ANNOTATION, FROZEN_BY_ANNOTATION) if each in annotations)
+    return [(zone_key_of(claim), name, annotations[name]) for name in names]
+
+
+def read_sources(informers: CoreInformers, zone: Zone | None) -> SourceInputs:
+    if zone is None:
+        return SourceInputs()
+    same_domain = informers.zones.by_index(DOMAIN_INDEX, zone.spec.domain_name)
+    # This is lazy, because only a Zone without selectors depends on the others.
+    views = (each for each in same_domain if each.key != zone.key and not informers.directory.is_denied(each))
+    return SourceInputs.read(zone, views, partial(informers.record_sets.keys_by_index, SETTINGS_INDEX))
 
 
 def class_key_of(zone: Zone) -> ObjectKey:

@@ -27,6 +27,7 @@ from controllers.core.zoneunit.rules import (
     delegation,
     dynamic_update,
     eviction,
+    frozen,
     include,
     keep_records,
     move,
@@ -122,6 +123,7 @@ RULES: Final[Mapping[Step, tuple[Rule, ...]]] = {
         rename.hold_replaced_zone,
     ),
     Step.BUILD_SPECS: (
+        frozen.hold_frozen_names,
         delegation.hold_takeover,
         withdrawal.add_withdrawals,
         secondary.freeze,

@@ -11,7 +11,7 @@ from controllers.api.condition import (
     ConditionStatus,
 )
 from controllers.api.record_set import RecordSet
-from controllers.api.zone import BlockedChange
+from controllers.api.zone import BlockCause, BlockedChange
 from controllers.api.zone_unit import ZoneUnitSpec
 from controllers.core.state.parts import (
     MergedZoneUnit,
@@ -99,6 +99,14 @@ class Composition:
     def blocked_change(self) -> BlockedChange | None:
         """What a user has to confirm next."""
         return next((hold.blocked_change for hold in self.holds if hold.blocked_change is not None), None)
+
+    @property
+    def frozen_hold(self) -> Hold | None:
+        """The hold that reports the names that an edit of the source settings has left out."""
+        for hold in self.holds:
+            if hold.blocked_change is not None and hold.blocked_change.cause is BlockCause.FROZEN_NAMES:
+                return hold
+        return None
 
     @property
     def stuck_result(self) -> ConditionResult | None:

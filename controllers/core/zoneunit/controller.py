@@ -39,7 +39,7 @@ from controllers.api.record_withdrawal import (
     RecordWithdrawalWaiver,
 )
 from controllers.api.update_key import DYNAMIC_LABEL
-from controllers.api.zone import Removal, Zone, ZoneStatus, is_removal_requested
+from controllers.api.zone import BlockCause, Removal, Zone, ZoneStatus, is_removal_requested
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.declaration.owner import find_hidden
@@ -64,6 +64,7 @@ from controllers.core.state.inputs import (
     ZoneInputs,
     find_included,
     gather,
+    read_sources,
     zone_key_of,
 )
 from controllers.core.state.places import acknowledge_switch, combine_results, may_compose
@@ -151,12 +152,12 @@ class OverlapTracker:
         return (zone.key for zone in self.zones_at(*overlap_keys(domain)) if self._directory.unit_of(zone) is None)
 
     def keys_for_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
-        """Yield the Zones that depend on this Zone's grants and evictions, or wait for its admission."""
+        """Yield the Zones that depend on this Zone's grants, evictions and selectors, or wait for its admission."""
         for domain in {zone.spec.domain_name for zone in (change.old, change.new) if zone}:
             yield from self._keys_without_unit(domain)
             if change.old is None or change.new is None or change.old.spec != change.new.spec:
                 yield from (zone.key for zone in self.zones_at(f".{domain}"))
-                yield from (zone.key for zone in self.zones_at(domain) if zone.spec.include is not None)
+                yield from (zone.key for zone in self.zones_at(domain))
             if change.new is not None and change.new.deleting:  # Its tenants may now enter the parent.
                 yield from (zone.key for zone in self.zones_at(*ancestors(domain)))
 
@@ -347,6 +348,7 @@ class CoreReconciler:
             replacement=ReplacementInputs(format_time(self._wall_clock() - REPLACEMENT_GRACE), replacement),
             include=IncludeInputs(included, partial(find_included, informers, included) if included else None),
             delegation=DelegationInputs(takeover.awaits, takeover.blocked, lasting),
+            sources=read_sources(informers, zone),
         )
 
     def _record_sets_of(self, zone: ObjectKey) -> list[RecordSet]:
@@ -362,7 +364,8 @@ class CoreReconciler:
         if remaining_s:
             batching = replace(inputs.guard, open_batches=remaining_s)
             composition = compose(replace(inputs, guard=batching), cache)
-        self._blocked_zones.update(inputs.key, change_set.report is not None)
+        is_blocked = change_set.report is not None or composition.frozen_hold is not None
+        self._blocked_zones.update(inputs.key, is_blocked)
         return _Plan(inputs, composition)
 
     def _gather(self, key: ObjectKey, cache: CompositionCache) -> ZoneInputs:
@@ -466,6 +469,7 @@ class CoreReconciler:
                 withdrawals=[claim.key for claim in inputs.withdrawals.claims],
                 blocked_reason=_deletion_advice(zone, inputs, composition),
                 blocked_change=composition.blocked_change,
+                source_history=inputs.sources.history,
                 removals=_request_removals(zone, composition),
             )
         return project_zone(
@@ -476,6 +480,7 @@ class CoreReconciler:
             now,
             stuck=composition.stuck_result,
             blocked_change=composition.blocked_change,
+            source_history=inputs.sources.history,
             read_error=self._read_error,
         )
 
@@ -499,7 +504,7 @@ class CoreReconciler:
         regarding = ObjectReference.from_meta(ref, claim.meta)
         related = ObjectReference.from_key(ZONES, inputs.key) if ref is not ZONES else None
         is_dynamic = DYNAMIC_LABEL in claim.meta.labels  # The client of a dynamic update has had its answer.
-        for condition in changed_conditions(claim.status.conditions, status.conditions):
+        for condition in _find_news(claim.status, status):
             message = summarize_condition(condition)
             if ref is not RECORD_SETS or not _is_routine(condition, claim.status.conditions):
                 self._recorder.event(regarding, _event_type(condition), condition.reason, message, related)
@@ -744,6 +749,20 @@ def _acquires_names(inputs: ZoneInputs, composition: Composition) -> bool:
 def _finalizer_retry_s(rejection: str) -> float:
     """Return the retry delay of a finalizer patch. An empty `rejection` means a conflict, which is retried sooner."""
     return POLL_S if rejection else BATCH_DELAY_S
+
+
+def _find_news(old: ClaimStatus, new: ClaimStatus) -> list[Condition]:
+    """Return the conditions that deserve an Event."""
+    before: Sequence[Condition] = old.conditions
+    if _block_cause(new) not in (None, _block_cause(old)):
+        # A change that starts to need a confirmation has the same reason as one that waits for the provider.
+        before = [each for each in before if each.type != ConditionType.PROGRAMMED]
+    return changed_conditions(before, new.conditions)
+
+
+def _block_cause(status: ClaimStatus) -> BlockCause | None:
+    blocked = status.blocked_change if isinstance(status, ZoneStatus) else None
+    return blocked.cause if blocked is not None else None
 
 
 def _is_final(status: RecordSetStatus) -> bool:

@@ -25,9 +25,10 @@ from controllers.api.condition import (
     condition_unknown,
     is_condition_true,
 )
-from controllers.api.derived import gives_way, has_source_beside_it
+from controllers.api.derived import gives_way, has_source_beside_it, is_generated
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
+from controllers.api.source_history import selected_by
 from controllers.api.zone import BlockCause, BlockedChange
 from controllers.api.zone_class import ChangeGuard
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
@@ -221,7 +222,18 @@ def _counted_changes(inputs: ZoneInputs, current: MergedZoneUnit, changes: Chang
     # gives way to a hand-written record.
     exempt = {claim.key for claim in inputs.record_sets if gives_way(claim)}
     exempt.update(_converted_for_move(inputs, current, changes))
+    exempt.update(_confirmed_removals(inputs))
     return frozenset(change for change in live if change.key not in exempt and _is_programmed(current, change.key))
+
+
+def _confirmed_removals(inputs: ZoneInputs) -> Iterator[ObjectKey]:
+    """Yield the RecordSets that are deleted because of an edit of the source settings, which a user has confirmed."""
+    confirmed = inputs.sources.history.confirmed if inputs.sources.history is not None else None
+    if confirmed is None:
+        return
+    for claim in inputs.record_sets:
+        if claim.deleting and is_generated(claim) and selected_by(claim) != confirmed:
+            yield claim.key
 
 
 def _converted_for_move(inputs: ZoneInputs, current: MergedZoneUnit, changes: Changes) -> Iterator[ObjectKey]:

@@ -35,7 +35,7 @@ from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZone
 from controllers.api.record_withdrawal import RecordWithdrawalStatus
 from controllers.api.ttl import read_ttl_adjustment
 from controllers.api.zone import BlockedChange, ProviderData, Removal, Zone, ZoneStatus
-from controllers.api.zone_sources import CLOUDFLARE
+from controllers.api.zone_sources import CLOUDFLARE, SourceHistory
 from controllers.api.zone_unit import PrivateProviderData, UnitRecordSet, UnitRecordSetStatus, ZoneUnit
 from controllers.core.state.parts import item_matches_claim
 from controllers.core.state.places import find_failure, served_by
@@ -328,6 +328,7 @@ def project_zone(
     withdrawals: Iterable[ObjectKey] = (),
     blocked_reason: str = "",
     blocked_change: BlockedChange | None = None,
+    source_history: SourceHistory | None = None,
     removals: tuple[Removal, ...] = (),
     read_error: str = "",
 ) -> ProjectedStatus:
@@ -366,6 +367,7 @@ def project_zone(
         name_servers=name_servers,
         provider=provider,
         blocked_change=blocked_change,
+        source_history=source_history,
         served_by=served_by(zone),
         removals=removals or None,
         move=zone.status.move,

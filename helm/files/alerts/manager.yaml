@@ -66,11 +66,11 @@
       description: Identify and stop the other writer. dns-api reverts each change.
   - alert: DnsApiChangeBlocked
     expr: max(dns_api_change_guard_held_zones) > 0
-    for: 30m
+    for: 5m
     labels:
       severity: warning
     annotations:
-      summary: The change guard is blocking a change until it is confirmed.
+      summary: A change is blocked until it is confirmed, or names that a Zone no longer selects are still published.
       description: Review the change in the Zone's Programmed condition, then add the confirmation annotation from its message.
   - alert: DnsApiNotProgrammed
     expr: max by (kind, reason) (dns_api_unprogrammed_seconds{kind!="Hostname"}) > 1800

@@ -171,6 +171,9 @@ async def _follow_sources(
     notes = [
         f"{each.source} would not publish {each.hostname}: {each.reason}: {each.message}" for each in found.unpublished
     ]
+    for key, frozen in sorted(found.frozen.items()):
+        records = f"{frozen.hostname} {frozen.record_set.spec.type} of {found.sources[key]}"
+        notes.append(f"{records} is left out of Zone {frozen.zone.key}, and stays published until that is confirmed")
     return _SourceEffects(found.apply_to(after), ignored, found.sources, notes)
 
 

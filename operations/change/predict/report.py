@@ -237,6 +237,8 @@ def _zone_lines(zone: ZoneDiff, rejected: Sequence[DocumentError], glue: Mapping
     yield from (f"    move refused: {each}" for each in zone.move_obstacles)
     if zone.guard_result is not None:
         yield f"    blocked: {zone.guard_result.message}"
+    if zone.frozen is not None:
+        yield f"    frozen: {zone.frozen.with_instructions()}"
     yield from _change_lines(zone.changes, zone.action, "    ")
     by_result: dict[ConditionResult, list[RecordSetDiff]] = defaultdict(list)
     for each in sorted(zone.record_sets, key=lambda each: (each.owner, each.type, each.key)):
@@ -336,6 +338,7 @@ def _zone_to_json(zone: ZoneDiff, glue: Mapping[ObjectKey, Record]) -> dict[str,
         "effect": zone.action.value,
         "accepted": _condition_to_json(zone.result),
         "blocked": _block_to_json(zone),
+        **({"frozen": zone.frozen.dump()} if zone.frozen else {}),
         **({"moveRefused": list(zone.move_obstacles)} if zone.move_obstacles else {}),
         "changes": _changes_to_json(zone.changes),
         "recordSets": [_record_to_json(each, glue.get(each.key)) for each in zone.record_sets],

@@ -7,13 +7,14 @@ from dataclasses import dataclass, field, replace
 from itertools import chain
 
 from controllers.api.endpoint import EndpointReason, EndpointRecordSet, parse_endpoint_record_set
-from controllers.api.endpoint_group import source_endpoint
+from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION, source_endpoint
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.apps.endpoint.conversion_client import (
     EndpointConversionClient,
     EndpointConversionResult,
     EndpointFailure,
 )
+from controllers.apps.endpoint.freezing import FrozenRecordSet, find_frozen, without_frozen
 from controllers.apps.endpoint.inputs import EndpointInformers, EndpointInputs, gather
 from controllers.apps.endpoint.plan import (
     GeneratedRecordSet,
@@ -63,16 +64,19 @@ class SourcePrediction:
     Attributes:
         record_sets: Those that it would write. The ones that it would delete are terminating.
         sources: The object that each of them is generated for, such as `Ingress shop/web`.
+        frozen: Those that it would keep until their deletion is confirmed, because an edit of a Zone leaves them out.
         outside: The requested hostnames that no Zone contains.
     """
 
     record_sets: dict[ObjectKey, RecordSet] = field(default_factory=dict)
     sources: dict[ObjectKey, str] = field(default_factory=dict)
     unpublished: list[UnpublishedHostname] = field(default_factory=list)
+    frozen: dict[ObjectKey, FrozenRecordSet] = field(default_factory=dict)
     outside: set[str] = field(default_factory=set)
 
     def apply_to(self, state: ClusterState) -> ClusterState:
-        return replace(state, record_sets={**state.record_sets, **self.record_sets})
+        marked = {key: _as_frozen(each) for key, each in self.frozen.items()}
+        return replace(state, record_sets={**state.record_sets, **marked, **self.record_sets})
 
 
 async def predict_endpoints(
@@ -153,7 +157,12 @@ def _add_plans(
     plans: Mapping[str, Sequence[HostnamePlan]],
 ) -> None:
     source = _describe(endpoint)
-    for orphan in find_orphans(inputs, plans):
+    frozen = find_frozen(inputs, plans)
+    for kept in frozen:
+        if endpoint.key in kept.endpoints:
+            prediction.frozen[kept.record_set.key] = kept
+            prediction.sources[kept.record_set.key] = source
+    for orphan in find_orphans(without_frozen(inputs, frozen), plans):
         prediction.record_sets[orphan.key] = _as_deleted(orphan)
         prediction.sources[orphan.key] = source
     written: list[GeneratedRecordSet] = []
@@ -196,6 +205,12 @@ def _as_written(desired: GeneratedRecordSet) -> RecordSet:
         return parse_record_set(manifest)
     meta = desired.existing.meta
     return replace(desired.existing, meta=replace(meta, generation=meta.generation + 1), spec=desired.spec)
+
+
+def _as_frozen(frozen: FrozenRecordSet) -> RecordSet:
+    meta = frozen.record_set.meta
+    annotations = {**meta.annotations, FROZEN_BY_ANNOTATION: frozen.settings.digest}
+    return replace(frozen.record_set, meta=replace(meta, annotations=annotations))
 
 
 def _as_deleted(record_set: RecordSet) -> RecordSet:

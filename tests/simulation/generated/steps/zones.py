@@ -226,7 +226,7 @@ def switch_address_filter(run: Run, dice: Dice) -> None:
     run.settle()
     for address in record.history.latest:
         record.is_admitted.turn(False)
-        if _change_setting(run, dice, record.zone, "zone sources", "--exclude-network", address, "--force"):
+        if _change_setting(run, dice, record.zone, "zone sources", "--exclude-network", address, "--force", "--yes"):
             run.settle()
             record.is_admitted.turn(True)
             _change_setting(

@@ -1,0 +1,36 @@
+"""The rule for the names of sources that an edit of a Zone has left out. The endpoint controller keeps their RecordSets."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from controllers.api.condition import Reason, condition_false
+from controllers.api.zone import BlockCause, BlockedChange
+from controllers.core.zoneunit.draft import Draft, ZoneState
+from controllers.core.zoneunit.hold import ZONE, Hold
+from kube.text import format_list, pluralize
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn
+
+MAX_LISTED_NAMES: Final = 10
+
+
+def hold_frozen_names(draft: Draft) -> Iterator[Hold]:
+    """Report that names are still published although the Zone's source settings leave them out."""
+    sources = draft.inputs.sources
+    if not sources.frozen or draft.state is not ZoneState.ACCEPTED:
+        return
+    domain = Fqdn(draft.zone.spec.domain_name)
+    items = (draft.items[key] for key in sources.frozen if key in draft.items)
+    names = sorted({owner_fqdn(OwnerName(each.name), domain) for each in items if not each.deletion_requested})
+    if not names:
+        return
+    message = (
+        f"An edit of spec.sources in this Zone or another view leaves out records that are still published, at "
+        f"{pluralize(len(names), 'name')}: {format_list(names, MAX_LISTED_NAMES)}. "
+        "Undo the edit to keep them, or confirm their deletion."
+    )
+    blocked = BlockedChange(cause=BlockCause.FROZEN_NAMES, confirmation=sources.confirmation, message=message)
+    yield Hold(
+        ZONE, condition_false(Reason.PROVIDER_CHANGE_PENDING, blocked.with_instructions()), blocked_change=blocked
+    )

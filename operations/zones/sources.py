@@ -1,0 +1,67 @@
+"""Edits of a Zone's source settings, together with the deletion of the records that they leave out."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import replace
+
+from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
+from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONES
+from controllers.api.source_history import removal_hash
+from kube.errors import Forbidden
+from kube.objects import ObjectKey
+from operations.change.proposal import Proposal
+from operations.change.steps import PatchZone
+from operations.read.objects import StoredZone
+from operations.read.reader import Reader
+from operations.read.store import Record
+from operations.zones.approval import ConfirmRemoval
+
+
+async def propose_sources(reader: Reader, step: PatchZone) -> Proposal:
+    """Propose a patch, and to confirm the deletion of what it leaves out of this Zone and of the domain's others.
+
+    The caller must ask before it applies a proposal that has a ConfirmRemoval. Raises KubeError.
+    """
+    proposal = step.propose()
+    if step.zone.spec.sources == step.result.spec.sources:
+        return proposal
+    try:
+        removals = await _predict_removals(reader, step.result)
+    except Forbidden:
+        warning = (
+            "you cannot list all sources; any names that this leaves out stay published until `dns-api zone confirm`"
+        )
+        return replace(proposal, warnings=[warning])
+    notes = [
+        f"To confirm this in a manifest instead, annotate Zone {each.zone.key} with {CONFIRM_CHANGE}: {each.confirmation}"
+        for each in removals
+    ]
+    # With the confirmations stored first, no Zone reports frozen names in between.
+    return Proposal([*removals, step], notes=notes)
+
+
+async def _predict_removals(reader: Reader, edited: StoredZone) -> list[ConfirmRemoval]:
+    # These are slow to import, and most commands do not predict.
+    from operations.change.predict.dry_run import parse_state
+    from operations.change.predict.manifests import list_objects
+    from operations.change.predict.source_changes import predict_source_changes
+
+    objects = await list_objects(reader)
+    before = parse_state({ref: each.values() for ref, each in objects.items()})
+    after = replace(before, zones={**before.zones, **parse_state({ZONES: [edited.manifest]}).zones})
+    prediction, _ = await predict_source_changes(reader.client, before, after, (), reader.namespace)
+
+    by_zone: dict[tuple[ObjectKey, str], list[ObjectKey]] = defaultdict(list)
+    for key, each in sorted(prediction.frozen.items()):
+        # Another view may have frozen names from an earlier edit, and settings that this one does not change.
+        is_unaffected = each.record_set.meta.annotations.get(FROZEN_BY_ANNOTATION) == each.settings.digest
+        if not is_unaffected:
+            by_zone[each.zone.key, removal_hash(each.zone, each.settings)].append(key)
+    removals = []
+    for (zone_key, confirmation), keys in sorted(by_zone.items()):
+        zone = StoredZone.parse(objects[ZONES][zone_key])
+        removals.append(
+            ConfirmRemoval(zone, confirmation, [Record(objects[RECORD_SETS][each], zone.domain) for each in keys])
+        )
+    return removals

@@ -1,0 +1,221 @@
+"""Edits of a Zone's source settings, in a zone with ownership tracking, a change guard and other people's records."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+import pytest
+from prometheus_client import REGISTRY
+
+from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS
+from controllers.apps.source.writer import NO_TARGETS_GRACE_S
+from controllers.runtime.recorder import EVENTS
+from tests.simulation.cluster import INTERNAL_GROUP, Object
+from tests.simulation.site import OTHER_TEAM, PLATFORM, SHOP, Site, View, wait_until_programmed
+from tests.simulation.test_hostname_states import states
+from tests.simulation.test_orphans import ZONE, run_tracked_zone
+from tests.simulation.test_tracked_zone import (
+    BALANCER,
+    NEW,
+    OLD,
+    THIRD,
+    expose,
+    ingress,
+    records_at,
+    run_second_site,
+    wait_for_records,
+)
+from tests.support.objects import new_namespace
+
+pytestmark = pytest.mark.slow
+
+SETTLE_S: Final = 30.0
+LABELS: Final = ("www", "api", "pay", "cart")
+FROZEN: Final = "Frozen/RemovalNotConfirmed"
+
+
+def classes(*names: str) -> Object:
+    return {"select": [{"ingressClasses": list(names)}]}
+
+
+def set_class(site: Site, label: str, name: str, namespace: str = SHOP) -> None:
+    site.cluster.patch(ingress(label, namespace), {"spec": {"ingressClassName": name}})
+
+
+def edit(site: Site, sources: Object | None, confirmation: str | None = None) -> None:
+    metadata = {"annotations": {CONFIRM_CHANGE: confirmation}} if confirmation else {}
+    site.cluster.patch(site.public.zone(), {"metadata": metadata, "spec": {"sources": sources}})
+    site.cluster.world.sleep(SETTLE_S)
+
+
+def stored_zone(site: Site) -> Object:
+    return site.cluster.get(site.public.zone()) or {}
+
+
+def blocked(site: Site) -> Object | None:
+    found: Object | None = stored_zone(site)["status"].get("blockedChange")
+    return found
+
+
+def published(site: Site) -> set[str]:
+    return {each for each in LABELS if records_at(site, each)}
+
+
+def uids(site: Site) -> set[str]:
+    return {each["metadata"]["uid"] for each in site.cluster.list(RECORD_SETS)}
+
+
+def restart_manager(site: Site) -> None:
+    site.cluster.processes[site.cluster.leader].kill()
+    site.cluster.world.sleep(2 * SETTLE_S)
+
+
+@pytest.fixture
+def site() -> Iterator[Site]:
+    with run_tracked_zone("route53", admission=False) as (site, zone):
+        site.cluster.patch(site.public.zone_class(), {"spec": {"changeGuard": {"maxPercent": 30, "minRecords": 4}}})
+        site.cluster.patch(zone, {"spec": {"sources": classes("nginx")}})
+        for label in LABELS:
+            expose(site, label, OLD)
+            set_class(site, label, "nginx")
+        site.cluster.world.sleep(SETTLE_S)
+        assert published(site) == set(LABELS)
+        yield site
+        assert site.cluster.world.logged_errors() == ""
+
+
+@pytest.fixture
+def second_owner(site: Site) -> Iterator[None]:
+    zone = site.public.zone(**stored_zone(site)["spec"] | {"sources": {}})
+    with run_second_site(site, zone, "green") as second:
+        expose(second, "green", THIRD)
+        wait_for_records(second, "green", f"A {THIRD}")
+        yield
+        assert records_at(site, "green") == {f"A {THIRD}"}
+
+
+def test_misspelt_class_is_reported_everywhere_and_undone_without_a_write_to_dns(site: Site) -> None:
+    cluster, before = site.cluster, (uids(site), site.cluster.backends["route53"].revision())
+    edit(site, classes("ngnix"))
+    restart_manager(site)
+    assert set(states(site).values()) == {FROZEN}
+    assert "4 names: api.example.test, cart.example.test" in (blocked(site) or {})["message"]
+    warnings = [each for each in cluster.list(EVENTS) if each["type"] == "Warning"]
+    assert any("still published" in each["message"] for each in warnings if each["involvedObject"]["kind"] == "Zone")
+    assert any(each["reason"] == "HostnameFrozen" for each in warnings if each["involvedObject"]["name"] == "www")
+    assert REGISTRY.get_sample_value("dns_api_change_guard_held_zones") == 1
+    doctor = cluster.cli.run("doctor")
+    assert (doctor.code, "still published" in doctor.stdout, "zone confirm" in doctor.stdout) == (1, True, True), doctor
+
+    edit(site, classes("nginx"))
+    assert (uids(site), cluster.backends["route53"].revision()) == before
+    assert (blocked(site), set(states(site).values())) == (None, {"Live/Programmed"})
+    assert len(stored_zone(site)["status"]["sourceHistory"]["settings"]) == 1
+    expose(site, "www", NEW)
+    wait_for_records(site, "www", f"A {NEW}")
+
+
+def test_frozen_name_keeps_its_holder_and_goes_with_its_source(site: Site) -> None:
+    cluster = site.cluster
+    cluster.patch(site.public.zone_class(), {"spec": {"changeGuard": None}})
+    edit(site, classes("alb"))
+    expose(site, "www", NEW, namespace=OTHER_TEAM)
+    set_class(site, "www", "alb", OTHER_TEAM)
+    cluster.patch(ingress("www"), {"metadata": {"labels": {"version": "2"}}})
+    cluster.world.sleep(SETTLE_S)
+    assert records_at(site, "www") == {f"A {OLD}"}
+
+    cluster.delete(ingress("www"))
+    set_class(site, "api", "internal")
+    cluster.patch(site.public.zone(), {"spec": {"evictions": [{"namespace": SHOP, "name": "pay"}]}})
+    cluster.apply(ingress("cart") | {"status": {"loadBalancer": {"ingress": []}}}, subresource="status")
+    cluster.world.sleep(SETTLE_S)
+    assert (records_at(site, "www"), published(site)) == ({f"A {NEW}"}, {"www", "cart"})
+    assert "1 name: cart.example.test." in (blocked(site) or {})["message"]
+    cluster.world.sleep(NO_TARGETS_GRACE_S)
+    assert (published(site), blocked(site)) == ({"www"}, None)
+
+
+@pytest.mark.usefixtures("second_owner")
+def test_one_confirmation_passes_the_change_guard_and_is_not_used_again(site: Site) -> None:
+    edit(site, classes("alb"))
+    done = site.cluster.cli.run("zone", "confirm", ZONE, stdin="y\n")
+    assert (done.code, done.stdout.count(OLD), "warning" in done.stderr) == (0, len(LABELS), False), done
+    assert (published(site), blocked(site)) == (set(), None)
+
+    edit(site, classes("nginx"))
+    edit(site, classes("alb"))
+    assert published(site) == set(LABELS)
+
+
+def test_plan_prints_the_hash_that_confirms_the_edit_in_the_same_commit(site: Site, tmp_path: Path) -> None:
+    def plan(**annotations: str) -> str:
+        zone = site.public.zone(**stored_zone(site)["spec"] | {"sources": classes("alb")})
+        zone["metadata"]["annotations"] = annotations
+        (tmp_path / "zone.yaml").write_text(json.dumps(zone))
+        return site.cluster.cli.run("plan", "--force", "-f", str(tmp_path / "zone.yaml")).stdout
+
+    unconfirmed = plan()
+    assert "www.example.test A of Ingress shop/www is left out" in unconfirmed
+    assert "1 to change, 0 to delete" in unconfirmed, unconfirmed
+    (confirmation,) = re.findall(f"{CONFIRM_CHANGE}: (\\w+)", unconfirmed)
+    confirmed = plan(**{CONFIRM_CHANGE: confirmation})
+    assert ("4 to delete" in confirmed, "blocked" in confirmed, "frozen" in confirmed) == (True, False, False), (
+        confirmed
+    )
+
+    seen: list[Object | None] = []
+    site.cluster.listeners.append(lambda _: seen.append(blocked(site)))
+    edit(site, classes("alb"), confirmation)
+    assert (published(site), any(seen)) == (set(), False)
+
+
+def test_command_that_edits_another_view_shows_the_names_and_asks(site: Site) -> None:
+    cluster = site.cluster
+    edit(site, None)
+    lan = View(cluster, "lan", site.domain, group=INTERNAL_GROUP)
+    cluster.apply(
+        lan.zone_class(), lan.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}], sources=classes("lan"))
+    )
+    wait_until_programmed(cluster, lan.zone())
+    command = ("zone", "sources", "lan", "-n", PLATFORM, "--select", "ingress-class=nginx")
+
+    declined = cluster.cli.run(*command, stdin="n\n")
+    assert (declined.code, f"Left out of Zone {ZONE}" in declined.stdout) == (1, True), declined
+    assert (cluster.get(lan.zone()) or {})["spec"]["sources"] == classes("lan")
+
+    assert cluster.cli.run(*command, stdin="y\n").code == 0
+    assert (published(site), blocked(site)) == (set(), None)
+    lan.wait_for("www", OLD)
+
+
+def test_excluded_address_family_stays_while_the_other_follows_its_source(site: Site) -> None:
+    site.cluster.patch(site.public.zone_class(), {"spec": {"changeGuard": None}})
+    expose(site, "elb", BALANCER)
+    set_class(site, "elb", "nginx")
+    site.cluster.world.sleep(SETTLE_S)
+    both = records_at(site, "elb")
+    edit(site, classes("nginx") | {"defaults": {"addressFamilies": ["IPv4"]}})
+    assert (len(both), records_at(site, "elb"), states(site)["elb.example.test"]) == (2, both, FROZEN)
+
+    expose(site, "elb", NEW)
+    wait_for_records(site, "elb", f"A {NEW}", timeout_s=SETTLE_S)
+
+
+def test_deletions_of_a_namespace_and_of_the_zone_do_not_wait_for_frozen_names(site: Site) -> None:
+    cluster = site.cluster
+    expose(site, "blog", NEW, namespace=OTHER_TEAM)
+    set_class(site, "blog", "nginx", OTHER_TEAM)
+    wait_for_records(site, "blog", f"A {NEW}")
+    edit(site, classes("alb"))
+    cluster.delete(new_namespace(OTHER_TEAM))
+    wait_for_records(site, "blog", timeout_s=SETTLE_S)
+
+    cluster.patch(site.public.zone_class(), {"spec": {"parameters": {"zoneDeletionPolicy": "Retain"}}})
+    cluster.delete(site.public.zone())
+    cluster.world.poll_until(lambda: not stored_zone(site), "the Zone to be deleted")
+    assert published(site) == set()
