@@ -8,7 +8,7 @@ from functools import cached_property, lru_cache
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 from typing import TYPE_CHECKING, Annotated, Final
 
-from pydantic import Field
+from pydantic import Field, WithJsonSchema
 
 from controllers.api.group import GROUP
 from controllers.api.meta import LabelSelector, NamespacedRef
@@ -280,7 +280,8 @@ class SourceHistory(Model):
     """The settings that have selected the sources of a Zone's records."""
 
     settings: Annotated[
-        tuple[SourceSettings, ...] | None,
+        # Only the manager writes these, so the CRD need not repeat the schema of spec.sources.
+        tuple[Annotated[SourceSettings, WithJsonSchema({"type": "object", "additionalProperties": True})], ...] | None,
         Field(
             description="The current settings, and earlier ones that were the last to select a published name.",
             json_schema_extra=_ATOMIC,
