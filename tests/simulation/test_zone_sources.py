@@ -150,7 +150,8 @@ def test_edited_selector_never_applies_an_old_result(site: Site, tmp_path: Path)
     sources = {"select": [{"annotations": {"matchLabels": {"a": "secret"}}}]}
     (tmp_path / "zone.yaml").write_text(json.dumps(site.public.zone(allowedRecordSets=EVERYONE, sources=sources)))
     plan = site.cluster.cli.run("plan", "--force", "-f", str(tmp_path / "zone.yaml")).stdout
-    assert ("+ vault A" in plan, "- www A" in plan) == (True, True), plan
+    assert ("+ vault A" in plan, f"{WWW} A of Ingress shop/www is left out" in plan) == (True, True), plan
+    assert "would not publish" not in plan
 
 
 def test_object_with_too_many_annotations_is_frozen(site: Site) -> None:

@@ -166,7 +166,10 @@ def _add_plans(
         prediction.record_sets[orphan.key] = _as_deleted(orphan)
         prediction.sources[orphan.key] = source
     written: list[GeneratedRecordSet] = []
+    frozen_hostnames = {each.hostname for each in frozen}
     for plan in chain.from_iterable(plans.values()):
+        if plan.zone is None and plan.hostname in frozen_hostnames:
+            continue  # No Zone selects it, but it stays published.
         if plan.failure is not None:
             _add_failure(prediction, plan.hostname, source, plan.failure, plan.zone.key if plan.zone else None)
         elif inputs.is_writer(plan.hostname):
