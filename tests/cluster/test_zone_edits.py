@@ -1,4 +1,4 @@
-"""Mistaken edits of the README's values for Route 53, applied and rolled back with Helm on kube-apiserver."""
+"""Mistaken edits of the production guide's values for Route 53, applied and rolled back with Helm on kube-apiserver."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ def selecting(*classes: str) -> Object:
     return {"sources": {"select": [{"ingressClasses": list(classes)}]}}
 
 
-def readme_values(zone_id: str) -> Object:
-    (text,) = (each for each in code_blocks(read_page("README.md"), "yaml") if "accountID" in each)
+def guide_values(zone_id: str) -> Object:
+    (text,) = (each for each in code_blocks(read_page("docs/guides/production.md"), "yaml") if "accountID" in each)
     values: Object = yaml.safe_load(text)
     (entry,) = values["zones"]
     entry["identity"]["accountID"] = route53.ACCOUNT
@@ -60,7 +60,7 @@ def test_mistaken_upgrades_and_their_rollbacks_change_no_answer(
         product.plane.start()
         kubectl = Command(BIN / "kubectl", product.data_dir)
         helm = Command(BIN / "helm", product.data_dir, NAMESPACE)
-        chart, values = for_any_server(CHART, tmp_path / "chart"), readme_values(public_id)
+        chart, values = for_any_server(CHART, tmp_path / "chart"), guide_values(public_id)
         (public,) = values["zones"]
 
         def upgrade_args(*entries: Object) -> list[str]:

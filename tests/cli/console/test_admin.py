@@ -17,6 +17,7 @@ import dns.update
 import pytest
 
 from cli.console.cluster import Cluster, Problem, find_problems
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from operations.diagnose.finding import Finding, Status
 from operations.diagnose.health import Health
 from operations.read.objects import StoredZone
@@ -29,7 +30,7 @@ from tests.cli.test_record import resolve
 from tests.product.claim import claim
 from tests.product.product import Up
 from tests.server.transfer.daemon import Role, run_daemon
-from tests.support.objects import record_set, to_yaml, zone, zone_class
+from tests.support.objects import manifest, record_set, to_yaml, zone, zone_class
 from tools.polling import poll_until
 from zonemodel.name import Fqdn
 
@@ -204,6 +205,30 @@ async def test_derived_records_show_their_origin(url: str, up: Up, cli: Cli, ser
             pass  # The console's cache follows a watch.
         await session.send(f"/zones/{cli.namespace}/{reverse}/sources", {"reverse-from": "none"})
         await asyncio.to_thread(poll_until, lambda: not resolve(up, f"5.{reverse}", "PTR"), "the record to go")
+
+
+async def test_filter_that_hides_a_name_shows_it_and_asks(url: str, up: Up, cli: Cli, served_zone: str) -> None:
+    names = [f"{label}.{served_zone}" for label in ("vault", "wiki")]
+    spec = {"hostnames": names, "targets": [{"type": "IPAddress", "value": "192.0.2.7"}]}
+    endpoint = manifest("EndpointRecordSet", "web", spec) | {"apiVersion": ENDPOINT_RECORD_SETS.api_version}
+    await asyncio.to_thread(cli.ok, "apply", "-f", "-", stdin=to_yaml(endpoint))
+    await asyncio.to_thread(cli.ok, "wait", "ers/web")
+    path = f"/zones/{cli.namespace}/zone"
+    async with sign_in(url) as session:
+        form = {"excludeHostnames": "vault.*"}
+        plan = (await session.send(f"{path}/sources", form))[1]
+        assert [each in plan for each in names] == [True, False]
+        await confirm(session, f"{path}/sources", form)
+        await asyncio.to_thread(poll_until, lambda: not resolve(up, names[0], "A"), "the record to go")
+
+        narrowed = zone(served_zone)
+        narrowed["spec"]["sources"] = {"hostnames": {"include": ["www.*"]}}
+        await asyncio.to_thread(cli.ok, "apply", "--force", "-f", "-", stdin=to_yaml(narrowed))
+        while "Left out of Zone" not in (await session.send(f"{path}/approve"))[1]:
+            await asyncio.sleep(0.05)  # The console's cache follows a watch.
+        assert resolve(up, names[1], "A")
+        await confirm(session, f"{path}/approve", {})
+        await asyncio.to_thread(poll_until, lambda: not resolve(up, names[1], "A"), "the record to go")
 
 
 def test_clock_jump_is_a_problem() -> None:
