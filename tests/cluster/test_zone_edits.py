@@ -100,7 +100,7 @@ def test_mistaken_upgrades_and_their_rollbacks_change_no_answer(
 
         private = public | {"name": "private", "parameters": {"zoneType": "Private"}} | selecting("internal", "nginx")
         private["domains"] = [{"name": DOMAIN, "zoneID": private_id}]
-        assert "selector" in helm.run(*upgrade_args(public, private)).stderr
+        assert "set sources.select in both" in helm.run(*upgrade_args(public, private)).stderr
         helm.ok(*upgrade_args(public | selecting("nginx")))
         wait_for_states("Live")
         before, changes = record_sets(), public_changes()

@@ -225,7 +225,7 @@ async def test_filter_that_hides_a_name_shows_it_and_asks(url: str, up: Up, cli:
         narrowed["spec"]["sources"] = {"hostnames": {"include": ["www.*"]}}
         await asyncio.to_thread(cli.ok, "apply", "--force", "-f", "-", stdin=to_yaml(narrowed))
         while "Left out of Zone" not in (await session.send(f"{path}/approve"))[1]:
-            await asyncio.sleep(0.05)  # The console's cache follows a watch.
+            pass  # The console's cache follows a watch.
         assert resolve(up, names[1], "A")
         await confirm(session, f"{path}/approve", {})
         await asyncio.to_thread(poll_until, lambda: not resolve(up, names[1], "A"), "the record to go")
