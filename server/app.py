@@ -94,6 +94,10 @@ class NameServer:
         return None if self._http is None else self._http.port
 
     @property
+    def group(self) -> str:
+        return self._config.group
+
+    @property
     def is_ready(self) -> bool:
         """Whether the server is running, has loaded its zones, and is not the one that is cut off."""
         if not self._started or self.is_draining or self.is_cut_off:

@@ -44,6 +44,8 @@ class ServerState(Protocol):
     def zone_files(self) -> ZoneFileSource: ...
     @property
     def is_draining(self) -> bool: ...
+    @property
+    def group(self) -> str: ...
 
     @property
     def counters(self) -> Counters: ...
@@ -105,7 +107,10 @@ class ServerCollector(Collector):
         yield from collect_transfer_metrics(self._server.transfers)
         server = self._server
         yield GaugeMetricFamily("dns_api_server_tcp_open", "Open TCP connections.", value=server.counters.tcp_open)
-        yield GaugeMetricFamily("dns_api_server_zones", "Number of zones served.", value=len(server.catalog.apexes))
+        # The alerts tell groups apart by this label, however Prometheus names its jobs. No group can be named default.
+        zones = GaugeMetricFamily("dns_api_server_zones", "Number of zones served.", labels=("server_group",))
+        zones.add_metric((server.group or "default",), len(server.catalog.apexes))
+        yield zones
         yield GaugeMetricFamily(
             "dns_api_server_zones_withheld",
             "Hosted zones that cannot be loaded.",

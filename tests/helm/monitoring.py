@@ -165,6 +165,7 @@ EVERYDAY: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     "another project's APIService": (
         InjectedFault("aggregator_unavailable_apiservice", {"name": "v1beta1.metrics.k8s.io"}, 1),
     ),
+    "a server group with more zones": (InjectedFault("dns_api_server_zones", {"server_group": "internal"}, 9),),
     "an upgrade": (InjectedFault("dns_api_reconcile_blocked_seconds", value=120),),
     "conflicts": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Conflict"}, grows=60),),
     "a steady stream of pending changes": (

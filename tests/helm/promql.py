@@ -86,7 +86,7 @@ def kept_labels(node: Node, labels_of: Callable[[str], set[str]]) -> set[str]:
         case Number():
             return set()
         case Call(name="absent"):
-            return set()
+            return set(absent_labels(node))
         case Call() if node.name in AGGREGATIONS:
             return set(node.by)
         case Call(name="histogram_quantile"):
@@ -95,6 +95,13 @@ def kept_labels(node: Node, labels_of: Callable[[str], set[str]]) -> set[str]:
             return kept_labels(node.arguments[-1], labels_of)
         case Operation():
             return kept_labels(node.left, labels_of) or kept_labels(node.right, labels_of)
+
+
+def absent_labels(node: Call) -> dict[str, str]:
+    """Return the labels that `absent` gives its result: those that its selector compares for equality."""
+    selector = node.arguments[-1]
+    matchers = selector.matchers if isinstance(selector, Selector) else ()
+    return {label: value for label, sign, value in matchers if sign == "="}
 
 
 def missing_labels(node: Node, labels_of: Callable[[str], set[str]]) -> set[str]:

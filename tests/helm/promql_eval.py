@@ -16,7 +16,7 @@ from typing import Final
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from tests.helm.promql import OVER_TIME, Call, Node, Number, Operation, PromqlError, Selector
+from tests.helm.promql import OVER_TIME, Call, Node, Number, Operation, PromqlError, Selector, absent_labels
 
 Labels = frozenset[tuple[str, str]]
 Vector = dict[Labels, float]
@@ -83,7 +83,7 @@ def _call(node: Call, history: History, now_s: float) -> Vector:
         return {labels: value for labels, value in known.items() if value is not None}
     vector = evaluate(last, history, now_s)
     if node.name == "absent":
-        return {} if vector else {frozenset(): 1.0}
+        return {} if vector else {frozenset(absent_labels(node).items()): 1.0}
     if node.name == "topk":
         count = evaluate(node.arguments[0], history, now_s)[frozenset()]
         return dict(sorted(vector.items(), key=lambda each: -each[1])[: int(count)])

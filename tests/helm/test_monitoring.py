@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.helm.chart import find_object, render
 from tests.helm.monitoring import ALERTS, DASHBOARDS, expressions
 from tests.helm.promql import PromqlError, parse
 from tests.helm.promql_eval import evaluate
@@ -58,3 +59,28 @@ def test_dashboard_panels_have_unique_positions_and_ids(path: Path) -> None:
     panels = json.loads(path.read_text(encoding="utf-8"))["panels"]
     positions = {(panel["gridPos"]["x"], panel["gridPos"]["y"]) for panel in panels}
     assert len(positions) == len(panels) == len({panel["id"] for panel in panels})
+
+
+@pytest.mark.parametrize(
+    ("zones_by_group", "expected"),
+    [
+        ({"default": (1, 1), "internal": (3, 3)}, []),
+        ({"default": (1, 1), "internal": (3, 2)}, [("DnsApiNameServersDisagree", "internal")]),
+        ({"internal": (3, 3)}, [("DnsApiNameServersGone", "default")]),
+        ({"default": (1, 1)}, [("DnsApiNameServersGone", "internal")]),
+        ({}, [("DnsApiNameServersGone", "default"), ("DnsApiNameServersGone", "internal")]),
+    ],
+)
+def test_alerts_tell_server_groups_apart(
+    zones_by_group: dict[str, tuple[int, ...]], expected: list[tuple[str, str]]
+) -> None:
+    hosted = ("providers.hosted.enabled=true", "providers.hosted.serverGroups.internal.replicas=2")
+    rule = find_object(render(*hosted, "monitoring.prometheusRule.enabled=true"), "PrometheusRule", "dns-api")
+    (rules,) = (each["rules"] for each in rule["spec"]["groups"] if each["name"] == "dns-api-name-server")
+    history = {}
+    for group, counts in zones_by_group.items():
+        for number, count in enumerate(counts):
+            labels = {"__name__": "dns_api_server_zones", "server_group": group, "pod": f"{group}-{number}"}
+            history[frozenset(labels.items())] = [(0.0, float(count))]
+    firing = [(each["alert"], dict(found)) for each in rules for found in evaluate(parse(each["expr"]), history, 0.0)]
+    assert [(name, labels["server_group"]) for name, labels in firing] == expected

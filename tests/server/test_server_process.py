@@ -267,5 +267,5 @@ async def test_metrics_count_replies_by_transport_and_rcode(tmp_path: Path) -> N
     assert 'dns_api_server_queries_total{rcode="NOERROR",transport="udp"} 1.0' in text
     assert 'dns_api_server_queries_total{rcode="REFUSED",transport="udp"} 1.0' in text
     assert 'dns_api_server_queries_total{rcode="NXDOMAIN",transport="tcp"} 1.0' in text
-    assert "dns_api_server_zones 1.0" in text
+    assert 'dns_api_server_zones{server_group="default"} 1.0' in text
     assert "snapshot_age" not in text

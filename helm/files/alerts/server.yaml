@@ -1,13 +1,13 @@
 - name: dns-api-name-server
   rules:
   - alert: DnsApiNameServersGone
-    expr: absent(dns_api_server_zones)
+    expr: absent(dns_api_server_zones{server_group="default"})
     for: 5m
     labels:
       severity: critical
     annotations:
-      summary: No name server is reporting metrics.
-      description: Hosted zones may be unavailable. Check the dns-api-server pods and the Prometheus scrape configuration.
+      summary: No name server of the group {{ $labels.server_group }} is reporting metrics.
+      description: The group's zones may be unavailable. Check its pods and the Prometheus scrape configuration. The chart repeats the expression for each server group.
   - alert: DnsApiNameServerStale
     expr: dns_api_server_snapshot_age_seconds > 300
     for: 5m
@@ -17,12 +17,12 @@
       summary: "{{ $labels.pod }} has not synced with the API server for over five minutes."
       description: Check connectivity to the API server. The name server serves cached snapshots and receives no changes until it reconnects.
   - alert: DnsApiNameServersDisagree
-    expr: max(dns_api_server_zones) - min(dns_api_server_zones) > 0
+    expr: max by (server_group) (dns_api_server_zones) - min by (server_group) (dns_api_server_zones) > 0
     for: 10m
     labels:
       severity: warning
     annotations:
-      summary: Name servers serve different numbers of zones.
+      summary: The name servers of the group {{ $labels.server_group }} serve different numbers of zones.
       description: Check the HostedZone status for a name server that rejected a snapshot.
   - alert: DnsApiServerFailures
     expr: sum by (pod) (rate(dns_api_server_queries_total{rcode="SERVFAIL"}[5m])) > 0.01 * sum by (pod) (rate(dns_api_server_queries_total[5m]))

@@ -16,6 +16,12 @@ spec:
 {{ .Files.Get "files/alerts/namespaces.yaml" | indent 2 }}
 {{- end }}
 {{- if .Values.providers.hosted.enabled }}
-{{ .Files.Get "files/alerts/server.yaml" | indent 2 }}
+{{- /* Only the values know which groups should exist. One that has never started, or has been gone for days, must alert too. */}}
+{{- $isGone := "absent(dns_api_server_zones{server_group=%q})" }}
+{{- $groups := list }}
+{{- range prepend (keys (.Values.providers.hosted.serverGroups | default dict) | sortAlpha) "default" }}
+{{- $groups = append $groups (printf $isGone .) }}
+{{- end }}
+{{ .Files.Get "files/alerts/server.yaml" | replace (first $groups) (join " or " $groups) | indent 2 }}
 {{- end }}
 {{- end }}
