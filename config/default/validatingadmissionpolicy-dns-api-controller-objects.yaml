@@ -10,6 +10,9 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - dns.appthrust.io
@@ -25,6 +28,7 @@ spec:
       - zones/status
       - zoneclasses/status
       - recordsets/status
+      scope: '*'
     - apiGroups:
       - hosted.dns.appthrust.io
       apiVersions:
@@ -34,6 +38,7 @@ spec:
       - UPDATE
       resources:
       - hostedzones
+      scope: '*'
   validations:
   - expression: '[''patch'', request.operation.lowerAscii()].exists(verb, authorizer.group(request.resource.group).resource(request.resource.resource)
       .subresource(request.?subResource.orValue('''')).check(verb).allowed())'

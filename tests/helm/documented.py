@@ -23,3 +23,9 @@ def gitops_objects(name: str) -> list[Manifest]:
 
 def gitops_specs(tool: str) -> list[Manifest]:
     return [each["spec"] for each in gitops_objects(tool)]
+
+
+def documented_views() -> str:
+    """Return the values for a Cloudflare Tunnel and a LAN view."""
+    (text,) = (each for each in code_blocks(read_page("docs/guides/views.md"), "yaml") if "\nzones:" in each)
+    return text

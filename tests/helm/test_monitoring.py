@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.helm.chart import find_object, render
+from tests.helm.chart import find_object
 from tests.helm.monitoring import ALERTS, DASHBOARDS, expressions
 from tests.helm.promql import PromqlError, parse
 from tests.helm.promql_eval import evaluate
+from tools.chart import render
 
 
 @pytest.mark.parametrize("path", [*DASHBOARDS, *ALERTS], ids=lambda path: path.name)

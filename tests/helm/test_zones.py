@@ -11,9 +11,9 @@ from controllers.api.provider import Provider, parse_provider
 from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.registry import REGISTRATIONS
 from tests.helm.chart import find_object, names
-from tests.helm.documented import PRESETS, documented_values
+from tests.helm.documented import PRESETS, documented_values, documented_views
 from tests.helm.rbac import Permission, granted_permissions
-from tests.readme.shell import code_blocks, read_page
+from tests.readme.shell import read_page
 from tests.standalone.kubectl.command import Command, Result
 from tools.chart import BIN, CHART, NAMESPACE, Manifest
 from tools.chart_files import NO_PRUNE_ANNOTATIONS
@@ -271,8 +271,7 @@ def test_second_address_is_rejected(tmp_path: Path, hosted: str, others: tuple[s
 
 
 def test_documented_views_have_their_own_class_and_sources(tmp_path: Path) -> None:
-    (text,) = (each for each in code_blocks(read_page("docs/guides/views.md"), "yaml") if "\nzones:" in each)
-    values = yaml.safe_load(text)
+    values = yaml.safe_load(documented_views())
     manifests = parse(template_values(tmp_path, "cloudflare", values))
     zones = [find_object(manifests, "Zone", name)["spec"] for name in ("example.com", "example.com-lan")]
     assert [each["zoneClassRef"]["name"] for each in zones] == ["cloudflare", "lan"]

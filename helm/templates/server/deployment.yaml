@@ -108,6 +108,7 @@ spec:
         - name: POD_NAME
           valueFrom:
             fieldRef:
+              apiVersion: v1
               fieldPath: metadata.name
         {{- with $server.extraEnv }}
         {{- toYaml . | nindent 8 }}

@@ -61,6 +61,7 @@ spec:
         - name: POD_IP
           valueFrom:
             fieldRef:
+              apiVersion: v1
               fieldPath: status.podIP
         # Keep accepting connections until the nodes have removed this endpoint.
         lifecycle:

@@ -8,17 +8,23 @@ metadata:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
   failurePolicy: Fail
+  # This field is atomic, so a deployment tool reports a difference unless it has all of the API server's defaults.
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     {{- if .Values.webhook.service.enabled }}
     - apiGroups: [dns.appthrust.io]
       apiVersions: ["*"]
       operations: [CREATE, UPDATE]
       resources: [zoneunits, zoneunits/status, zonehistories, zones/status, zoneclasses/status, recordsets/status]
+      scope: "*"
     - apiGroups: [hosted.dns.appthrust.io]
       apiVersions: ["*"]
       operations: [CREATE, UPDATE]
       resources: [hostedzones]
+      scope: "*"
     {{- else }}
     # Without the webhooks, tenants may write only sources such as Ingresses.
     - apiGroups:
@@ -30,6 +36,7 @@ spec:
       apiVersions: ["*"]
       operations: [CREATE, UPDATE, DELETE]
       resources: ["*/*"]
+      scope: "*"
     {{- end }}
   validations:
   - expression: >-
