@@ -10,36 +10,40 @@ from pathlib import Path
 from typing import Final
 
 VERSION: Final = "v1.12.0"
-BUILD_DIR: Final = Path(__file__).resolve().parent / "target" / "coredns"
-BINARY: Final = BUILD_DIR / "coredns"
+TARGET_DIR: Final = Path(__file__).resolve().parent / "target"
+BINARY: Final = TARGET_DIR / f"coredns-{VERSION}" / "coredns"
 
-_SOURCE: Final = """package main
+_MAIN: Final = """package main
 
-import (
-	_ "github.com/coredns/coredns/plugin/bind"
-	_ "github.com/coredns/coredns/plugin/file"
-
-	"github.com/coredns/coredns/coremain"
-)
-
-func main() { coremain.Run() }
+import "github.com/coredns/coredns/coremain"
+{imports}
+func main() {{ coremain.Run() }}
 """
 _MODULE: Final = "module bench/coredns\n\ngo 1.21\n"
+_PLUGINS: Final = ("bind", "cache", "errors", "file", "forward")
 
 
-def build() -> None:
-    """Build the binary. Raises FileNotFoundError if Go is missing, or CalledProcessError if the build fails."""
-    BUILD_DIR.mkdir(parents=True, exist_ok=True)
-    (BUILD_DIR / "main.go").write_text(_SOURCE)
-    (BUILD_DIR / "go.mod").write_text(_MODULE)
+def build(version: str = VERSION) -> Path:
+    """Build a version, unless it exists, and return the binary.
+
+    Raises FileNotFoundError if Go is missing, or CalledProcessError if the build fails.
+    """
+    folder = TARGET_DIR / f"coredns-{version}"
+    binary = folder / "coredns"
+    if binary.exists():
+        return binary
+    folder.mkdir(parents=True, exist_ok=True)
+    imports = "".join(f'import _ "github.com/coredns/coredns/plugin/{each}"\n' for each in _PLUGINS)
+    (folder / "main.go").write_text(_MAIN.format(imports=imports))
+    (folder / "go.mod").write_text(_MODULE)
     for command in (
-        ("get", f"github.com/coredns/coredns@{VERSION}"),
+        ("get", f"github.com/coredns/coredns@{version}"),
         ("mod", "tidy"),
-        ("build", "-o", str(BINARY), "."),
+        ("build", "-o", str(binary), "."),
     ):
-        subprocess.run(("go", *command), cwd=BUILD_DIR, check=True)
+        subprocess.run(("go", *command), cwd=folder, check=True)
+    return binary
 
 
 if __name__ == "__main__":
-    build()
-    print(BINARY)
+    print(build())
