@@ -44,7 +44,7 @@ EDGE: Final = {"A": "198.51.100.1", "AAAA": "2001:db8::1"}
 """The addresses of Cloudflare's proxy."""
 ANNOTATION: Final = "external-dns.kubernetes.io/"
 GATEWAY_API: Final = "gateway.networking.k8s.io/v1"
-TIMEOUT_S: Final = 180
+TIMEOUT_S: Final = 90
 
 
 class PublicDns(socketserver.UDPServer):
@@ -118,7 +118,10 @@ def add_applications(home: Home) -> None:
     home.apply(resource(DNS_ENDPOINTS.api_version, "DNSEndpoint", "tunnel", {"endpoints": entries}))
     for name, class_name, host in (("shop", "external", "shop"), ("previews", "internal", "*.dev")):
         spec = {"ingressClassName": class_name, "rules": [{"host": f"{host}.{DOMAIN}"}]}
-        home.apply(resource("networking.k8s.io/v1", "Ingress", name, spec, target=TUNNEL), balanced(INGRESS))
+        ingress = resource("networking.k8s.io/v1", "Ingress", name, spec, target=TUNNEL)
+        if host.startswith("*"):  # The guide's grant does not include wildcards.
+            ingress["metadata"]["namespace"] = NAMESPACE
+        home.apply(ingress, balanced(INGRESS))
 
 
 def render_guide(folder: Path, zone_id: str) -> list[Manifest]:

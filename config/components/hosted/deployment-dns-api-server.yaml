@@ -81,6 +81,7 @@ spec:
         - name: POD_NAME
           valueFrom:
             fieldRef:
+              apiVersion: v1
               fieldPath: metadata.name
         securityContext:
           allowPrivilegeEscalation: false
