@@ -32,7 +32,8 @@ def with_discovered_targets(spec: HostnameSpec) -> HostnameSpec:
     """Return a hostname whose origins have their discovered addresses in place of annotated targets."""
     if all(each.discovered is None for each in spec.origins or ()):
         return spec
-    origins, all_targets = [], set()
+    origins = []
+    all_targets: set[EndpointTarget] = set()
     for origin in spec.origins or ():
         if origin.discovered is None:
             origins.append(origin)
