@@ -479,6 +479,12 @@ def is_removal_requested(zone: Zone, removal: Removal) -> bool:
     return zone.deleting and removal in (zone.status.removals or ())
 
 
+def has_duplicate_owner(zone: Zone | None) -> bool:
+    """Return whether a Zone reports a second cluster with its owner ID, so that deletions leave their records."""
+    ownership = zone.status.ownership if zone is not None else None
+    return ownership is not None and ownership.has_duplicate_owner
+
+
 def covers_child(parent: Zone | None, child: Zone | None) -> bool:
     """Return whether a Zone answers for the names of one below it itself, because that belongs to another view."""
     if parent is None or child is None or parent.spec.sources is None or not parent.spec.sources.cover_child_zones:

@@ -36,7 +36,7 @@ from controllers.api.record_withdrawal import (
     RecordWithdrawal,
     address_label,
 )
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, has_duplicate_owner
 from controllers.apps.endpoint.freezing import Annotations
 from controllers.apps.endpoint.inputs import (
     RECORD_KEY_INDEX,
@@ -303,14 +303,15 @@ class RecordSetWriter:
     async def _delete_together(self, record_sets: Sequence[RecordSet], inputs: EndpointInputs) -> None:
         """Delete RecordSets that have the same name in one Zone.
 
-        If another request waits for the name, announce all deletions first. The core controller can then hand over all
-        types at once. The announcement causes another reconcile, which deletes them.
+        If another request waits for the name, or a second cluster may still need it, announce all deletions first. The
+        core controller then passes them on together. The announcement causes another reconcile, which deletes them.
         """
         own = {each.key for each in record_sets}
         has_successor = any(each.key not in own for each in waiting_for(record_sets[0], inputs.context))
+        must_go_together = has_successor or has_duplicate_owner(inputs.zone_for(record_sets[0]))
         held = [each for each in record_sets if not has_conflict(each)]
         unannounced = [each for each in held if LEAVING_ANNOTATION not in each.meta.annotations]
-        if has_successor and len(held) > 1 and unannounced:
+        if must_go_together and len(held) > 1 and unannounced:
             await run_concurrently(map(self._announce_deletion, unannounced))
         else:
             await run_concurrently(map(self._delete, record_sets))

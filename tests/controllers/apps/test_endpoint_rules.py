@@ -357,3 +357,16 @@ def test_record_set_in_the_previous_zone_stays_until_the_new_one_is_programmed(c
     assert list(find_orphans(caches.inputs(), {HOSTNAME: [caches.plan()]})) == []
     caches.record_set(caches.plan().desired[0].key.name, status=PROGRAMMED)
     assert list(find_orphans(caches.inputs(), {HOSTNAME: [caches.plan()]})) == [old]
+
+
+@pytest.mark.parametrize(("problem", "announced", "deleted"), [("DuplicateOwner", 2, 0), ("Unreadable", 0, 2)])
+async def test_deletion_of_both_families_is_announced_beside_a_twin(
+    caches: Caches, problem: str, announced: int, deleted: int
+) -> None:
+    caches.zone(status={"ownership": {"ownerID": "prod", "problem": {"reason": problem, "message": ""}}})
+    both = [
+        caches.record_set("a"),
+        caches.record_set("aaaa", {"type": "AAAA", "a": None, "aaaa": {"addresses": ["2001:db8::1"]}}),
+    ]
+    await writer.RecordSetWriter(caches.client, MagicMock())._delete_together(both, caches.inputs())
+    assert (caches.client.patch_merge.await_count, caches.client.delete.await_count) == (announced, deleted)

@@ -20,6 +20,7 @@ from controllers.api.endpoint_group import LEAVING_ANNOTATION
 from controllers.api.equal_requests import is_answered_by
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.replacement import can_replace, find_replacements, replacement_blocked
+from controllers.api.zone import has_duplicate_owner
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.zoneunit.draft import Draft, ZoneState
 from controllers.core.zoneunit.hold import POLL_S, Hold
@@ -43,8 +44,12 @@ def hold_for_other_types(draft: Draft) -> Iterator[Hold]:
     Suppose that `shop` has A and AAAA records at `www`, and `blog` waits for that hostname. `blog` gets the hostname
     only when both are gone, so deleting the A record first would leave `www` without an IPv4 address for a while.
     `shop` can announce a deletion that never comes, so the wait has a time limit.
+
+    Beside a second cluster with this owner ID, the provider leaves the records of a deleted hostname in place. It would
+    take the deletion of the A record alone for a change of address families, and remove that record.
     """
-    if draft.state is not ZoneState.ACCEPTED or not draft.inputs.has_atomic_replacement:
+    can_hand_over = draft.state is ZoneState.ACCEPTED and draft.inputs.has_atomic_replacement
+    if not can_hand_over and not has_duplicate_owner(draft.inputs.zone):
         return
     for item in draft.new_deletions():
         is_recent = _was_deleted_recently(draft.claims[item.key], draft.inputs.replacement.cutoff)
@@ -64,6 +69,8 @@ def _is_leaving(claim: RecordSet | None, draft: Draft) -> bool:
     """Return whether a RecordSet still exists, but the endpoint controller or its namespace will delete it."""
     if claim is None or not is_active(claim):
         return False
+    if draft.state is ZoneState.TERMINATING and is_generated(claim):
+        return True
     return LEAVING_ANNOTATION in claim.meta.annotations or claim.meta.namespace in draft.inputs.namespaces.terminating
 
 

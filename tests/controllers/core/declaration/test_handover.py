@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from controllers.api.endpoint_group import LEAVING_ANNOTATION, OWNER_NAME_LABEL
+from controllers.api.ownership import OwnershipStatus
 from controllers.core.state.inputs import Namespaces, ReplacementInputs
 from controllers.core.zoneunit.write_failure import revert_changes
 from tests.controllers.core import build
@@ -35,6 +36,24 @@ def test_first_deletion_waits_for_the_last(is_announced: bool) -> None:
     assert zone.published() == OF_A
     zone.delete("a shop AAAA")
     assert zone.published() == OF_B
+
+
+@pytest.mark.parametrize("atomic", [True, False])
+@pytest.mark.parametrize("is_terminating", [False, True], ids=["source deleted", "zone deleted"])
+def test_address_families_are_deleted_together_beside_a_twin(atomic: bool, is_terminating: bool) -> None:
+    zone = SharedZone(atomic=atomic)
+    for each in sorted(OF_A):
+        zone.add(each, **GENERATED, **({} if is_terminating else LEAVING))
+    zone.reconcile()
+    stored = build.zone(build.deleting() if is_terminating else None, **zone.spec)
+    ownership = OwnershipStatus.model_validate({"ownerID": "a", "problem": {"reason": "DuplicateOwner", "message": ""}})
+    zone.overrides = within_time_limit().overrides
+    zone.overrides["zone"] = replace(stored, status=stored.status.model_copy(update={"ownership": ownership}))
+
+    zone.delete("a shop A")
+    assert zone.published() == OF_A
+    zone.delete("a shop AAAA")
+    assert zone.published() == set()
 
 
 def test_only_the_holder_can_delay_its_deletion() -> None:
