@@ -51,7 +51,7 @@ from operations.backup.restore_scope import Scope, format_preview, select_zone
 from operations.output.errors import CommandError
 from operations.output.notices import inform, warn
 from operations.read.manifests import zone_ref_key
-from operations.read.store import dnssec_status
+from operations.read.store import dnssec_status, has_frozen_names
 from zonemodel.snapshot import next_serial
 
 LEASE_NAME: Final = "dns-api-manager"
@@ -187,7 +187,7 @@ async def _find_obstacles(client: Client, scope: Scope) -> AsyncIterator[tuple[R
 def _describe_differences(scope: Scope) -> Iterator[str]:
     """Yield a warning wherever a zone will not answer as it did at the time of the backup."""
     for key, zone in sorted(scope.backup[ZONES].items()):
-        if zone.get("status", {}).get("blockedChange"):
+        if zone.get("status", {}).get("blockedChange") and not has_frozen_names(zone):
             yield f"Zone {key} had a change that needed confirmation; the change guard does not hold it back again"
     existing = set(map(zone_of_unit, scope.live[ZONE_UNITS].values()))
     for unit in scope.backup[ZONE_UNITS].values():

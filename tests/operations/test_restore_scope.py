@@ -8,9 +8,11 @@ import pytest
 
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import DNSSEC_LABEL, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.zone import BlockCause
 from kube.objects import ObjectKey
 from operations.backup.archive import RESOURCES, Objects
-from operations.backup.restore_scope import find_saved_zone, select_zone
+from operations.backup.restore import _describe_differences
+from operations.backup.restore_scope import Scope, find_saved_zone, select_zone
 from operations.output.errors import CommandError
 from tests.support.objects import manifest, record_set, zone, zone_class
 
@@ -90,3 +92,9 @@ def test_zone_is_found_as_in_other_commands() -> None:
     ]
     with pytest.raises(CommandError, match=r"several .*n/zone, m/twin"):
         find_saved_zone(backup, "A.test.")
+
+
+@pytest.mark.parametrize(("cause", "warnings"), [(BlockCause.CHANGE_GUARD, 1), (BlockCause.FROZEN_NAMES, 0)])
+def test_restore_warns_only_about_a_block_that_it_lifts(cause: BlockCause, warnings: int) -> None:
+    backup = objects(manifest("Zone", "zone", {}) | {"status": {"blockedChange": {"cause": cause}}})
+    assert len(list(_describe_differences(Scope(backup, objects())))) == warnings
