@@ -177,6 +177,17 @@ def test_addresses_are_frozen_beside_the_text_of_a_source_that_is_still_selected
     assert ObjectKey(NAMESPACE, "one") in frozen.endpoints
 
 
+@pytest.mark.parametrize(("attached", "fate"), [(("public", "lan"), FROZEN), (("lan",), DELETED)])
+def test_route_is_frozen_while_it_has_the_gateway_that_was_selected(attached: tuple[str, ...], fate: str) -> None:
+    zone = Edited({"select": [{"gateways": [{"name": "public"}]}]}, {"select": [{"gateways": [{"name": "pulbic"}]}]})
+    zone.view("lan", select=[{"gateways": [{"name": "lan"}]}])
+    zone.generated()
+    zone.endpoint(
+        "one", V4, {"origins": [{"kind": "HTTPRoute", "gateway": f"{NAMESPACE}/{each}"} for each in attached]}
+    )
+    assert zone.fate() == fate
+
+
 def test_request_that_was_never_published_is_not_frozen() -> None:
     zone = Edited(classes("nginx"), classes("ngnix"))
     zone.generated(published=False)
