@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from collections.abc import Iterator
+from typing import Any
 from unittest.mock import patch
 
 import pytest
@@ -12,8 +14,8 @@ from ownership.view import ZoneOwnership
 from tests.effort import SEED, effort, vary_seed
 from tests.rules.source import ROOT
 from tests.simulation.exact.run import STEPS as EXACT_STEPS
-from tests.simulation.generated import coverage
-from tests.simulation.generated.generator import CONTESTED_STEPS, IN_USE_STEPS, reduce_steps, run_seed
+from tests.simulation.generated import coverage, values
+from tests.simulation.generated.generator import CONTESTED_STEPS, IN_USE_STEPS, VALUES_STEPS, reduce_steps, run_seed
 from tests.simulation.generated.run import STEPS
 
 SIGNED_SEED = 10
@@ -37,12 +39,19 @@ def digests(lines: list[str]) -> list[str]:
 
 @pytest.mark.slow
 def test_runs_keep_all_promises() -> None:
-    simulate(SEED or SIGNED_SEED, "--count", str(effort(1, full=30)))
+    simulate(SEED or SIGNED_SEED, "--count", str(effort(1, full=30)), f"--steps=1-{effort(315, full=406)}")
 
 
 @pytest.mark.slow
 def test_zones_in_use_keep_all_promises() -> None:
     simulate(SEED or IN_USE_SEED, "--count", str(effort(3, full=20)), f"--steps=201-{effort(212, full=230)}")
+
+
+@pytest.mark.slow
+def test_edited_values_keep_all_promises() -> None:
+    """With this seed, a class is misspelt for hosted zones, and a selector is widened at Cloudflare."""
+    report = run_seed(vary_seed(3), VALUES_STEPS[1:3])
+    assert report.findings == [], "\n".join(report.transcript)
 
 
 @pytest.mark.slow
@@ -88,6 +97,22 @@ def test_every_command_that_changes_dns_has_a_step() -> None:
     advice = "Add a step in tests/simulation/generated/steps, or give the reason in coverage.LEAVE_DNS_ALONE."
     assert coverage.changing_commands() == with_steps, advice
     assert coverage.LEAVE_DNS_ALONE.keys() <= set(coverage.all_commands())
+
+
+def find_strings_without_a_value(schema: dict[str, Any], field: str) -> Iterator[str]:
+    schema = values.resolve(schema)
+    if schema.get("type") == "string" and "enum" not in schema and not values.words_for(field, schema):
+        yield field
+    for name, each in schema.get("properties", {}).items():
+        yield from find_strings_without_a_value(each, name)
+    if "items" in schema:
+        yield from find_strings_without_a_value(schema["items"], field)
+
+
+@pytest.mark.parametrize("provider", ["route53", "cloudflare", "hosted"])
+def test_every_field_of_the_zones_values_can_be_generated(provider: str) -> None:
+    missing = list(find_strings_without_a_value(values.entry_schema(provider), ""))
+    assert not missing, "Add a word that fits the field's pattern in tests/simulation/generated/values.py."
 
 
 @pytest.mark.parametrize("needed", [set(), {1}, {40}, {3, 4, 17}, {2, 20, 21, 39}])

@@ -17,7 +17,7 @@ from tests.simulation.exact.installation import Installation, contested_zone, zo
 from tests.simulation.exact.installation import draw_installation as draw_exact_installation
 from tests.simulation.exact.run import BrokenPromiseError
 from tests.simulation.exact.run import Run as ExactRun
-from tests.simulation.generated import coverage
+from tests.simulation.generated import coverage, upgrades
 from tests.simulation.generated.checks import REGISTRY
 from tests.simulation.generated.dice import Dice, NoCandidateError
 from tests.simulation.generated.findings import Finding
@@ -33,7 +33,8 @@ OVERLAPPING_STEPS: Final = range(1, 41)
 EXACT_STEPS: Final = range(101, 201)
 IN_USE_STEPS: Final = range(201, 231)
 CONTESTED_STEPS: Final = range(301, 316)
-STEP_NUMBERS: Final = (*OVERLAPPING_STEPS, *EXACT_STEPS, *IN_USE_STEPS, *CONTESTED_STEPS)
+VALUES_STEPS: Final = range(401, 407)
+STEP_NUMBERS: Final = (*OVERLAPPING_STEPS, *EXACT_STEPS, *IN_USE_STEPS, *CONTESTED_STEPS, *VALUES_STEPS)
 _LAST_STEP: Final = 250
 """The number of the steps that end every run."""
 
@@ -69,6 +70,7 @@ def run_seed(seed: int, numbers: Sequence[int] = STEP_NUMBERS) -> Report:
         EXACT_STEPS: _run_exact,
         IN_USE_STEPS: _run_in_use,
         CONTESTED_STEPS: _run_contested,
+        VALUES_STEPS: _run_upgrades,
     }
     report = None
     for steps, run_part in parts.items():
@@ -125,6 +127,28 @@ def _run_one_by_one(seed: int, numbers: Sequence[int], installation: Installatio
         # A failure of the set-up is repeated with the first step.
         steps = taken or list(numbers[:1])
         return Report(findings, steps, set(), set(), transcript, _digest(writes), len(writes))
+
+
+def _run_upgrades(seed: int, numbers: Sequence[int]) -> Report:
+    """Give each step a new installation, because the Zones that one has left behind would excuse the next."""
+    report = Report([], [], set(), set(), [], "", 0)
+    for number in numbers:
+        dice = Dice(str(seed)).about("values").about(number)
+        installation = upgrades.draw_installation(dice, seed + number)
+        with run_cluster(installation.features, seed) as cluster:
+            writes = _trace_writes(cluster)
+            release = upgrades.Release(cluster, installation)
+            release.note(f"step {number}: edit and revert the values of {installation}")
+            try:
+                upgrades.edit_and_revert(release, dice)
+            except Exception:  # noqa: BLE001 - the transcript shows how it came to that
+                release.findings.append(f"step_can_be_taken: {traceback.format_exc(limit=-5, chain=False)}")
+            transcript = _with_log(release.transcript, cluster)
+            step = Report(release.findings, [number], set(), set(), transcript, _digest(writes), len(writes))
+        report = _join(report, step)
+        if report.findings:
+            break
+    return report
 
 
 def _with_log(transcript: list[str], cluster: Cluster) -> list[str]:
