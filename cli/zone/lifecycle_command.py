@@ -275,9 +275,11 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
             _warn_about_tracking(zone)
         for zone in filter(is_moving, zones):
             typer.echo(f"{describe_move(zone)} See `dns-api zone move {zone.key}`.", err=True)
-        for zone in (each for each in zones if each.status.blocked_change):
-            command = f"dns-api zone confirm {zone.key}"
-            typer.echo(f"a change to {zone.domain} needs confirmation; run `{command}`", err=True)
+        for zone in zones:
+            if blocked := zone.status.blocked_change:
+                typer.echo(
+                    f"{zone.domain}: {blocked.message} Review it with `dns-api zone confirm {zone.key}`.", err=True
+                )
         return 0
 
     run_with_client(connection, show)
