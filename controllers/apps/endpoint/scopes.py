@@ -6,6 +6,7 @@ from typing import Final
 
 from controllers.api.endpoint import MAX_TARGETS, EndpointRouting, HostnameSpec, RoutingSet, SettingScope, TargetType
 from controllers.api.group import GROUP
+from controllers.api.proxy import has_no_proxy, is_tunnel
 from controllers.api.zone import Zone
 
 _FEATURES: Final = frozenset({SettingScope.ALIASES, SettingScope.WEIGHTS, SettingScope.ROUTING_POLICIES})
@@ -32,6 +33,19 @@ def without_unusable(spec: HostnameSpec) -> HostnameSpec:
     if spec.options.unusable is None:
         return spec
     return spec.model_copy(update={"options": spec.options.model_copy(update={"unusable": None})})
+
+
+def without_tunnel_sets(spec: HostnameSpec, zone: Zone) -> HostnameSpec:
+    """Drop the routing sets that lead to a Cloudflare Tunnel, if a Zone has no proxy and other sets remain."""
+    routing = spec.options.routing
+    if routing is None or not routing.sets or not has_no_proxy(zone.spec.provider.name):
+        return spec
+    sets = tuple(each for each in routing.sets if not any(is_tunnel(target.value) for target in each.targets or ()))
+    if not sets or sets == routing.sets:
+        return spec
+    # Of the sets' hostnames, the spec lists only one, which may be the tunnel.
+    targets = tuple(each for each in spec.targets or () if not is_tunnel(each.value)) or sets[0].targets or spec.targets
+    return _with_routing(spec, routing.model_copy(update={"sets": sets})).model_copy(update={"targets": targets})
 
 
 def without_foreign_routing(spec: HostnameSpec, zone: Zone) -> HostnameSpec:

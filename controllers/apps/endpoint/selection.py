@@ -39,7 +39,12 @@ from controllers.api.zone_sources import (
 from controllers.apps.endpoint.defaults import apply_defaults, default_targets, defaults_of, is_of_allowed_family
 from controllers.apps.endpoint.discovered import is_discovery_unknown, own_targets, with_discovered_targets
 from controllers.apps.endpoint.matching import Match, SourceMetadata, match_origin
-from controllers.apps.endpoint.scopes import find_unusable, without_foreign_routing, without_unusable
+from controllers.apps.endpoint.scopes import (
+    find_unusable,
+    without_foreign_routing,
+    without_tunnel_sets,
+    without_unusable,
+)
 from kube.objects import ObjectKey
 from kube.text import format_list
 
@@ -237,6 +242,7 @@ def _find_undiscovered(
 
 
 def _narrow_to_provider(zone: Zone, claim: Claim) -> Claim:
+    claim = replace(claim, spec=without_tunnel_sets(claim.spec, zone))
     # Unlike an annotation, the routing of a hand-written EndpointRecordSet is addressed to every provider.
     is_hand_written = any(each.kind is SourceKind.ENDPOINT_RECORD_SET for each in claim.origins)
     return claim if is_hand_written else replace(claim, spec=without_foreign_routing(claim.spec, zone))

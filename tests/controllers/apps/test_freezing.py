@@ -24,6 +24,7 @@ from controllers.apps.endpoint.plan import find_orphans
 from controllers.apps.source.zones import SourceZones
 from kube.objects import ObjectKey
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, status, store
+from tests.controllers.apps.conftest import target
 from tests.controllers.apps.test_placement import Views
 
 Object = dict[str, Any]
@@ -294,3 +295,23 @@ def test_history_keeps_a_bounded_number_of_settings_that_are_in_use() -> None:
     history = reconciled(zone, classes("last"), in_use=False).status.source_history
     assert history is not None
     assert history.settings == (settings(classes("last")),)
+
+
+@pytest.mark.parametrize(
+    ("is_ignored", "annotated", "discovered", "published", "expected"),
+    [
+        (True, V4, [], {}, FROZEN),
+        (True, "lb.example.net", [], CNAME, FROZEN),
+        (True, V4, ["10.0.0.8"], {}, KEPT),
+        (False, "0a1b.cfargotunnel.com", [V4], {}, FROZEN),
+        (False, "10.0.0.8", [V4], {}, KEPT),
+    ],
+)
+def test_ignoring_target_annotations_or_heeding_them_again_freezes_a_name_without_another_target(
+    is_ignored: bool, annotated: str, discovered: list[str], published: Object, expected: str
+) -> None:
+    ignoring = {"ignoreTargetAnnotations": True}
+    zone = Edited({}, ignoring) if is_ignored else Edited(ignoring, {})
+    zone.endpoint("one", annotated, {"origins": [{"kind": "Ingress", "discovered": list(map(target, discovered))}]})
+    zone.generated(spec=published)
+    assert zone.fate() == expected

@@ -601,3 +601,28 @@ def test_zone_that_ignores_target_annotations_never_publishes_one(origin: Any, e
     views.view("public", select=[{}])
     views.view("lan", select=[{}], ignoreTargetAnnotations=True, defaults={"targets": ["10.0.0.99"]})
     assert views.targets("web") == {"public": [PUBLIC], "lan": expected}
+
+
+TUNNEL = "0a1b.cfargotunnel.com"
+
+
+@pytest.mark.parametrize("policy", [{"weight": 1}, {"multivalue": True}])
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [
+        ((TUNNEL, "lb.example.net"), ["lb.example.net"]),
+        (("lb.example.net", TUNNEL), ["lb.example.net"]),
+        ((PRIVATE, TUNNEL), [PRIVATE]),
+        ((TUNNEL, f"2{TUNNEL}"), []),
+    ],
+)
+def test_tunnel_in_a_routing_set_is_left_out(policy: Any, values: tuple[str, ...], expected: list[str]) -> None:
+    views = Views()
+    typed = [{"type": "IPAddress" if each == PRIVATE else "Hostname", "value": each} for each in values]
+    sets = [{"id": each["value"], "targets": [each], **policy} for each in typed]
+    options = {"routing": {"sets": sets}}
+    views.endpoint("web", PUBLIC, {"origins": [{"kind": "DNSEndpoint"}], "targets": typed[:1], "options": options})
+    views.view("lan")
+    assert views.targets("web") == {"lan": expected}
+    (placement,) = views.inputs("web").placements(HOSTNAME)
+    assert "cfargotunnel" not in repr(placement.spec)

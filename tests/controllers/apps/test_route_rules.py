@@ -204,12 +204,15 @@ class Attached:
 
     def target(self, published: Published | None = None) -> str | None:
         """Return the hostname's target, an empty string if it waits for one, or None if it is withdrawn."""
+        return targets(self.plan(published)).get(WWW)
+
+    def plan(self, published: Published | None = None) -> DesiredEndpoint:
         planner = RoutePlanner(source_context(Caches(), "gateway", "listenerset"))
         planner._gateways.assume({ObjectKey.parse(self.edge): parse_gateway(self.edge)})
         planner._listener_sets.assume({ObjectKey.parse(self.set): parse_listener_set(self.set)})
         planner._gateways.synced.set()
         planner._listener_sets.synced.set()
-        return targets(planner.plan(parse_route(self.route), published or {})).get(WWW)
+        return planner.plan(parse_route(self.route), published or {})
 
 
 @pytest.mark.parametrize(("mode", "expected"), [(None, None), ("None", None), ("Same", None), ("All", "192.0.2.1")])
@@ -249,6 +252,16 @@ def test_annotation_of_a_listener_set_applies_to_its_routes(name: str, expected:
     attached = Attached()
     attached.set["metadata"]["annotations"] = {f"external-dns.kubernetes.io/{name}": "other.example"}
     assert attached.target() == expected
+
+
+@pytest.mark.parametrize("annotated", [["edge"], ["set"], ["edge", "set"]])
+def test_route_of_a_listener_set_reports_the_address_behind_the_target_annotations(annotated: list[str]) -> None:
+    attached = Attached()
+    for name in annotated:
+        getattr(attached, name)["metadata"]["annotations"] = {"external-dns.kubernetes.io/target": f"{name}.example"}
+    (origin,) = attached.plan().hostnames[WWW].origins or ()
+    assert attached.target() == f"{annotated[-1]}.example"
+    assert [each.value for each in origin.discovered or ()] == ["192.0.2.1"]
 
 
 def test_disabling_listener_sets_freezes_their_hostnames() -> None:
