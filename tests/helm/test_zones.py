@@ -270,6 +270,28 @@ def test_second_address_is_rejected(tmp_path: Path, hosted: str, others: tuple[s
     assert message in with_hosted_values(tmp_path, hosted, "address: 192.0.2.53", *others).stderr
 
 
+@pytest.mark.parametrize(
+    ("parameters", "hosted", "missing"),
+    [
+        ("transfer: {allow: ['key:a']}", "", "server"),
+        ("transfer: {notify: ['192.0.2.1#a']}", "server: {extraArgs: [--tsig-keys=/keys]}", None),
+        (
+            "transfer: {notify: ['192.0.2.1#a']}, serverGroup: lan",
+            "server: {tsigSecretName: keys}, serverGroups: {lan: {}}",
+            "serverGroups.lan",
+        ),
+    ],
+)
+def test_transfer_key_needs_a_secret_in_its_group(
+    tmp_path: Path, parameters: str, hosted: str, missing: str | None
+) -> None:
+    values = yaml.safe_load(documented_values("hosted"))
+    values["providers"] = yaml.safe_load(f"hosted: {{{hosted}}}")
+    values["zones"][0]["parameters"] = yaml.safe_load(f"{{{parameters}}}")
+    result = template_values(tmp_path, "hosted", values)
+    assert f"set providers.hosted.{missing}.tsigSecretName" in result.stderr if missing else result.code == 0
+
+
 def test_documented_views_have_their_own_class_and_sources(tmp_path: Path) -> None:
     values = yaml.safe_load(documented_views())
     manifests = parse(template_values(tmp_path, "cloudflare", values))

@@ -187,6 +187,7 @@ annotations:
 {{- else if and (eq $provider "hosted") (not $nameServers) }}
 {{- fail (printf "%s.address: is required; set it to a free address of your load balancer, or list the servers in %s.parameters.nameServers" $path $path) }}
 {{- end }}
+{{- if eq $provider "hosted" }}{{ include "dns-api.check-transfer-keys" . }}{{ end }}
 {{- include "dns-api.check-grants" (list $path $entry) }}
 {{- range $index, $domain := $entry.domains }}
 {{- include "dns-api.check-domain-kind" (list (printf "%s.domains[%d]" $path $index) $provider $entry $domain) }}
@@ -235,6 +236,26 @@ annotations:
 {{- end }}
 {{- if not (include "dns-api.name-servers" $entry | fromJsonArray) }}
 {{- fail (printf "%s.parameters.nameServers: is required, because a name server cannot be named after a reverse or catalog zone" $path) }}
+{{- end }}
+{{- end }}
+
+{{/* Check that the name servers of an entry that names a TSIG key have any keys. Takes (list $ PATH ENTRY). */}}
+{{- define "dns-api.check-transfer-keys" -}}
+{{- $hosted := (first .).Values.providers.hosted }}
+{{- $server := $hosted.server }}
+{{- $serverPath := "providers.hosted.server" }}
+{{- with dig "parameters" "serverGroup" "" (last .) }}
+{{- $server = get ($hosted.serverGroups | default dict) . }}
+{{- $serverPath = print "providers.hosted.serverGroups." . }}
+{{- end }}
+{{- /* A group that the chart does not run has its keys elsewhere. */}}
+{{- if and (kindIs "map" $server) (not $server.tsigSecretName) (not (contains "--tsig-keys" (toJson $server.extraArgs))) }}
+{{- $transfer := ((last .).parameters).transfer }}
+{{- range concat (($transfer).allow | default list) (($transfer).notify | default list) }}
+{{- if regexMatch "^key:|#" (toString .) }}
+{{- fail (printf "%s.parameters.transfer: %s names a TSIG key, but the name servers have none; set %s.tsigSecretName to a Secret with the key" (index $ 1) . $serverPath) }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- end }}
 
