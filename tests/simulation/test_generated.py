@@ -24,6 +24,8 @@ PROVIDER_SEED = 1
 """The second parts of this seed and of the next are at other providers."""
 IN_USE_SEED = 3
 """The third parts of this seed and of the next two are at other providers than that of SIGNED_SEED."""
+MISSPELT_SEED = 4262
+"""The first two steps of its fifth part misspell the Ingress class, with hosted zones and at Route 53."""
 
 
 def simulate(seed: int, *options: str) -> list[str]:
@@ -49,9 +51,10 @@ def test_zones_in_use_keep_all_promises() -> None:
 
 @pytest.mark.slow
 def test_edited_values_keep_all_promises() -> None:
-    """With this seed, a class is misspelt for hosted zones, and a selector is widened at Cloudflare."""
-    report = run_seed(vary_seed(3), VALUES_STEPS[1:3])
-    assert report.findings == [], "\n".join(report.transcript)
+    report = run_seed(SEED or MISSPELT_SEED, VALUES_STEPS[:2])
+    transcript = "\n".join(report.transcript)
+    assert report.findings == [], transcript
+    assert SEED or transcript.count('"gninx"') == 2, "The edits have changed. Choose another MISSPELT_SEED."
 
 
 @pytest.mark.slow
