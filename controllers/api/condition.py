@@ -25,10 +25,6 @@ HEALTH_TYPES: Final = (STALLED, RECONCILING)
 INVALID_SPEC: Final = "InvalidSpec"
 """The reason of an object of any kind that admission would have rejected, in an installation without admission."""
 
-SUBMITTED_MESSAGE: Final = "The change was accepted; waiting for it to take effect."
-"""Marks a ProviderChangePending whose records the provider has stored. With other messages, it may not have them."""
-QUEUED_MESSAGE: Final = "Waiting for earlier changes to the zone."
-"""Marks a ProviderChangeDeferred that ends by itself. With other messages, that reason can need someone to act."""
 ORDINARY_CHANGE_S: Final = 90.0
 """How long a change can take before statuses, Events and doctor treat that as news. Route 53 takes up to a minute."""
 
@@ -57,6 +53,25 @@ class AdvisoryType(StrEnum):
     WARNING = "Warning"
 
 
+class Cause(StrEnum):
+    """Why a record set is not Programmed, where the condition's reason does not say enough."""
+
+    QUEUED = "Queued"
+    """A ProviderChangeDeferred that ends by itself. Without this cause, that reason can need someone to act."""
+    SUBMITTED = "Submitted"
+    """A ProviderChangePending whose records the provider has stored. Without this cause, it may not have them."""
+    TRACKING_BLOCKED = "TrackingBlocked"
+    """The zone's ownership records are the problem, and not the request. This goes with any reason."""
+    SHARED = "Shared"
+    """A ProviderConflict about the record set's own live records, which another owner also lists."""
+
+
+# The cause is stored beside the conditions, so that those keep the format of `metav1.Condition`.
+ProgrammedCause = Annotated[
+    Cause | None, Field(description="Why Programmed is not True, if the provider can say more than the reason does.")
+]
+
+
 class Condition(Model):
     """One aspect of the current state of an object, in the format of `metav1.Condition`."""
 
@@ -71,15 +86,13 @@ class Condition(Model):
     reason: Annotated[str, Field(description="Machine-readable reason for the status, in CamelCase.")]
     message: Annotated[str, Field(max_length=32768, description="Human-readable explanation of the status.")] = ""
 
-    @property
-    def is_queued(self) -> bool:
-        """Whether a change waits for the provider's next batch."""
-        return self.reason == Reason.PROVIDER_CHANGE_DEFERRED and self.message == QUEUED_MESSAGE
+    def is_failure(self, cause: Cause | None) -> bool:
+        """Return whether an Accepted or Programmed condition is False for another reason than work in progress.
 
-    @property
-    def is_failure(self) -> bool:
-        """Whether an Accepted or Programmed condition is False for another reason than work in progress."""
-        is_in_progress = self.reason == Reason.PROVIDER_CHANGE_PENDING or self.is_queued
+        `cause` comes from the same status as the condition.
+        """
+        is_queued = self.reason == Reason.PROVIDER_CHANGE_DEFERRED and cause is Cause.QUEUED
+        is_in_progress = self.reason == Reason.PROVIDER_CHANGE_PENDING or is_queued
         return self.status is ConditionStatus.FALSE and not is_in_progress
 
 
@@ -101,10 +114,10 @@ def is_condition_true(conditions: Iterable[Condition], condition_type: str) -> b
     return condition is not None and condition.status is ConditionStatus.TRUE
 
 
-def is_progress(reason: str, message: str) -> bool:
+def is_progress(reason: str, cause: Cause | None) -> bool:
     """Return whether a condition that is not True says only that a change is in progress."""
     if reason == Reason.PROVIDER_CHANGE_DEFERRED:
-        return QUEUED_MESSAGE in message
+        return cause is Cause.QUEUED
     return reason in (Reason.RECONCILING, Reason.OWNER_STATE_NOT_RESOLVED, Reason.PROVIDER_CHANGE_PENDING)
 
 
@@ -331,6 +344,13 @@ RECORD_SET_REASONS: Final = {
     (_P, _U): _PROGRAMMED_UNKNOWN | {R.PROVIDER_CHANGE_DEFERRED},
 }
 
+CAUSE_REASONS: Final = {
+    Cause.QUEUED: R.PROVIDER_CHANGE_DEFERRED,
+    Cause.SUBMITTED: R.PROVIDER_CHANGE_PENDING,
+    Cause.SHARED: R.PROVIDER_CONFLICT,
+}
+"""The reason that the Programmed condition must have, for the causes that require one."""
+
 HEALTHY_REASONS: Final = {
     (AdvisoryType.HEALTHY, _T): frozenset({R.HEALTHY}),
     (AdvisoryType.HEALTHY, _F): frozenset({R.DEGRADED, R.FAILED_OVER, R.ALL_UNHEALTHY}),
@@ -364,11 +384,13 @@ class ConditionResult:
     """The status, reason and message of a condition, without its type or timestamp.
 
     A claim that the core controller accepts must still be accepted by its provider.
+    A `cause` is stored only for the Programmed condition of a record set.
     """
 
     status: ConditionStatus
     reason: Reason
     message: str = ""
+    cause: Cause | None = None
 
     @property
     def accepted(self) -> bool:
@@ -379,12 +401,12 @@ ACCEPTED: Final = ConditionResult(ConditionStatus.TRUE, Reason.ACCEPTED)
 PROGRAMMED: Final = ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED)
 
 
-def condition_false(reason: Reason, message: str) -> ConditionResult:
-    return ConditionResult(ConditionStatus.FALSE, reason, _truncate_message(message))
+def condition_false(reason: Reason, message: str, cause: Cause | None = None) -> ConditionResult:
+    return ConditionResult(ConditionStatus.FALSE, reason, _truncate_message(message), cause)
 
 
-def condition_unknown(reason: Reason, message: str) -> ConditionResult:
-    return ConditionResult(ConditionStatus.UNKNOWN, reason, _truncate_message(message))
+def condition_unknown(reason: Reason, message: str, cause: Cause | None = None) -> ConditionResult:
+    return ConditionResult(ConditionStatus.UNKNOWN, reason, _truncate_message(message), cause)
 
 
 def _truncate_message(message: str) -> str:
@@ -432,15 +454,15 @@ def with_health(
     current = [each for each in unmet if each.observed_generation == generation]
     current.sort(key=lambda each: each.status is not _F)  # False explains more than Unknown.
     failed = [each for each in current if _needs_intervention(each)]
-    cause = (failed or current or unmet)[0]
+    worst = (failed or current or unmet)[0]
     kind = STALLED if failed else RECONCILING
     health = Condition(
         type=kind,
         status=_T,
         observed_generation=generation,
-        last_transition_time=(find_condition(before, kind) or cause).last_transition_time,
-        reason=cause.reason if current else R.RECONCILING,
-        message=cause.message if current else f"{cause.type} describes an earlier generation.",
+        last_transition_time=(find_condition(before, kind) or worst).last_transition_time,
+        reason=worst.reason if current else R.RECONCILING,
+        message=worst.message if current else f"{worst.type} describes an earlier generation.",
     )
     return *primary, health
 

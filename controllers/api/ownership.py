@@ -15,9 +15,9 @@ MAX_ORPHAN_VALUE_CHARS: Final = 100
 MAX_ORPHANS_IN_MESSAGE: Final = 10
 
 TRACKING_BLOCKED: Final = "Ownership tracking blocks this change"
-"""Starts a RecordSet's Programmed message, whatever the reason, if the zone's ownership records are the cause."""
+"""The wording of `Cause.TRACKING_BLOCKED` in messages."""
 SHARED_RECORDS: Final = "The records are shared with another owner"
-"""Starts the message of a ProviderConflict about a RecordSet's own live records, which another owner also lists."""
+"""The wording of `Cause.SHARED` in messages."""
 
 
 class TrackingFault(StrEnum):

@@ -9,7 +9,7 @@ from typing import Annotated, Any, Final
 
 from pydantic import ConfigDict, Field, PrivateAttr, ValidationError
 
-from controllers.api.condition import Conditions
+from controllers.api.condition import Conditions, ProgrammedCause
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
 from controllers.api.zone import ProviderData
 from zonemodel.model import INTERNED, CompactModel, Model
@@ -99,6 +99,7 @@ class RecordSetStatus(CompactModel):
         int | None, Field(ge=1, description="Published TTL, if the ZoneClass or the provider has changed spec.ttl.")
     ] = None
     conditions: Conditions = ()
+    cause: ProgrammedCause = None
 
 
 RecordSet = ApiObject[RecordSetSpec, RecordSetStatus]

@@ -16,7 +16,7 @@ from typing import Annotated, Any, Final, Protocol, TypeVar
 
 from pydantic import Field
 
-from controllers.api.condition import Conditions, ConditionType, find_refusal, is_condition_true
+from controllers.api.condition import Conditions, ConditionType, ProgrammedCause, find_refusal, is_condition_true
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.move import place_name
 from controllers.api.ownership import OwnershipStatus
@@ -332,6 +332,7 @@ class UnitRecordSetStatus(CompactModel):
         int, Field(ge=0, description="Generation of the RecordSet that this result is based on.")
     ]
     conditions: Conditions = ()
+    cause: ProgrammedCause = None
     provider: Annotated[PrivateProviderData | None, Field(description="Provider-specific status of the records.")] = (
         None
     )

@@ -465,6 +465,14 @@ spec:
                       type: string
                       description: Human-readable explanation of the status.
                       maxLength: 32768
+              cause:
+                type: string
+                description: Why Programmed is not True, if the provider can say more than the reason does.
+                enum:
+                - Queued
+                - Submitted
+                - TrackingBlocked
+                - Shared
             default:
               observedGeneration: 0
             x-kubernetes-map-type: atomic

@@ -508,7 +508,7 @@ def _provider_states(parts: Iterable[Object]) -> dict[tuple[str, str], Object]:
         for item in sorted(items_of(part), key=is_being_deleted):
             result = results.get(owner_of(item), {})
             if result.get("provider") and not result.get("deletionCompleted"):
-                states[item["name"], item["type"]] = without(result, "conditions")
+                states[item["name"], item["type"]] = without(result, "conditions", "cause")
     return states
 
 

@@ -9,17 +9,18 @@ from typing import Any, Final
 
 import yaml
 
-from controllers.api.condition import Reason
-from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
-from operations.read.conditions import get_conditions
+from controllers.api.condition import Cause, Reason
+from operations.read.conditions import find_cause, get_conditions
 from operations.read.objects import StoredZone
 from operations.read.store import Record, blocks_record_changes, has_frozen_names, short_name, summarize_status
 
 _OWNERSHIP_ACTIONS: Final = {
-    TRACKING_BLOCKED: "Fix the problem with the zone's ownership records that the message or the Zone's status names.",
-    SHARED_RECORDS: "Make the same change in the other owner's cluster, or delete the records there.",
+    Cause.TRACKING_BLOCKED: (
+        "Fix the problem with the zone's ownership records that the message or the Zone's status names."
+    ),
+    Cause.SHARED: "Make the same change in the other owner's cluster, or delete the records there.",
 }
-"""Actions by the start of a message. These causes have the same reasons as others, whose actions would not help."""
+"""These causes have the same reasons as others, whose actions would not help."""
 
 
 @cache
@@ -34,11 +35,11 @@ def load_runbook() -> dict[str, tuple[str, str]]:
     return {reason: (entry["meaning"], entry["action"]) for reason, entry in read_runbook_file().items()}
 
 
-def find_action(reason: str, message: str) -> str | None:
-    """Return the recommended action for a condition, or None if its reason is not documented."""
-    for start, action in _OWNERSHIP_ACTIONS.items():
-        if message.startswith(start):
-            return action
+def find_action(obj: Mapping[str, Any], reason: str) -> str | None:
+    """Return the recommended action for an object's condition with this reason, or None if that is not documented."""
+    cause = find_cause(obj, reason)
+    if cause in _OWNERSHIP_ACTIONS:
+        return _OWNERSHIP_ACTIONS[cause]
     entry = load_runbook().get(reason)
     return entry[1] if entry is not None else None
 
@@ -47,7 +48,7 @@ def explain_reason(obj: Mapping[str, Any], reason: str) -> tuple[str, str]:
     """Return the message of an object's condition with this reason, and the fix, as sentences."""
     meaning, _ = load_runbook().get(reason, ("", ""))
     message = next((each.get("message") for each in get_conditions(obj) if each.get("reason") == reason), "")
-    return message or meaning, find_action(reason, message or "") or "Run `dns-api doctor`."
+    return message or meaning, find_action(obj, reason) or "Run `dns-api doctor`."
 
 
 def explain_status(obj: StoredZone | Record, zone: StoredZone) -> tuple[str, str]:
@@ -61,7 +62,7 @@ def explain_status(obj: StoredZone | Record, zone: StoredZone) -> tuple[str, str
     message, action = explain_reason(obj.manifest, reason)
     explanation = ": ".join(filter(None, (reason, message.removesuffix("."))))
     is_conflict = reason in (Reason.RECORD_SET_CONFLICT, Reason.PROVIDER_CONFLICT)  # The message says with what.
-    has_own_action = message.startswith(tuple(_OWNERSHIP_ACTIONS))
+    has_own_action = find_cause(obj.manifest, reason) in _OWNERSHIP_ACTIONS
     if is_conflict and not has_own_action and isinstance(obj, Record) and obj.owner is None:
         command = f"dns-api delete recordset {obj.key.name} -n {obj.key.namespace}"
         return explanation, f"resolve that, or give up this RecordSet with `{command}`"

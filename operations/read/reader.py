@@ -298,5 +298,5 @@ def _partial_record_sets(unit: Manifest) -> Iterator[Manifest]:
                 "partial": True,
                 "metadata": {**key._asdict(), "generation": item["observedGeneration"]},
                 "spec": {name: item[name] for name in CONTENT_FIELDS & item.keys()} | refs,
-                "status": {"conditions": conditions},
+                "status": {"conditions": conditions} | ({"cause": status["cause"]} if "cause" in status else {}),
             }

@@ -18,6 +18,7 @@ from operations.backup.holders import (
     without_superseded_requests,
 )
 from operations.backup.items import items_of
+from operations.backup.restore import _provider_states
 from tests.operations.test_restore_scope import KEY, objects
 from tests.support.objects import manifest, zone
 
@@ -100,6 +101,13 @@ def test_delegation_returns_to_a_deleted_zone_while_its_child_exists(live: list[
     backup = objects(zone("a.test"), unit(item("shop")), glue)
     units = objects(*(unit(key=KEY._replace(name=name)) for name in live))
     assert bool(select_returning(backup, units, KEY)) is returns
+
+
+def test_restored_state_has_no_cause_without_its_condition() -> None:
+    saved = with_result(unit(item("shop")), "False", {"state": {"ids": ["1"]}})
+    saved["status"]["recordSets"][0]["cause"] = "Shared"
+    (entry,) = _provider_states([saved]).values()
+    assert entry.keys() & {"provider", "conditions", "cause"} == {"provider"}
 
 
 def test_delegation_that_the_provider_refuses_gets_its_state_back() -> None:

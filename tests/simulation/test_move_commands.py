@@ -12,7 +12,6 @@ from unittest.mock import patch
 import pytest
 import yaml
 
-from controllers.api.condition import QUEUED_MESSAGE
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from tests.cli.command import printed_restore
 from tests.simulation.cluster import Cluster, Features, Object, run_cluster
@@ -81,7 +80,7 @@ def test_move_finishes_while_an_edit_waits_for_the_next_batch() -> None:
         for each in changes:
             owner.cluster.apply(owner.site.public.record_set(each))
             owner.cluster.world.sleep(2.0)
-        assert QUEUED_MESSAGE in json.dumps(owner.cluster.list(ZONE_UNITS))
+        assert '"cause": "Queued"' in json.dumps(owner.cluster.list(ZONE_UNITS))
 
         owner.move("--finish")
 

@@ -13,6 +13,7 @@ from controllers.api.condition import (
     RECONCILING,
     STALLED,
     AdvisoryType,
+    Cause,
     Condition,
     ConditionStatus,
     ConditionType,
@@ -284,9 +285,7 @@ def _record_set_state(
         zone = inputs.zone_for(existing)
         in_same_zone = (each for each in own if inputs.zone_for(each) is zone)
         return _explain_condition(_refused_or_frozen(in_same_zone, inputs), accepted)
-    state = _unpublished_state(existing, inputs)
-    programmed = find_condition(conditions, ConditionType.PROGRAMMED)
-    return state if programmed is None else _with_ownership_cause(state, programmed)
+    return _with_ownership_cause(_unpublished_state(existing, inputs), existing.status.cause)
 
 
 def _unpublished_state(existing: RecordSet, inputs: EndpointInputs) -> Publication:
@@ -300,15 +299,15 @@ def _unpublished_state(existing: RecordSet, inputs: EndpointInputs) -> Publicati
     return explain(HostnameState.WAITING, progress.reason if progress else Reason.RECONCILING, _NOT_PUBLISHED)
 
 
-def _with_ownership_cause(state: Publication, programmed: Condition) -> Publication:
+def _with_ownership_cause(state: Publication, cause: Cause | None) -> Publication:
     """Correct the texts if ownership is the cause, which the reason does not show.
 
-    Only the start of the message is passed on, because the rest names other owners.
+    The provider's message is not passed on, because it names other owners.
     """
-    if programmed.message.startswith(SHARED_RECORDS):
+    if cause is Cause.SHARED:
         message = f"{SHARED_RECORDS}, so they keep their values."
         return state.model_copy(update={"state": HostnameState.FROZEN, "message": message, "fix": _SHARED_FIX})
-    if programmed.message.startswith(TRACKING_BLOCKED):
+    if cause is Cause.TRACKING_BLOCKED:
         return state.model_copy(update={"message": f"{TRACKING_BLOCKED}.", "fix": _TRACKING_FIX})
     return state
 

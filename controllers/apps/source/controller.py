@@ -99,7 +99,7 @@ def keep_while_unknown(informers: Collection[Informer[Any]], published: Publishe
             return freeze_unreadable(published, _describe_unlistable(informer))
     if all(each.synced.is_set() for each in informers):
         return None
-    return DesiredEndpoint(dict.fromkeys(published, KEEP), requeue_after_s=CACHE_SYNC_RETRY_S)
+    return DesiredEndpoint(dict.fromkeys(published, KEEP), requeue_after_s=CACHE_SYNC_RETRY_S, is_provisional=True)
 
 
 def _describe_unlistable(informer: Informer[Any]) -> str:
@@ -178,8 +178,7 @@ class SourceController(Generic[T]):
     async def _write(
         self, owner: ObjectMeta, desired: DesiredEndpoint, existing: EndpointRecordSet | None
     ) -> Requeue | None:
-        is_provisional = self._backlog.is_listing and desired.requeue_after_s == CACHE_SYNC_RETRY_S
-        if is_provisional:
+        if desired.is_provisional and self._backlog.is_listing:
             return await self._writer.sync(owner, desired, existing)
         self._backlog.narrow(owner.key, desired.hostnames)
         requeue = await self._writer.sync(owner, desired, existing)

@@ -175,6 +175,7 @@ class DesiredEndpoint:
 
     `skipped` is in order of importance, and also explains the hostnames that are only kept. `origins` describe the
     object for the skipped ones. `tls_only` holds those that an Ingress lists only in `spec.tls`.
+    `is_provisional` means that the hostnames are not known yet, because a related kind is still being listed.
     """
 
     hostnames: Mapping[str, DesiredHostname] = field(default_factory=dict)
@@ -184,6 +185,7 @@ class DesiredEndpoint:
     origins: tuple[Origin, ...] = ()
     tls_only: Container[str] = ()
     selectable: Selectable = field(default_factory=dict)
+    is_provisional: bool = False
 
     def with_origin(self, origin: Origin) -> DesiredEndpoint:
         """Return the endpoint with `origin` as the object that requests all its hostnames."""

@@ -15,9 +15,8 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import NamedTuple
 
-from controllers.api.condition import ConditionType, find_refusal, is_condition_true
+from controllers.api.condition import Cause, ConditionType, find_refusal, is_condition_true
 from controllers.api.derived import gives_way
-from controllers.api.ownership import TRACKING_BLOCKED
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import UnitRecordSet, with_deletion_request
 from controllers.core.state.parts import MergedZoneUnit
@@ -114,5 +113,4 @@ class Refusals:
 
     def _awaits_tracking(self, key: ObjectKey) -> bool:
         """Return whether the provider cannot tell who may have the name. The refused request may then be rightful."""
-        refusal = find_refusal(self.active.results[key].conditions)
-        return refusal is not None and refusal.message.startswith(TRACKING_BLOCKED)
+        return self.active.results[key].cause is Cause.TRACKING_BLOCKED

@@ -134,7 +134,7 @@ def _find_failure(record_set: RecordSet) -> str:
     """Return why a RecordSet is not published, or "" if it is or soon will be."""
     for kind in ConditionType:
         found = find_condition(record_set.status.conditions, kind)
-        if found and found.is_failure:
+        if found and found.is_failure(record_set.status.cause):
             spec = record_set.spec
             return f"The {spec.type} records at {spec.name} are not published: {found.message[:_MAX_QUOTED_CHARS]}"
     return ""

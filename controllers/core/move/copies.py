@@ -9,7 +9,7 @@ from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from controllers.api.condition import ConditionResult, Reason, condition_unknown
+from controllers.api.condition import Cause, ConditionResult, Reason, condition_unknown
 from controllers.api.derived import derivation_of, is_generated
 from controllers.api.endpoint import CONVERTED_TYPES
 from controllers.api.group import GROUP
@@ -130,12 +130,14 @@ def without_contested(copies: Copies, active: MergedZoneUnit, stored: MergedZone
     def is_contested(key: ObjectKey) -> bool:
         if key in stored.items:
             return False
-        conditions = active.results[key].conditions if key in active.results else ()
-        is_undecided = find_failure(conditions) is not None or any(each.is_queued for each in conditions)
+        result = active.results.get(key)
+        if result is None:
+            return True
+        is_undecided = find_failure(result) is not None or result.cause is Cause.QUEUED
         if can_wait and is_undecided:
             return True
         # A first copy that lacked a published name would deny it, so an earlier generation's result is enough.
-        return key not in active.results or is_in_conflict(active, active.items[key])
+        return is_in_conflict(active, active.items[key])
 
     # A hosted zone has no foreign records.
     if not active.units or active.units[0].spec.provider.name == HOSTED:

@@ -2,23 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from controllers.api.condition import (
-    SUBMITTED_MESSAGE,
+    Cause,
     Condition,
     ConditionType,
     Reason,
-    find_condition,
     find_refusal,
     is_condition_true,
 )
-from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet
+from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
 from controllers.core.state.parts import MergedZoneUnit
-from controllers.core.state.places import conditions_at, explain_copy_failure, find_failure
+from controllers.core.state.places import explain_copy_failure, find_failure, find_zone_failure, result_at
 from kube.objects import ObjectKey
 
 
@@ -31,12 +29,13 @@ def zone_conditions_at(place: MergedZoneUnit, zone: Zone) -> list[Condition]:
 
 def is_in_conflict(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
     """Return whether someone else may have an item's name. Records shared with another owner do not count."""
-    refusal = find_refusal(conditions_at(active, item))
-    return refusal is not None and not refusal.message.startswith(SHARED_RECORDS)
+    result = result_at(active, item)
+    return result is not None and find_refusal(result.conditions) is not None and result.cause is not Cause.SHARED
 
 
 def is_blocked_by_tracking(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
-    return any(each.message.startswith(TRACKING_BLOCKED) for each in conditions_at(active, item))
+    result = result_at(active, item)
+    return result is not None and result.cause is Cause.TRACKING_BLOCKED
 
 
 def live_items(place: MergedZoneUnit) -> Iterator[UnitRecordSet]:
@@ -45,13 +44,13 @@ def live_items(place: MergedZoneUnit) -> Iterator[UnitRecordSet]:
 
 def find_failures(zone: Zone, active: MergedZoneUnit, standby: MergedZoneUnit) -> Iterator[str]:
     """Yield what the provider of the standby place has refused."""
-    if (failure := find_failure(zone_conditions_at(standby, zone))) is not None:
+    if (failure := find_zone_failure(zone_conditions_at(standby, zone))) is not None:
         # Providers name the field of a Zone that has not moved.
         message = failure.message.replace("spec.adoption", "spec.moves[].adoption")
         yield f"The other place does not publish the zone: {message}"
         return
     for item in live_items(active):
-        failure = find_failure(conditions_at(standby, item))
+        failure = find_failure(result_at(standby, item))
         if failure is not None and not _is_refused_at_both(item, active, standby):
             yield f"The other place does not publish {item.title}: {explain_copy_failure(failure)}"
 
@@ -61,7 +60,7 @@ def find_failed_deletions(standby: MergedZoneUnit) -> dict[ObjectKey, Condition]
     failures = {}
     for key, result in standby.results.items():
         item = standby.items.get(key)
-        if item is not None and item.deletion_requested and (failure := find_failure(result.conditions)):
+        if item is not None and item.deletion_requested and (failure := find_failure(result)):
             failures[key] = failure
     return failures
 
@@ -70,7 +69,11 @@ def find_stuck_deletions(standby: MergedZoneUnit) -> Iterator[str]:
     """Yield why the provider does not release a place that was given up."""
     main = standby.units[0]
     is_deletion_seen = main.deleting and main.status.observed_generation == main.meta.generation
-    if is_deletion_seen and main.status.zone is not None and (failure := find_failure(main.status.zone.conditions)):
+    if (
+        is_deletion_seen
+        and main.status.zone is not None
+        and (failure := find_zone_failure(main.status.zone.conditions))
+    ):
         yield f"The other place does not release the zone: {failure.message}"
     for key, failure in find_failed_deletions(standby).items():
         yield f"The other place does not delete {standby.items[key].title}: {failure.message}"
@@ -78,7 +81,7 @@ def find_stuck_deletions(standby: MergedZoneUnit) -> Iterator[str]:
 
 def _is_refused_at_both(item: UnitRecordSet, active: MergedZoneUnit, standby: MergedZoneUnit) -> bool:
     """Return whether an item is invalid wherever the zone is. A tenant must not stall a move with such a record."""
-    failures = [find_failure(conditions_at(place, item)) for place in (active, standby)]
+    failures = [find_failure(result_at(place, item)) for place in (active, standby)]
     return all(each is not None and each.reason == Reason.PROVIDER_INVALID_REQUEST for each in failures)
 
 
@@ -134,14 +137,12 @@ def _is_awaited(item: UnitRecordSet, active: MergedZoneUnit, standby: MergedZone
     result = standby.results.get(item.key)
     # A RecordSet that is edited all the time may never be Programmed, so it is enough that an edit has arrived.
     if result is not None and result.observed_generation > item.observed_generation:
-        return not _has_reached_provider(result.conditions)
-    return not is_condition_true(conditions_at(standby, current), ConditionType.PROGRAMMED)
+        return not _has_reached_provider(result)
+    copied = result_at(standby, current)
+    return copied is None or not is_condition_true(copied.conditions, ConditionType.PROGRAMMED)
 
 
-def _has_reached_provider(conditions: Sequence[Condition]) -> bool:
+def _has_reached_provider(result: UnitRecordSetStatus) -> bool:
     """Return whether the provider serves an item's records, or has accepted the change that writes them."""
-    programmed = find_condition(conditions, ConditionType.PROGRAMMED)
-    if programmed is not None and programmed.reason == Reason.PROVIDER_CHANGE_PENDING:
-        # This reason also covers a change that is not yet sent, and an alias whose target is not yet resolved.
-        return programmed.message == SUBMITTED_MESSAGE
-    return is_condition_true(conditions, ConditionType.PROGRAMMED)
+    # ProviderChangePending alone also covers a change that is not yet sent, and an alias whose target is not resolved.
+    return result.cause is Cause.SUBMITTED or is_condition_true(result.conditions, ConditionType.PROGRAMMED)

@@ -15,6 +15,7 @@ from collections.abc import Sequence
 from operator import attrgetter
 
 from controllers.api.condition import (
+    Cause,
     Condition,
     ConditionType,
     Reason,
@@ -113,20 +114,29 @@ def name_servers_of(units: Sequence[ZoneUnit]) -> tuple[str, ...]:
     return status.name_servers if status is not None else ()
 
 
-def find_failure(conditions: Sequence[Condition]) -> Condition | None:
-    """Return the condition that says why a provider cannot publish something, as opposed to not having finished."""
+def find_failure(result: UnitRecordSetStatus | None) -> Condition | None:
+    """Return the condition that says why a provider cannot publish an item, as opposed to not having finished."""
+    return _first_failure(result.conditions, result.cause) if result is not None else None
+
+
+def find_zone_failure(conditions: Sequence[Condition]) -> Condition | None:
+    """Like `find_failure`, for the conditions of a zone."""
+    return _first_failure(conditions, None)
+
+
+def _first_failure(conditions: Sequence[Condition], cause: Cause | None) -> Condition | None:
     for condition in conditions:
-        if condition.type in list(ConditionType) and condition.is_failure:
+        if condition.type in list(ConditionType) and condition.is_failure(cause):
             return condition
     return None
 
 
-def conditions_at(place: MergedZoneUnit, item: UnitRecordSet) -> Sequence[Condition]:
-    """Return the conditions that a place reports for this generation of a live item."""
+def result_at(place: MergedZoneUnit, item: UnitRecordSet) -> UnitRecordSetStatus | None:
+    """Return the result that a place reports for this generation of a live item."""
     stored, result = place.items.get(item.key), place.results.get(item.key)
     if stored is None or stored.deletion_requested or result is None or not result.describes(item):
-        return ()
-    return result.conditions
+        return None
+    return result
 
 
 def explain_copy_failure(failure: Condition) -> str:
@@ -143,9 +153,10 @@ def combine_results(
     """Return the active place's result, which is not Programmed until the `standby` place has the records too."""
     if not standby.units or item is None or item.deletion_requested or result is None:
         return result
-    copied = conditions_at(standby, item)
+    copied = result_at(standby, item)
     is_published = is_condition_true(result.conditions, ConditionType.PROGRAMMED)
-    if not is_published or is_condition_true(copied, ConditionType.PROGRAMMED):
+    is_copied = copied is not None and is_condition_true(copied.conditions, ConditionType.PROGRAMMED)
+    if not is_published or is_copied:
         return result
     zone_class = standby.units[0].spec.zone.zone_class_ref.key
     message = f"The zone is moving, and ZoneClass {zone_class} has not published the records yet."

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
 from controllers.api.condition import (
+    CAUSE_REASONS,
     DELEGATED_REASONS,
     HEALTHY_REASONS,
     OWNERSHIP_REASONS,
@@ -17,7 +18,9 @@ from controllers.api.condition import (
     WARNING_REASONS,
     ZONE_CLASS_REASONS,
     ZONE_REASONS,
+    Cause,
     ConditionStatus,
+    ConditionType,
     is_health_condition,
 )
 from controllers.api.record_withdrawal import WAIVER_REASONS, WITHDRAWAL_REASONS
@@ -95,6 +98,24 @@ def _validate_condition(item: Field, reasons: ReasonTable, declares_reason: Reas
     if reason.text not in core_reasons and not declares_reason(kind.text, status.text, reason.text):
         allowed = f"a reason for {kind.text}={status.text} ({', '.join(sorted(core_reasons))}, or one that the Provider declares)"
         yield reason.error(allowed, FieldErrorType.NOT_SUPPORTED)
+
+
+def validate_cause(result: Field) -> Iterator[FieldError]:
+    """Reject a `cause` in a provider's result that is unknown, or contradicts the Programmed condition beside it."""
+    cause = result.child("cause")
+    if not cause.present:
+        return
+    if cause.text is None or cause.text not in list(Cause):
+        yield cause.error(f"one of {', '.join(Cause)}", FieldErrorType.NOT_SUPPORTED)
+        return
+    conditions = result.child("conditions").items()
+    programmed = next((each for each in conditions if each.child("type").text == ConditionType.PROGRAMMED), None)
+    if programmed is None or programmed.child("status").text == ConditionStatus.TRUE:
+        yield cause.error("no value unless Programmed is False or Unknown", FieldErrorType.FORBIDDEN)
+        return
+    required = CAUSE_REASONS.get(Cause(cause.text))
+    if required is not None and programmed.child("reason").text != required:
+        yield cause.error(f"no value unless Programmed has the reason {required}", FieldErrorType.FORBIDDEN)
 
 
 StorageResolution = Contract | UnresolvedVersion | None

@@ -37,6 +37,7 @@ from controllers.core.webhook.status import (
     StorageResolution,
     generation_of,
     provider_reason_predicate,
+    validate_cause,
     validate_conditions,
     validate_evidence,
     validate_name_servers,
@@ -236,6 +237,7 @@ def validate_zone_unit_status(new: Manifest, old: Manifest | None, storage: Stor
     items, previous = status.child("recordSets"), _index_record_sets(before.child("recordSets"))
     for item in _changed_items(items, previous):
         errors += validate_conditions(item.child("conditions"), ITEM_REASONS, on_item)
+        errors += validate_cause(item)
         errors += _validate_provider_data(
             item, Field(item.path, previous.get(_record_set_key(item.value))), storage, ClaimKind.RECORD_SET
         )

@@ -1,7 +1,7 @@
 """Projection of provider results from ZoneUnit status onto Zones and RecordSets.
 
-A result applies only to the generation that it was computed for. Conditions and `provider.data` are copied
-unchanged; `provider.state` is never copied.
+A result applies only to the generation that it was computed for. Conditions, `cause` and `provider.data` are
+copied unchanged; `provider.state` is never copied.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from typing import Final
 
 from controllers.api.condition import (
     AdvisoryType,
+    Cause,
     Condition,
     ConditionResult,
     ConditionStatus,
@@ -77,7 +78,7 @@ def project_record_set(
     """
     generation = claim.meta.generation
     in_unit = _StoredRecords.match(item, result) if item is not None else None
-    accepted_condition, programmed = _record_set_conditions(claim, acceptance, in_unit, is_held=is_held)
+    accepted_condition, programmed, cause = _record_set_conditions(claim, acceptance, in_unit, is_held=is_held)
 
     before: Sequence[Condition] = claim.status.conditions
     if programmed is None:
@@ -103,6 +104,7 @@ def project_record_set(
         provider=_record_set_data(claim, in_unit),
         ttl=ttl_change.ttl_s if ttl_change is not None else None,
         conditions=with_health(merged, generation, before),
+        cause=cause,
     )
     # A Programmed condition that is no longer true must not linger while a provisional status is delayed.
     removes_condition = len(before) < len(claim.status.conditions)
@@ -112,22 +114,27 @@ def project_record_set(
 
 def _record_set_conditions(
     claim: RecordSet, acceptance: ConditionResult, in_unit: _StoredRecords | None, *, is_held: bool
-) -> tuple[Condition, Condition | None]:
-    """Return the Accepted condition, and the Programmed condition unless nothing is published or about to be."""
+) -> tuple[Condition, Condition | None, Cause | None]:
+    """Return the Accepted condition, the Programmed condition and its cause.
+
+    There is no Programmed condition if nothing is published or about to be.
+    """
     generation = claim.meta.generation
     provider_conditions = _current_record_conditions(claim, acceptance, in_unit) if in_unit is not None else ()
     accepted = _accepted_condition(acceptance, provider_conditions, generation)
     if not provider_conditions and (refusal := _find_lasting_refusal(claim, acceptance, in_unit)) is not None:
-        return accepted, refusal
+        return accepted, refusal, claim.status.cause
     if in_unit is None and not acceptance.accepted:
-        return accepted, None
+        return accepted, None, None
     if in_unit is None and claim.spec.disabled:  # No provider will see it, so the core controller's result is final.
         accepted = build_condition(ConditionType.ACCEPTED, acceptance, generation)
-        return accepted, build_condition(ConditionType.PROGRAMMED, DISABLED, generation)
+        return accepted, build_condition(ConditionType.PROGRAMMED, DISABLED, generation), None
     if in_unit is not None and is_held and _stays_published(in_unit.item, claim):
-        return accepted, _programmed_while_held(claim, in_unit)
+        return accepted, *_programmed_while_held(claim, in_unit)
     pending = _pending_result(claim, acceptance, in_unit.item if in_unit is not None else None)
-    return accepted, _project_condition(provider_conditions, ConditionType.PROGRAMMED, generation, pending)
+    programmed = _project_condition(provider_conditions, ConditionType.PROGRAMMED, generation, pending)
+    is_from_provider = find_condition(provider_conditions, ConditionType.PROGRAMMED) is not None
+    return accepted, programmed, in_unit.cause if in_unit is not None and is_from_provider else None
 
 
 def _find_lasting_refusal(
@@ -149,7 +156,7 @@ def adds_only_progress(claim: RecordSet, status: RecordSetStatus) -> bool:
     """Return whether a status would tell its readers no more than that the RecordSet's latest change is in progress."""
     if find_unmet(claim.status.conditions):
         return False  # Other controllers act on a stored conflict or refusal, so it must not outlive its cause.
-    if any(each.is_failure for each in changed_conditions(claim.status.conditions, status.conditions)):
+    if any(each.is_failure(status.cause) for each in changed_conditions(claim.status.conditions, status.conditions)):
         return False
     if status.provider is not None and (status.provider.data or {}).get("pending"):
         return False  # The operator of an external zone has to enter these records.
@@ -158,7 +165,7 @@ def adds_only_progress(claim: RecordSet, status: RecordSetStatus) -> bool:
         return False  # All name servers but stale ones have the records, which is a result.
     # In a new installation, RecordSets are generated while the ZoneClass and its credentials are still being checked.
     starting = () if claim.status.conditions else (Reason.ZONE_CLASS_NOT_RESOLVED, Reason.IDENTITY_NOT_RESOLVED)
-    return bool(unmet) and all(is_progress(each.reason, each.message) or each.reason in starting for each in unmet)
+    return bool(unmet) and all(is_progress(each.reason, status.cause) or each.reason in starting for each in unmet)
 
 
 def _is_on_its_way(claim: RecordSet, accepted: Condition, programmed: Condition | None) -> bool:
@@ -184,6 +191,10 @@ class _StoredRecords:
     def conditions(self) -> tuple[Condition, ...]:
         return self.result.conditions if self.result is not None else ()
 
+    @property
+    def cause(self) -> Cause | None:
+        return self.result.cause if self.result is not None else None
+
 
 def _with_healthy(
     conditions: Sequence[Condition], in_unit: _StoredRecords | None, generation: int, now: str
@@ -203,7 +214,7 @@ def _current_record_conditions(
     claim: RecordSet, acceptance: ConditionResult, in_unit: _StoredRecords
 ) -> tuple[Condition, ...]:
     """Return the provider's conditions that apply to the RecordSet as it is now."""
-    if claim.spec.disabled and in_unit.item.disabled and find_failure(in_unit.conditions):
+    if claim.spec.disabled and in_unit.item.disabled and find_failure(in_unit.result):
         return in_unit.conditions  # The provider has answered, so Accepted no longer waits for it.
     is_unwanted = not is_active(claim) or not in_unit.item.allowed  # The latter is an eviction.
     if is_unwanted and in_unit.item.deletion_requested:
@@ -218,12 +229,12 @@ def _stays_published(item: UnitRecordSet, claim: RecordSet) -> bool:
     return not item.deletion_requested and not _is_from_previous_claim(item, claim)
 
 
-def _programmed_while_held(claim: RecordSet, in_unit: _StoredRecords) -> Condition | None:
-    """Return the Programmed condition of the generation that stays published."""
+def _programmed_while_held(claim: RecordSet, in_unit: _StoredRecords) -> tuple[Condition | None, Cause | None]:
+    """Return the Programmed condition of the generation that stays published, and its cause."""
     reported = find_condition(in_unit.conditions, ConditionType.PROGRAMMED)
     if reported is None:
-        return find_condition(claim.status.conditions, ConditionType.PROGRAMMED)
-    return reported.model_copy(update={"observed_generation": in_unit.item.observed_generation})
+        return find_condition(claim.status.conditions, ConditionType.PROGRAMMED), claim.status.cause
+    return reported.model_copy(update={"observed_generation": in_unit.item.observed_generation}), in_unit.cause
 
 
 @dataclass(frozen=True, slots=True)
@@ -439,9 +450,11 @@ def strip_provider_status(
         for condition in status.conditions
         if condition.type in list(ConditionType)
     )
-    return status.model_copy(
-        update={"conditions": with_health(conditions, status.observed_generation, before), "provider": None}
-    )
+    update = {"conditions": with_health(conditions, status.observed_generation, before), "provider": None}
+    programmed = find_condition(status.conditions, ConditionType.PROGRAMMED)
+    if isinstance(status, RecordSetStatus) and programmed not in conditions:
+        update["cause"] = None  # It explains the condition that was replaced.
+    return status.model_copy(update=update)
 
 
 def _known_reasons(condition: Condition, reasons: Reasons) -> Collection[Reason]:

@@ -12,7 +12,7 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
-from controllers.api.condition import ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.condition import Cause, ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.ownership import TRACKING_BLOCKED
 from controllers.api.provider import ValidationRule
 from controllers.api.zone_unit import ZoneUnit
@@ -159,16 +159,16 @@ def ownership_error_condition(error: OwnershipError) -> ConditionResult:
     message = f"{TRACKING_BLOCKED}: {str(error).removesuffix('.')}. See the Zone's status."
     match error:
         case QuotaError() | SnapshotTooLargeError():
-            return condition_false(Reason.PROVIDER_INVALID_REQUEST, message)
+            return condition_false(Reason.PROVIDER_INVALID_REQUEST, message, Cause.TRACKING_BLOCKED)
         case FormatError():
             return condition_false(
                 Reason.PROVIDER_INVALID_REQUEST, f"The records cannot get an ownership entry: {error}."
             )
         case RejectedError():
-            return condition_false(Reason.PROVIDER_ACCESS_DENIED, message)
+            return condition_false(Reason.PROVIDER_ACCESS_DENIED, message, Cause.TRACKING_BLOCKED)
         case AmbiguousError():
-            return condition_false(Reason.PROVIDER_CONFLICT, message)
-    return condition_unknown(Reason.PROVIDER_UNAVAILABLE, message)
+            return condition_false(Reason.PROVIDER_CONFLICT, message, Cause.TRACKING_BLOCKED)
+    return condition_unknown(Reason.PROVIDER_UNAVAILABLE, message, Cause.TRACKING_BLOCKED)
 
 
 OWNED_BY_ANOTHER_ZONE: Final = condition_false(

@@ -402,6 +402,7 @@ def _build_entry(
         record_set_name=item.key.name,
         observed_generation=generation,
         conditions=merge_conditions(conditions, desired, now),
+        cause=result.programmed.cause,
         provider=_item_provider_data(previous.provider if previous is not None else None, result),
     )
 
@@ -419,6 +420,7 @@ def _entry_matches(entry: UnitRecordSetStatus, item: ZoneUnitItem, result: ItemR
         and programmed.type == ConditionType.PROGRAMMED
         and _condition_matches(accepted, result.accepted, generation)
         and _condition_matches(programmed, result.programmed, generation)
+        and entry.cause is result.programmed.cause
         and _item_provider_data(entry.provider, result) == entry.provider
     )
 

@@ -23,7 +23,7 @@ from operations.diagnose.doctor.report import failed, from_api_error, ok, skippe
 from operations.diagnose.finding import Finding
 from operations.diagnose.runbook import find_action
 from operations.diagnose.zone_servers import SERVER_SERVICE, list_server_slices
-from operations.read.conditions import POSITIVE_CONDITIONS, get_conditions, pending_reasons
+from operations.read.conditions import POSITIVE_CONDITIONS, find_cause, get_conditions, pending_reasons
 from operations.read.installation import installed_name
 from operations.read.manifests import zone_ref_key
 from operations.read.moves import current_status, describe_move, is_moving
@@ -86,7 +86,8 @@ def _is_recent_change(obj: Object) -> bool:
     """Return whether an object that is not ready reports no error, and began to change only a moment ago."""
     conditions = [each for each in get_conditions(obj) if each["type"] in POSITIVE_CONDITIONS]
     unmet = [each for each in conditions if each.get("status") != "True"]
-    if not all(is_progress(each.get("reason", ""), each.get("message", "")) for each in unmet):
+    reasons = (each.get("reason", "") for each in unmet)
+    if not all(is_progress(reason, find_cause(obj, reason)) for reason in reasons):
         return False
     metadata = obj["metadata"]
     if metadata.get("deletionTimestamp"):
@@ -229,6 +230,6 @@ def _remedy(plural: str, obj: Object) -> str:
     metadata = obj["metadata"]
     scope = f"-n {metadata['namespace']} " if metadata.get("namespace") else ""
     unmet = (each for each in get_conditions(obj) if each.get("status") != "True")
-    actions = (find_action(each.get("reason", ""), each.get("message", "")) for each in unmet)
+    actions = (find_action(obj, each.get("reason", "")) for each in unmet)
     action = next((f"{each} " for each in actions if each is not None), "")
     return f"{action}For details, run `dns-api describe {scope}{plural} {metadata['name']}`."

@@ -36,6 +36,8 @@ def place(generation: int) -> MergedZoneUnit:
         (condition_false(Reason.PROVIDER_CHANGE_PENDING, "Resolving alias target lb.example.net."), 1),
         (condition_false(Reason.PROVIDER_CHANGE_PENDING, "A third-party provider's own message."), 1),
         (SUBMITTED, 0),
+        (replace(SUBMITTED, message="Stored."), 0),
+        (replace(SUBMITTED, cause=None), 1),
         (ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED), 0),
     ],
 )
@@ -44,6 +46,7 @@ def test_edited_record_is_awaited_until_an_edit_reaches_the_destination(reported
     backlog.update(zone(), place(1), MergedZoneUnit.empty())
     destination = place(2)
     conditions = (build_condition(ConditionType.PROGRAMMED, reported, 2),)
-    results = {key: each.model_copy(update={"conditions": conditions}) for key, each in destination.results.items()}
+    update = {"conditions": conditions, "cause": reported.cause}
+    results = {key: each.model_copy(update=update) for key, each in destination.results.items()}
     backlog.update(zone(), place(3), replace(destination, results=results))
     assert backlog.record_sets == left

@@ -45,6 +45,5 @@ def hold_for_standby(draft: Draft) -> Iterator[Hold]:
 def _awaiting_deletion(standby: MergedZoneUnit, key: ObjectKey) -> ConditionResult:
     zone_class = standby.units[0].spec.zone.zone_class_ref.key
     message = f"The zone is moving, and ZoneClass {zone_class} has not removed the records yet."
-    result = standby.results.get(key)
-    failure = find_failure(result.conditions) if result is not None else None
+    failure = find_failure(standby.results.get(key))
     return condition_unknown(Reason.RECONCILING, f"{message} {failure.message}" if failure else message)

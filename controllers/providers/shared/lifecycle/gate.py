@@ -11,10 +11,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from controllers.api.condition import Reason, condition_false
+from controllers.api.condition import Cause, Reason, condition_false
 from controllers.api.derived import is_generated_delegation
 from controllers.api.equal_requests import is_answered_by
-from controllers.api.ownership import TRACKING_BLOCKED
 from controllers.providers.shared.lifecycle.inheritance import Inheritance
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
 from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan
@@ -174,7 +173,7 @@ def _is_new(item: Item, saved: RecordSetState) -> bool:
 
 def _is_refused(plan: Plan) -> bool:
     """Return whether a plan is blocked because of what it asks for, and not by a problem of the zone."""
-    if plan.blocked is None or plan.blocked.message.startswith(TRACKING_BLOCKED):
+    if plan.blocked is None or plan.blocked.cause is Cause.TRACKING_BLOCKED:
         return False
     return plan.blocked.reason in (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
 

@@ -11,8 +11,7 @@ from typing import Final
 
 from controllers.api.condition import (
     PROGRAMMED,
-    QUEUED_MESSAGE,
-    SUBMITTED_MESSAGE,
+    Cause,
     ConditionResult,
     ConditionStatus,
     Reason,
@@ -49,11 +48,15 @@ from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
 
 SENDING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The change is about to be sent.")
-SUBMITTED: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, SUBMITTED_MESSAGE)
+SUBMITTED: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING, "The change was accepted; waiting for it to take effect.", Cause.SUBMITTED
+)
 NOT_VISIBLE: Final = condition_false(
     Reason.PROVIDER_CHANGE_PENDING, "The change was accepted, but the records still differ; retrying later."
 )
-DEFERRED: Final = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, QUEUED_MESSAGE)
+DEFERRED: Final = condition_false(
+    Reason.PROVIDER_CHANGE_DEFERRED, "Waiting for earlier changes to the zone.", Cause.QUEUED
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -354,7 +357,7 @@ class RecordSetSyncer:
         last = self.store.last_condition(item)
         if last is None or last.status is ConditionStatus.TRUE:
             return SENDING
-        return ConditionResult(last.status, Reason(last.reason), last.message)
+        return ConditionResult(last.status, Reason(last.reason), last.message, self.store.last_cause(item))
 
     def _record_submission(self, plans: Sequence[Plan], submission: Submission, listing: Listing) -> Results:
         """Return the results of the changes that were sent, and remember those that are pending or must back off."""

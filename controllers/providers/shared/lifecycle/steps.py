@@ -515,7 +515,7 @@ class Steps:
         last = self.store.last_condition(item)
         if last is None or item.deleting or last.reason != Reason.PROVIDER_CONFLICT:
             return None
-        return condition_false(Reason.PROVIDER_CONFLICT, last.message)
+        return condition_false(Reason.PROVIDER_CONFLICT, last.message, self.store.last_cause(item))
 
     def _result(self, item: Item, condition: ConditionResult) -> Result:
         return Result(condition, self.store.record_sets[item.key])

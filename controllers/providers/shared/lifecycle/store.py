@@ -9,6 +9,7 @@ from typing import Final
 from controllers.api.condition import (
     ACCEPTED,
     PROGRAMMED,
+    Cause,
     Condition,
     ConditionResult,
     ConditionStatus,
@@ -142,6 +143,10 @@ class StatusStore:
         if entry is None or entry.observed_generation != item.source.observed_generation:
             return None
         return find_condition(entry.conditions, ConditionType.PROGRAMMED)
+
+    def last_cause(self, item: Item) -> Cause | None:
+        """Return the cause that was reported together with `last_condition`."""
+        return self._entries[item.key].cause if self.last_condition(item) is not None else None
 
     def was_programmed(self, item: Item) -> bool:
         """Return whether the item's records were in sync when they were last observed."""

@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from controllers.api.condition import Reason, find_refusal
-from controllers.api.ownership import TRACKING_BLOCKED
 from controllers.api.record_set import RecordSetStatus
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus, items_of
 from controllers.core.move.progress import live_items
@@ -198,7 +197,7 @@ def test_nothing_gives_way_while_the_provider_refuses_rightful_requests_too(is_t
     zone = ContestedZone(None)
     conflict = build.condition("Programmed", "False", "ProviderConflict")
     if is_tracking:
-        zone.refused_with = {"conditions": [conflict | {"message": f"{TRACKING_BLOCKED}, because histories compete."}]}
+        zone.refused_with = {"conditions": [conflict], "cause": "TrackingBlocked"}
     else:
         zone.zone_status["conditions"] = [conflict]
     zone.declare("a sso A")

@@ -143,6 +143,25 @@ def test_valid_zone_unit_status_is_allowed() -> None:
     assert check_status({}) == set()
 
 
+@pytest.mark.parametrize(
+    ("cause", "status", "reason", "error"),
+    [
+        ("Queued", "False", "ProviderChangeDeferred", None),
+        ("Submitted", "Unknown", "ProviderChangePending", None),
+        ("Shared", "False", "ProviderConflict", None),
+        ("TrackingBlocked", "False", "EdgeQuotaExceeded", None),
+        ("TrackingBlocked", "True", "Programmed", "FORBIDDEN"),
+        ("Submitted", "False", "ProviderConflict", "FORBIDDEN"),
+        ("Busy", "False", "ProviderChangeDeferred", "NOT_SUPPORTED"),
+        (["Queued"], "False", "ProviderChangeDeferred", "NOT_SUPPORTED"),
+    ],
+)
+def test_cause_must_fit_the_programmed_condition(cause: Any, status: str, reason: str, error: str | None) -> None:
+    result = RESULT | {"cause": cause, "conditions": [condition("Programmed", status, reason)]}
+
+    assert check_status({"status.recordSets": [result]}) == ({(f"{RESULT_AT}.cause", error)} if error else set())
+
+
 STATUS_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("generation", {"status.observedGeneration": 4}, {("status.observedGeneration", "INVALID")}),
     (

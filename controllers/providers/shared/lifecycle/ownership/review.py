@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Final
 
-from controllers.api.condition import Reason, condition_false
+from controllers.api.condition import Cause, Reason, condition_false
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.replacement import find_replacements
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
@@ -92,7 +92,10 @@ class Review:
         """Recover the records that this owner lists, and block the plans that would harm another owner or tenant."""
         if competing := describe_competing_histories(self.claims.view):
             message = f"{TRACKING_BLOCKED}, because {competing}"
-            return [self._wait(plan, message) if depends_on_ownership(plan) else plan for plan in plans]
+            return [
+                self._wait(plan, message, Cause.TRACKING_BLOCKED) if depends_on_ownership(plan) else plan
+                for plan in plans
+            ]
         recovered = self._find_recovered(plans)
         if recovered:
             plans = replan(recovered, frozenset())
@@ -178,9 +181,8 @@ class Review:
             if not depends_on_ownership(plan):
                 return plan
             if plan.adopts and (unreadable := self._describe_unreadable()):
-                return self._wait(
-                    plan, f"{TRACKING_BLOCKED}, because the records may be another owner's: {unreadable}."
-                )
+                message = f"{TRACKING_BLOCKED}, because the records may be another owner's: {unreadable}."
+                return self._wait(plan, message, Cause.TRACKING_BLOCKED)
             return self._check_change(plan) if plan.owned else self._check_creation(plan)
         except FormatError as error:
             return plan.block(ownership_error_condition(error))
@@ -217,7 +219,7 @@ class Review:
             return self._wait(plan, self._describe_other_owners(item, existing))
         self.opposed.add(plan.key)
         message = f"{format_owners(owners)} must make the same change to {_describe(item)}, or release it."
-        return self._wait(plan, f"{SHARED_RECORDS}: {message}")
+        return self._wait(plan, f"{SHARED_RECORDS}: {message}", Cause.SHARED)
 
     def _check_creation(self, plan: Plan) -> Plan:
         claims, item = self.claims, plan.item
@@ -314,11 +316,12 @@ class Review:
 
     def _wait_for_doubt(self, plan: Plan, doubt: str) -> Plan:
         problem = f"ownership of {_describe(plan.item)} is ambiguous: {doubt}"
-        return self._wait(plan, f"{TRACKING_BLOCKED}, because {problem}. Run `dns-api ownership verify`.")
+        message = f"{TRACKING_BLOCKED}, because {problem}. Run `dns-api ownership verify`."
+        return self._wait(plan, message, Cause.TRACKING_BLOCKED)
 
-    def _wait(self, plan: Plan, message: str) -> Plan:
+    def _wait(self, plan: Plan, message: str, cause: Cause | None = None) -> Plan:
         self.awaits_others.add(plan.key)
-        return plan.block(condition_false(Reason.PROVIDER_CONFLICT, message))
+        return plan.block(condition_false(Reason.PROVIDER_CONFLICT, message, cause))
 
 
 def _describe(item: Item) -> str:

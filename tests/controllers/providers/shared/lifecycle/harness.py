@@ -10,7 +10,7 @@ from functools import partial
 from types import SimpleNamespace
 from typing import Any, TypeVar, cast
 
-from controllers.api.condition import Condition, ConditionType, find_condition
+from controllers.api.condition import Cause, Condition, ConditionType, find_condition
 from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER
 from controllers.api.meta import make_parser
 from controllers.api.provider import parse_provider
@@ -200,6 +200,11 @@ class Cluster:
         entry = self.entry(claim, unit)
         assert entry is not None
         return _programmed(entry.conditions)
+
+    def cause(self, claim: str = "www") -> Cause | None:
+        entry = self.entry(claim)
+        assert entry is not None
+        return entry.cause
 
     def _units_by_index(self, index: str, value: object) -> list[ZoneUnit]:
         return [self.unit, *self.conflicting_units] if index == DOMAIN_INDEX else [self.unit, *self.other_parts]

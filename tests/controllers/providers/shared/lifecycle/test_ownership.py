@@ -8,8 +8,9 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from controllers.api.condition import Reason
-from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED, OwnershipStatus, TrackingFault
+from controllers.api.condition import Cause, Reason
+from controllers.api.ownership import OwnershipStatus, TrackingFault
+from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.events import RETAINED
 from controllers.providers.shared.lifecycle.model import Item, Listing
 from controllers.providers.shared.lifecycle.ownership.snapshot import DUPLICATE_REPORT_S, REVISION_DELAY_S
@@ -300,7 +301,7 @@ def test_unwritable_snapshot_blocks_only_new_records(
     run_for(cluster, 60)
     assert (values(cluster), cluster.is_deleted("old")) == ([OTHER_ADDRESS, TARGET], True)
     assert (cluster.condition("new").reason, fault(cluster)) == (reason, reported)
-    assert cluster.condition("new").message.startswith(TRACKING_BLOCKED)
+    assert cluster.cause("new") is Cause.TRACKING_BLOCKED
 
     allow_writes(cluster)
     cluster.declare(*changed)
@@ -391,6 +392,7 @@ def test_competing_histories_stop_the_zone(owner: OwnerID) -> None:
     cluster.apply(a("www", OTHER_ADDRESS), a("old", deleting=True), a("new"))
     assert (values(cluster), fault(cluster)) == ([ADDRESS, ADDRESS], TrackingFault.COMPETING_HISTORIES)
     assert "own ownerID" in cluster.condition("new").message
+    assert cluster.cause("new") is Cause.TRACKING_BLOCKED
 
 
 def test_pending_revision_is_not_written_while_histories_compete() -> None:
@@ -595,13 +597,23 @@ def test_withdrawal_that_cannot_be_written_is_not_polled() -> None:
     assert cluster.reconcile() == Intervals().rejection_retry_s
 
 
+def test_shared_record_keeps_its_cause_during_an_outage(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER))
+    cluster.apply(a("www", OTHER_ADDRESS))
+    listing = AsyncMock(side_effect=ProviderError("Timeout."))
+    monkeypatch.setattr(cluster.service, "list_records", listing)
+    check_drift(cluster)
+    assert (listing.called, cluster.cause()) == (True, Cause.SHARED)
+
+
 def test_change_of_a_shared_record_waits_and_marks_its_entry() -> None:
     cluster = tracked(a())
     publish_as(cluster, OTHER, entry(OTHER))
     cluster.declare(a("www", OTHER_ADDRESS))
     assert cluster.reconcile() == Intervals().change_poll_s
     assert cluster.reconcile(Intervals().change_poll_s) == Intervals().rejection_retry_s
-    assert (values(cluster), cluster.condition().message.startswith(SHARED_RECORDS)) == ([ADDRESS], True)
+    assert (values(cluster), cluster.cause()) == ([ADDRESS], Cause.SHARED)
     assert [each.get(WITHDRAWN_KEY) for each in state_of(cluster).get_entries(ME)] == ["true"]
     publish_as(cluster, OTHER, entry(OTHER, **{WITHDRAWN_KEY: "true"}))
     check_drift(cluster)

@@ -9,7 +9,7 @@ from unittest.mock import AsyncMock
 import pytest
 from prometheus_client import REGISTRY
 
-from controllers.api.condition import Reason
+from controllers.api.condition import Cause, Reason
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.events import ADOPTED, RETAINED
 from controllers.providers.shared.lifecycle.model import BatchSize, Receipt
@@ -158,6 +158,7 @@ def test_changes_wait_until_earlier_ones_have_propagated() -> None:
     cluster.apply(a())
     cluster.apply(a(), a("next"))
     assert (cluster.names, cluster.condition("next").message) == (["www"], DEFERRED.message)
+    assert (cluster.cause("www"), cluster.cause("next")) == (Cause.SUBMITTED, Cause.QUEUED)
     cluster.service.change_id = None
     cluster.settle()
     assert cluster.names == ["next", "www"]
