@@ -31,17 +31,30 @@ Units = Mapping[str, Members]
 
 @dataclass(frozen=True, slots=True)
 class Claimant:
-    """A tenant that asks for records. `may_adopt` means that the Zone lets it take over existing ones."""
+    """A tenant that asks for records. A grant permits an adoption, and is never one itself.
+
+    Attributes:
+        may_adopt: A grant lists the name.
+        adopts: The tenant may adopt and asks to, or the Zone is its own.
+        is_routed: The tenant asks for members of a routing policy.
+    """
 
     tenant_tag: str
     may_adopt: bool = False
+    adopts: bool = False
+    is_routed: bool = False
 
     def is_entitled_to(self, entry: Entry) -> bool:
         """Return whether the record of one of the owner's entries may return to this tenant."""
-        return self.may_adopt or entry.get(TENANT_KEY) == self.tenant_tag
+        holder = entry.get(TENANT_KEY)
+        if self.adopts or holder == self.tenant_tag:
+            return True
+        # One RecordSet publishes the members of all namespaces that share a name, and any of them can return first.
+        is_shared_policy = self.is_routed and bool(entry.member.set_tag)
+        return self.may_adopt and (not holder or is_shared_policy)
 
 
-ANY_TENANT: Final = Claimant("", may_adopt=True)
+ANY_TENANT: Final = Claimant("", adopts=True)
 
 
 @dataclass(frozen=True, slots=True)

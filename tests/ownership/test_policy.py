@@ -71,12 +71,14 @@ def test_only_records_whose_values_are_all_listed_are_ours(ours: str, theirs: st
     [
         ("shop", SHOP, True),
         ("shop", Claimant("blog"), False),
-        ("shop", Claimant("blog", may_adopt=True), True),
+        ("shop", Claimant("blog", may_adopt=True), False),
+        ("shop", Claimant("blog", may_adopt=True, is_routed=True), False),
+        ("shop", Claimant("blog", may_adopt=True, adopts=True), True),
         ("", SHOP, False),
         ("", Claimant("shop", may_adopt=True), True),
     ],
 )
-def test_record_returns_to_its_tenant_or_to_one_that_may_adopt(tenant: str, claimant: Claimant, returns: bool) -> None:
+def test_record_returns_to_its_tenant_or_to_one_that_adopts(tenant: str, claimant: Claimant, returns: bool) -> None:
     rules = policy("1")
     rules = replace(rules, own=frozenset(entry.with_metadata({TENANT_KEY: tenant}) for entry in rules.own))
     assert bool(rules.find_own(units("1"), claimant)) is returns

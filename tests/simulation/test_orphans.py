@@ -74,11 +74,12 @@ def publish(site: Site, author: str, label: str) -> Change:
     return change
 
 
-def rebuild(site: Site, zone: Object) -> None:
-    """Lose all state of the zone, and apply only its Zone again."""
+def rebuild(site: Site, zone: Object, *sources: Object) -> None:
+    """Lose all state of the zone and these sources, and apply only its Zone again."""
     cluster = site.cluster
     cluster.world.sleep(SETTLE_S)
     cluster.remove_managers()
+    cluster.delete(*sources)
     for ref in (RECORD_SETS, ZONES, ZONE_UNITS):
         for each in cluster.list(ref):
             cluster.patch(each, {"metadata": {"finalizers": None}})

@@ -10,12 +10,12 @@ from typing import Final
 import pytest
 
 from controllers.api.adoption import ADOPTION_REQUIREMENTS
-from controllers.api.endpoint_group import ADOPTION_ANNOTATION
+from controllers.api.endpoint_group import ADOPTION_ANNOTATION, ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS
 from tests.simulation.backends import CloudflareBackend, Route53Backend
 from tests.simulation.cluster import Object
-from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, Site
-from tests.simulation.test_orphans import SETTLE_S, run_tracked_zone
+from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, OTHER_TEAM, Site
+from tests.simulation.test_orphans import PROVIDERS, SETTLE_S, rebuild, run_tracked_zone
 from tests.simulation.test_tracked_zone import (
     BALANCER,
     NEW,
@@ -72,7 +72,7 @@ def take_over(site: Site, balancer: str, *, target: str, **annotations: str) -> 
     expose(site, "www", balancer)
     assert settled_publication(site)["reason"] == "ProviderConflict"
 
-    # After the grant, a type that the name lacks would be published at once, so the annotations come first.
+    # Once it may adopt, a type that the name lacks would be published at once, so the annotations come first.
     expose(site, "www", balancer, target=target, **annotations)
     assert settled_publication(site)["reason"] == "ProviderConflict"
     cluster.patch(site.public.zone(), {"spec": {"allowedRecordSets": [FOR_ALL, LISTED]}})
@@ -85,6 +85,25 @@ def take_over(site: Site, balancer: str, *, target: str, **annotations: str) -> 
     expose(site, "www", balancer, **annotations)
     assert settled_publication(site)["state"] == "Live"
     assert records_at(site, "www").isdisjoint(existing)
+
+
+@pytest.mark.parametrize("provider", PROVIDERS)
+def test_grant_that_lists_a_name_is_no_adoption(provider: str) -> None:
+    with run_tracked_zone(provider, admission=False) as (site, zone):
+        zone["spec"]["allowedRecordSets"] = [LISTED]
+        site.cluster.apply(zone)
+        expose(site, FOREIGN, BALANCER if provider == "route53" else "2001:db8::66")
+        expose(site, "www", OLD)
+        wait_for_records(site, "www", f"A {OLD}")
+        site.cluster.world.sleep(SETTLE_S)
+        assert records_at(site, FOREIGN) == {f"A {FOREIGN_ADDRESS}"}
+
+        rebuild(site, zone, ingress("www"), ingress(FOREIGN), *site.cluster.list(ENDPOINT_RECORD_SETS))
+        for request in (THIRD, "2001:db8::66", PLAIN_BALANCER):
+            expose(site, "www", request, namespace=OTHER_TEAM)
+            assert (settled_publication(site)["state"], records_at(site, "www")) == ("Refused", {f"A {OLD}"})
+        expose(site, "www", NEW)
+        wait_for_records(site, "www", f"A {NEW}", timeout_s=SETTLE_S)
 
 
 @pytest.mark.parametrize("provider", ["route53", "cloudflare", "rfc2136", "webhook"])

@@ -220,12 +220,12 @@ class Tenancy:
         """Return whether unmanaged records stop a RecordSet, which then reserves nothing (docs/reference/ownership.md)."""
         for key in self.unmanaged_in_the_way(claim.key):
             tenant = self.unmanaged[key].tenant
-            is_adopted = tenant is not None and key == claim.key and self.may_adopt(claim)
+            is_adopted = tenant is not None and key == claim.key and claim.author == OWNER
             if tenant != claim.author and not is_adopted:
                 return True
         holders = {self.unmanaged[key].tenant for key in self.orphans if key[0] == claim.name and key[1] in HOST_TYPES}
         is_others_hostname = claim.type in HOST_TYPES and bool(holders) and claim.author not in holders
-        return (is_others_hostname or self._is_held_by_someone_else(claim)) and not self.may_adopt(claim)
+        return (is_others_hostname or self._is_held_by_someone_else(claim)) and claim.author != OWNER
 
     def _is_held_by_someone_else(self, claim: Claim) -> bool:
         live = (each for each in (*self.published, *self.leaving) if each.type in HOST_TYPES)
@@ -234,7 +234,10 @@ class Tenancy:
         if self.replaces_in_one_step and self.is_equal_request(claim, self.leaving):
             return False
         deciding = {(claim.name, each) for each in HOST_TYPES}
-        deciding |= {(each, "NS") for each in (claim.name, *ancestors(claim.name))}
+        if not self.may_adopt(claim):
+            deciding |= {(each, "NS") for each in (claim.name, *ancestors(claim.name))}
+        elif claim.type not in HOST_TYPES:
+            return False  # A grant that lists the name allows other types beside foreign addresses.
         return any(key in deciding and each.tenant is None for key, each in self.unmanaged.items())
 
     def _conflicts_with_own_refused_request(self, claim: Claim) -> bool:

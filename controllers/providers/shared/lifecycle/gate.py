@@ -3,6 +3,7 @@
 The default grant of `from: All` is for names that nobody uses. Suppose that `www` has a hand-made A record. An AAAA
 record beside it would take all IPv6 clients, and a weighted member most of the traffic, without changing that record.
 So a new item of a namespace that may not adopt is refused wherever someone else already decides the answer.
+A grant that lists the name allows other types and further members there, but addresses still need an adoption.
 """
 
 from __future__ import annotations
@@ -11,14 +12,17 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Final
 
+from controllers.api.adoption import ADOPTION_REQUIREMENTS
 from controllers.api.condition import Cause, Reason, condition_false
 from controllers.api.derived import is_generated_delegation
 from controllers.api.equal_requests import is_answered_by
 from controllers.providers.shared.lifecycle.inheritance import Inheritance
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
 from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan
+from controllers.providers.shared.lifecycle.peers import is_routed, set_identifier_of
 from controllers.providers.shared.lifecycle.plan import Plan, States
-from controllers.providers.shared.lifecycle.registry import HERITAGE
+from controllers.providers.shared.lifecycle.protocol import Codec
+from controllers.providers.shared.lifecycle.registry import HERITAGE, HOST_TYPES
 from controllers.providers.shared.lifecycle.state import RecordSetState
 from kube.text import format_list
 from zonemodel.name import APEX, Fqdn, ancestors, is_at_or_below
@@ -30,6 +34,8 @@ _HOST_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME,
 _CUT_TYPES: Final = frozenset({RecordType.NS, RecordType.DNAME})
 _MAX_LISTED: Final = 3
 _FIX: Final = "Use another name, or ask the Zone's owner for a grant that lists this one."
+
+_ADOPTION_FIX: Final = f"Use another name, or adopt them. {ADOPTION_REQUIREMENTS}"
 
 IsTenants = Callable[[Item, RemoteRecord], bool]
 """Returns whether a record that no item has was published for an item's tenant, as ownership entries can show."""
@@ -47,7 +53,7 @@ def names_above(item: Item) -> list[Fqdn]:
 
 
 def block_intruders(
-    plans: Sequence[Plan], saved: States, listing: Listing, zone_namespace: str, is_tenants: IsTenants
+    plans: Sequence[Plan], saved: States, codec: Codec, listing: Listing, zone_namespace: str, is_tenants: IsTenants
 ) -> list[Plan]:
     """Block the creations at hostnames that someone else holds. The listing must have their `names_above`."""
     held_ids = {record.id for plan in plans for record in plan.held}
@@ -63,14 +69,18 @@ def block_intruders(
         item = plan.item
         if plan.change is None or item.deleting or (item.source.tenant, item.name) in live:
             return plan
-        if not is_gated(item, saved[item.key], zone_namespace):
+        if is_gated(item, saved[item.key], zone_namespace):
+            deciding, fix = _find_deciding(item, listing), _FIX
+        elif _is_new(item, saved[item.key]) and _needs_adoption(item, zone_namespace):
+            deciding, fix = _find_competing(item, codec, listing), _ADOPTION_FIX
+        else:
             return plan
         old = leaving.get(item.name_and_type)
         if old is not None and old.allowed and is_answered_by(item.source, old):
             return plan  # An equal request was live too, and changes no answer.
-        for record in _find_deciding(item, listing):
+        for record in deciding:
             if record.id not in held_ids and not is_tenants(item, record):
-                message = f"Someone else has {record.type} records at {record.name}. {_FIX}"
+                message = f"Someone else has {record.type} records at {record.name}. {fix}"
                 return plan.block(condition_false(Reason.PROVIDER_CONFLICT, message))
         return plan
 
@@ -176,6 +186,19 @@ def _is_refused(plan: Plan) -> bool:
     if plan.blocked is None or plan.blocked.cause is Cause.TRACKING_BLOCKED:
         return False
     return plan.blocked.reason in (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
+
+
+def _needs_adoption(item: Item, zone_namespace: str) -> bool:
+    """Return whether a grant lists the name of an address or CNAME, but the item does not ask to take it over."""
+    return item.source.type in HOST_TYPES and bool(item.source.may_adopt) and not item.takes_over_in(zone_namespace)
+
+
+def _find_competing(item: Item, codec: Codec, listing: Listing) -> list[RemoteRecord]:
+    """Return the addresses and CNAMEs at an item's name, except the members of a routing policy that it joins."""
+    records = [record for record in listing.at_name(item.name) if record.type in HOST_TYPES]
+    if is_routed(codec, item):
+        return [record for record in records if not set_identifier_of(codec, record)]
+    return records
 
 
 def _find_deciding(item: Item, listing: Listing) -> list[RemoteRecord]:

@@ -79,6 +79,11 @@ class Item:
     def name_and_type(self) -> tuple[str, str]:
         return self.name, self.source.type
 
+    def takes_over_in(self, zone_namespace: str) -> bool:
+        """Return whether the item may have a name whatever records it has. A grant alone is not enough for that."""
+        asks_to_adopt = self.adoption is not None and self.source.may_adopt_in(zone_namespace)
+        return asks_to_adopt or self.source.tenant == zone_namespace
+
     @property
     def adopted_ids(self) -> tuple[str, ...]:
         return self.adoption.ids if self.adoption is not None else ()

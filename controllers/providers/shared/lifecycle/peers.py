@@ -24,6 +24,11 @@ def split_by_set_identifier(codec: Codec, item: Item) -> Mapping[str, Item]:
     return {routing.set_identifier(each): replace(item, desired=each) for each in routing.desired_records(item)}
 
 
+def is_routed(codec: Codec, item: Item) -> bool:
+    """Return whether an item asks for members of a routing policy."""
+    return item.desired is not None and any(split_by_set_identifier(codec, item))
+
+
 def desired_members_of(codec: Codec, item: Item) -> Iterable[Member]:
     """Return the ownership members of a valid item. Raises FormatError."""
     routing = codec.abilities.peers

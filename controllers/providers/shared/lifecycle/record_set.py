@@ -110,6 +110,8 @@ async def plan_and_review(
         return [plan if plan.item.deleting else replace(plan.block(paused), foreign=()) for plan in plans]
 
     def is_tenants(item: Item, record: RemoteRecord) -> bool:
+        if item.source.may_adopt and record.id in inheritance.heirs:
+            return True  # `block_reserved` has refused the item if the record waits for another namespace.
         return inheritance.is_tenants(item, record) or (tracker is not None and tracker.is_tenants(item, record))
 
     plans = plan_with({}, frozenset())
@@ -118,7 +120,8 @@ async def plan_and_review(
     elif heirs:
         plans += plan_obstructing_imports(inheritance, plans, planner.domain)
     plans = block_hiding_cuts(plans, saved, planner.listing)
-    return planner.block_unsafe(block_intruders(plans, saved, planner.listing, zone_namespace, is_tenants))
+    plans = block_intruders(plans, saved, planner.provider.codec, planner.listing, zone_namespace, is_tenants)
+    return planner.block_unsafe(plans)
 
 
 @dataclass(frozen=True, slots=True)

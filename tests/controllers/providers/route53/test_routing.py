@@ -204,6 +204,8 @@ def test_joining_another_writers_policy_needs_a_grant_that_lists_the_name(may_ad
     request = convert(weighted("x", 255, TWO) | {"mayAdopt": may_adopt})
     plans = plan_all(CODEC, [request], {}, theirs)
 
-    (plan,) = block_intruders(plans, {request.key: RecordSetState()}, Listing(theirs), "platform", lambda *_: False)
+    (plan,) = block_intruders(
+        plans, {request.key: RecordSetState()}, CODEC, Listing(theirs), "platform", lambda *_: False
+    )
 
     assert (plan.change is not None) is bool(may_adopt)

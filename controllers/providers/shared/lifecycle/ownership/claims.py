@@ -11,6 +11,7 @@ from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRe
 from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMemory
 from controllers.providers.shared.lifecycle.peers import (
     desired_members_of,
+    is_routed,
     set_identifier_of,
     split_by_set_identifier,
 )
@@ -66,8 +67,12 @@ class Claims:
         return item.key in self.saved and self.saved[item.key].may_own_records
 
     def claimant(self, item: Item) -> Claimant:
-        source = item.source
-        return Claimant(tenant_tag(self.view.state.zone, source.tenant), source.may_adopt_in(self.zone_namespace))
+        return Claimant(
+            tenant_tag(self.view.state.zone, item.source.tenant),
+            may_adopt=item.source.may_adopt_in(self.zone_namespace),
+            adopts=item.takes_over_in(self.zone_namespace),
+            is_routed=bool(item.source.may_adopt) and is_routed(self.codec, item),
+        )
 
     def policy(self, key: RecordKey) -> RecordSetPolicy:
         """Return the rules for records that the status does not list."""

@@ -36,7 +36,7 @@ CHECKING_OWNERS: Final = condition_false(
 )
 _ANOTHER_TENANT: Final = (
     "has records that this installation published for another namespace, or for none. Only that namespace gets them "
-    "back, or one that the Zone allows to adopt them. If it is gone, the Zone's owner can remove the orphaned records."
+    "back, or one that adopts them. If it is gone, the Zone's owner can remove the orphaned records."
 )
 _CONFLICT_REASONS: Final = (Reason.PROVIDER_CONFLICT, Reason.EXTERNAL_RESOURCE_MISMATCH)
 
@@ -254,7 +254,8 @@ class Review:
         """
         claims, key = self.claims, key_of(item)
         claimant = claims.claimant(item)
-        if claimant.may_adopt:
+        # A grant that lists a challenge lets the namespace answer it for the hostname's holder.
+        if claimant.adopts or (claimant.may_adopt and is_challenge(item.source.name)):
             return False
         hostnames = hostnames_of(item.source.name, item.source.type)
         unheld = [each for each in hostnames if (item.source.tenant, each) not in self._held_hostnames]

@@ -58,12 +58,24 @@ def test_new_record_is_refused_where_someone_else_decides_the_answer(
     assert not cluster.has_listed
 
 
-@pytest.mark.parametrize("fields", [{}, {**SHOP, "may_adopt": True}])
-def test_namespace_that_may_adopt_passes_the_gate(fields: dict[str, Any]) -> None:
+@pytest.mark.parametrize(
+    ("request_", "existing", "is_refused"),
+    [
+        (aaaa(), "A", False),
+        (aaaa(may_adopt=True, **SHOP), "A", True),
+        (aaaa(may_adopt=True, **SHOP), "HTTPS", False),
+        (aaaa(may_adopt=True, adoption={"may_update": True}, **SHOP), "A", False),
+        (item("v6", name="www", type="TXT", txt={"values": ["text"]}, may_adopt=True, **SHOP), "A", False),
+    ],
+    ids=["the Zone's namespace", "other family", "no addresses", "adoption", "text"],
+)
+def test_listed_name_allows_no_address_beside_foreign_ones_without_adoption(
+    request_: Item, existing: str, is_refused: bool
+) -> None:
     cluster = published()
-    cluster.service.records.append(foreign("www", "A"))
-    cluster.apply(aaaa(**fields))
-    assert cluster.condition("v6").reason == Reason.PROGRAMMED
+    cluster.service.records.append(foreign("www", existing))
+    cluster.apply(request_)
+    assert cluster.condition("v6").reason == (Reason.PROVIDER_CONFLICT if is_refused else Reason.PROGRAMMED)
 
 
 def test_adoption_of_a_move_does_not_open_the_gate() -> None:

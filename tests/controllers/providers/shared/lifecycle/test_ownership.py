@@ -864,6 +864,27 @@ def test_own_write_with_a_lost_response_is_not_a_second_cluster() -> None:
     ],
 )
 def test_hostname_does_not_go_to_another_tenant_in_a_rebuild(request_: Item) -> None:
+    assert_rebuild_keeps_the_holder(request_)
+
+
+@pytest.mark.parametrize(
+    "request_",
+    [
+        a("www", OTHER_ADDRESS, may_adopt=True, **OTHER_TEAM),
+        cname(may_adopt=True, **OTHER_TEAM),
+        item("www", type="AAAA", aaaa={"addresses": ["2001:db8::66"]}, may_adopt=True, **OTHER_TEAM),
+    ],
+)
+def test_grant_that_lists_the_name_does_not_take_it_from_another_tenant_in_a_rebuild(request_: Item) -> None:
+    assert_rebuild_keeps_the_holder(request_)
+
+
+def test_grant_that_lists_a_challenge_still_applies_in_a_rebuild() -> None:
+    token = item("www", name="_acme-challenge.www", type="TXT", txt={"values": ["token"]}, may_adopt=True, **OTHER_TEAM)
+    assert rebuild(tracked(a(**SHOP)), token).condition().reason == Reason.PROGRAMMED
+
+
+def assert_rebuild_keeps_the_holder(request_: Item) -> None:
     cluster = rebuild(tracked(a(**SHOP)), request_)
     assert (values(cluster), cluster.condition().reason) == ([ADDRESS], Reason.PROVIDER_CONFLICT)
     assert orphans(cluster) == ["www A"]
@@ -889,12 +910,13 @@ def test_hostname_is_free_soon_after_a_restart_has_interrupted_its_deletion() ->
     assert values(cluster) == [TARGET]
 
 
-def test_deleted_request_of_another_tenant_deletes_nothing() -> None:
-    assert rebuild(tracked(a(**SHOP)), a(deleting=True, **OTHER_TEAM)).names == ["www"]
+@pytest.mark.parametrize("may_adopt", [None, True])
+def test_deleted_request_of_another_tenant_deletes_nothing(may_adopt: bool | None) -> None:
+    assert rebuild(tracked(a(**SHOP)), a(deleting=True, may_adopt=may_adopt, **OTHER_TEAM)).names == ["www"]
 
 
-@pytest.mark.parametrize("fields", [{}, {**OTHER_TEAM, "may_adopt": True}])
-def test_record_goes_to_a_tenant_that_may_adopt_it(fields: dict[str, Any]) -> None:
+@pytest.mark.parametrize("fields", [{}, {**OTHER_TEAM, "may_adopt": True, "adoption": {"may_update": True}}])
+def test_record_goes_to_a_tenant_that_adopts_it(fields: dict[str, Any]) -> None:
     cluster = rebuild(tracked(a(**SHOP)), a(**fields))
     tenant = fields.get("record_set_namespace", "team")
     assert [each.get(TENANT_KEY) for each in state_of(cluster).claims] == [tenant_tag(DOMAIN, tenant)]
