@@ -10,7 +10,7 @@ from functools import partial
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
 from controllers.api.group import CONFIRM_CHANGE, ZONES
 from kube.client import Client
-from kube.errors import Forbidden
+from kube.errors import Forbidden, Invalid, NotFound
 from operations.change.diff import Row, Section, compare_changes
 from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from operations.change.records import Change, wait_for_changes
@@ -79,7 +79,26 @@ class ConfirmRemoval(Step):
 
     async def write(self, context: WriteContext) -> Wait:
         await _annotate(context.client, self.zone, self.confirmation)
-        return as_wait(partial(wait_for_changes, context.client, self._deletions))
+        return as_wait(partial(self._wait, context.client))
+
+    async def _wait(self, client: Client, timeout_s: float) -> list[str]:
+        if problems := await wait_for(client, ZONES, [self.zone.manifest], self._is_recorded, timeout_s):
+            return problems
+        # The status has the confirmation now. A leftover would conflict with a later one from Git in server-side apply.
+        path = f"/metadata/annotations/{CONFIRM_CHANGE.replace('/', '~1')}"
+        removal = [{"op": "test", "path": path, "value": self.confirmation}, {"op": "remove", "path": path}]
+        with suppress(Invalid, NotFound):  # Someone else has changed the annotation, or deleted the Zone.
+            await client.patch_json(ZONES, removal, **self.zone.key._asdict())
+        return await wait_for_changes(client, self._deletions, timeout_s)
+
+    def _is_recorded(self, zone: Manifest | None) -> WaitState:
+        has_counted = zone is None or _count_confirmations(StoredZone.parse(zone)) > _count_confirmations(self.zone)
+        return WaitState(has_counted, "the manager has not seen the confirmation")
+
+
+def _count_confirmations(zone: StoredZone) -> int:
+    history = zone.status.source_history
+    return (history.confirmations or 0) if history is not None else 0
 
 
 async def _annotate(client: Client, zone: StoredZone, confirmation: str) -> None:

@@ -141,15 +141,12 @@ def test_frozen_name_keeps_its_holder_and_goes_with_its_source(site: Site) -> No
 
 
 @pytest.mark.usefixtures("second_owner")
-def test_one_confirmation_passes_the_change_guard_and_is_not_used_again(site: Site) -> None:
+def test_one_confirmation_passes_the_change_guard_and_leaves_no_annotation(site: Site) -> None:
     edit(site, classes("alb"))
     done = site.cluster.cli.run("zone", "confirm", ZONE, stdin="y\n")
     assert (done.code, done.stdout.count(OLD), "warning" in done.stderr) == (0, len(LABELS), False), done
     assert (published(site), blocked(site)) == (set(), None)
-
-    edit(site, classes("nginx"))
-    edit(site, classes("alb"))
-    assert published(site) == set(LABELS)
+    assert CONFIRM_CHANGE not in stored_zone(site)["metadata"].get("annotations", {})
 
 
 def test_plan_prints_the_hash_that_confirms_the_edit_in_the_same_commit(site: Site, tmp_path: Path) -> None:
@@ -172,6 +169,10 @@ def test_plan_prints_the_hash_that_confirms_the_edit_in_the_same_commit(site: Si
     site.cluster.listeners.append(lambda _: seen.append(blocked(site)))
     edit(site, classes("alb"), confirmation)
     assert (published(site), any(seen)) == (set(), False)
+
+    edit(site, classes("nginx"))
+    edit(site, classes("alb"))
+    assert published(site) == set(LABELS), "the annotation that stays in Git confirms nothing else"
 
 
 def test_command_that_edits_another_view_shows_the_names_and_asks(site: Site) -> None:
