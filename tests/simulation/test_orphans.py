@@ -13,6 +13,7 @@ import dns.zone
 import pytest
 from dns.rcode import Rcode
 
+from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, REMOVE_ORPHANS, ZONE_UNITS, ZONES
 from controllers.runtime.recorder import EVENTS
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
@@ -167,7 +168,7 @@ def test_requests_for_a_foreign_record_come_to_rest_and_the_oldest_gets_the_name
         site.public.wait_for("www", requests[0].value)
 
 
-def test_grant_that_lists_the_name_recovers_the_record_of_another_tenant() -> None:
+def test_record_of_another_tenant_needs_both_a_grant_and_an_adoption() -> None:
     with run_tracked_zone("route53") as (site, zone):
         before = publish(site, SHOP, "web")
         rebuild(site, zone)
@@ -177,7 +178,10 @@ def test_grant_that_lists_the_name_recovers_the_record_of_another_tenant() -> No
         assert site.public.answers("web") == only(before.value)
 
         site.cluster.patch(zone, {"spec": {"allowedRecordSets": site.public_zone()["spec"]["allowedRecordSets"]}})
+        site.cluster.world.sleep(SETTLE_S)
+        assert site.public.answers("web") == only(before.value)
 
+        site.cluster.patch(zone, {"metadata": {"annotations": {ADOPTION_ANNOTATION: "enabled"}}})
         site.public.wait_for("web", after.value)
 
 
