@@ -9,8 +9,8 @@ from typing import Any, Final
 
 import yaml
 
-from controllers.api.condition import Cause, Reason
-from operations.read.conditions import find_cause, get_conditions
+from controllers.api.condition import Cause, ConditionType, Reason
+from operations.read.conditions import find_condition, get_conditions
 from operations.read.objects import StoredZone
 from operations.read.store import Record, blocks_record_changes, has_frozen_names, short_name, summarize_status
 
@@ -42,6 +42,14 @@ def find_action(obj: Mapping[str, Any], reason: str) -> str | None:
         return _OWNERSHIP_ACTIONS[cause]
     entry = load_runbook().get(reason)
     return entry[1] if entry is not None else None
+
+
+def find_cause(obj: Mapping[str, Any], reason: str) -> Cause | None:
+    """Return the cause in a RecordSet's status, if the Programmed condition that it explains has this reason."""
+    programmed = find_condition(obj, ConditionType.PROGRAMMED)
+    if programmed is None or programmed.get("reason") != reason:
+        return None
+    return next((each for each in Cause if each == obj["status"].get("cause")), None)
 
 
 def explain_reason(obj: Mapping[str, Any], reason: str) -> tuple[str, str]:

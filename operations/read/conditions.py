@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from controllers.api.condition import Cause, ConditionType
 from operations.output.escaping import escape_line
 
 Manifest = Mapping[str, Any]
@@ -91,14 +90,6 @@ def get_conditions(obj: Manifest) -> list[dict[str, Any]]:
 def find_condition(obj: Manifest, condition_type: str) -> dict[str, Any] | None:
     """Find a condition by type, ignoring case."""
     return next((each for each in get_conditions(obj) if str(each["type"]).lower() == condition_type.lower()), None)
-
-
-def find_cause(obj: Manifest, reason: str) -> Cause | None:
-    """Return the cause in a RecordSet's status, if the Programmed condition that it explains has this reason."""
-    programmed = find_condition(obj, ConditionType.PROGRAMMED)
-    if programmed is None or programmed.get("reason") != reason:
-        return None
-    return next((each for each in Cause if each == obj["status"].get("cause")), None)
 
 
 def _state_as_condition(endpoint: Manifest) -> dict[str, Any] | None:

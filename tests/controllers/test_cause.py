@@ -34,8 +34,7 @@ from controllers.providers.shared.lifecycle.gate import _is_refused
 from controllers.providers.shared.lifecycle.record_set import DEFERRED, SUBMITTED
 from controllers.providers.shared.ownership import ownership_error_condition
 from controllers.providers.shared.status import ItemResult, StatusDelay, ZoneResult, basic_items, compute_statuses
-from operations.diagnose.runbook import find_action, load_runbook
-from operations.read.conditions import find_cause
+from operations.diagnose.runbook import find_action, find_cause, load_runbook
 from ownership.errors import QuotaError
 from tests.controllers.core.build import NOW, ZONE, inputs, record_set, units, zone
 

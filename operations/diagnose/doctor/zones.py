@@ -21,9 +21,9 @@ from kube.text import pluralize
 from kube.timestamp import parse_time, utc_now
 from operations.diagnose.doctor.report import failed, from_api_error, ok, skipped, warning
 from operations.diagnose.finding import Finding
-from operations.diagnose.runbook import find_action
+from operations.diagnose.runbook import find_action, find_cause
 from operations.diagnose.zone_servers import SERVER_SERVICE, list_server_slices
-from operations.read.conditions import POSITIVE_CONDITIONS, find_cause, get_conditions, pending_reasons
+from operations.read.conditions import POSITIVE_CONDITIONS, get_conditions, pending_reasons
 from operations.read.installation import installed_name
 from operations.read.manifests import zone_ref_key
 from operations.read.moves import current_status, describe_move, is_moving
