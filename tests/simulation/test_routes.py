@@ -271,6 +271,8 @@ def test_zone_can_leave_out_the_routes_of_listener_sets(site: Site) -> None:
     site.cluster.patch(site.public.zone(), {"spec": {"sources": {"select": [{"parentKinds": ["Gateway"]}]}}})
     create(site, route({"namespace": SHOP, "name": "api"}, "api.example.test"))
     site.cluster.world.sleep(EXPIRY_S)
+    assert site.public.answers("www") == only(OLD_ADDRESS), "an edit of the Zone only freezes the name"
+    site.cluster.cli.ok("zone", "confirm", f"{site.public.namespace}/{site.public.name}", "--yes")
     assert (site.public.answers("www"), site.public.answers("api")) == (only(), only(OLD_ADDRESS))
 
 
