@@ -143,3 +143,10 @@ def test_alias_entry_applies_only_to_its_record_type() -> None:
 @pytest.mark.parametrize(("theirs", "is_allowed"), [("", True), ("2", False), ("!", False)])
 def test_zone_deletion_requires_sole_ownership(theirs: str, is_allowed: bool) -> None:
     assert (not check_zone_deletion(policy("1", theirs).view)) is is_allowed
+
+
+@pytest.mark.parametrize(("may_adopt", "is_routed"), [(True, True), (True, False), (False, True)])
+def test_member_of_a_routing_policy_returns_to_any_tenant_that_may_share_it(may_adopt: bool, is_routed: bool) -> None:
+    entry = build_entry(ME, NAME, TARGET.in_set("blue"), {TENANT_KEY: "shop"})
+    canary = Claimant("canary", may_adopt=may_adopt, is_routed=is_routed)
+    assert canary.is_entitled_to(entry) is (may_adopt and is_routed)

@@ -153,6 +153,20 @@ def test_excluded_family_is_frozen_while_the_source_has_it(targets: tuple[str, .
     assert zone.fate("aaaa") == fate
 
 
+def test_alias_of_an_excluded_family_is_frozen() -> None:
+    zone = Edited({}, {"defaults": {"addressFamilies": ["IPv4"]}})
+    zone.generated("aaaa", AAAA)
+    zone.source("nginx", "lb.example.net", options={"alias": True})
+    assert zone.fate("aaaa") == FROZEN
+
+
+def test_stored_selector_of_another_view_keeps_the_namespace_of_its_gateway() -> None:
+    views = Views()
+    other = views.zone("lan", None, {"sources": {"select": [{"gateways": [{"name": "internal"}]}]}}, namespace="edge")
+    stored = current_settings(views.zone(), [other]).dump()
+    assert stored["selectedElsewhere"] == [{"gateways": [{"namespace": "edge", "name": "internal"}]}]
+
+
 def test_edit_that_changes_the_type_replaces_the_records() -> None:
     zone = Edited({}, {"defaults": {"targets": [V4], "overrideAddresses": True}})
     zone.generated("cname", CNAME)
@@ -281,6 +295,7 @@ def test_confirmation_outlasts_its_annotation_but_not_the_settings() -> None:
     zone = annotated(zone, removal_hash(zone, settings(narrow)))
     zone = reconciled(reconciled(zone, narrow), narrow)
     assert is_removal_confirmed(annotated(zone, ""), settings(narrow))
+    assert reconciled(zone, narrow) == zone, "counting it again would write the status in every reconcile"
 
     zone = reconciled(zone, classes("nginx"))
     assert not is_removal_confirmed(zone, settings(narrow))
