@@ -138,6 +138,11 @@ spec:
                             x-kubernetes-list-type: atomic
                             items:
                               type: string
+                    open:
+                      type: boolean
+                      description: Whether records only allows names that nobody else uses. An open grant gives no right to
+                        adopt records or to share a name, and cannot have the types NS, DS and DNAME. A grant without records
+                        is always open.
                     maxRecordSets:
                       type: integer
                       description: Maximum number of record sets that each namespace can publish under this grant. Lowering

@@ -83,6 +83,9 @@ class RecordGrant(Model):
 
 HOSTNAMES: Final = RecordGrant(name=NamePattern(pattern="[a-z0-9][a-z0-9.-]*"), types=("A", "AAAA", "CNAME"))
 """What applications need. The apex, wildcards and names with an underscore would give one of them power over others."""
+ANY_NAME: Final = ".*"
+DELEGATING_TYPES: Final = frozenset({"NS", "DS", "DNAME"})
+"""These hand over all names below their own, and a grant of NS is also the consent to a child Zone."""
 
 
 class AllowedRecordSets(Model):
@@ -97,6 +100,13 @@ class AllowedRecordSets(Model):
             json_schema_extra=ATOMIC,
         ),
     ] = None
+    open: Annotated[
+        bool | None,
+        Field(
+            description="Whether records only allows names that nobody else uses. An open grant gives no right to adopt "
+            "records or to share a name, and cannot have the types NS, DS and DNAME. A grant without records is always open."
+        ),
+    ] = None
     max_record_sets: Annotated[
         int | None,
         Field(
@@ -109,9 +119,21 @@ class AllowedRecordSets(Model):
     @property
     def granted(self) -> tuple[RecordGrant, ...]:
         """The entries of `records`, or their default."""
-        if self.records is not None:
-            return self.records
-        return (HOSTNAMES,) if self.namespaces.from_ is GrantFrom.ALL else ()
+        if self.records is None:
+            return (HOSTNAMES,) if self.namespaces.from_ is GrantFrom.ALL else ()
+        # An installation may have no admission to reject these types.
+        return tuple(map(_without_delegations, self.records)) if self.open else self.records
+
+    @property
+    def listed(self) -> tuple[RecordGrant, ...]:
+        """The entries that *list* their names, which gives rights to records that others have there."""
+        return () if self.open else self.records or ()
+
+
+def _without_delegations(record: RecordGrant) -> RecordGrant:
+    if DELEGATING_TYPES.isdisjoint(record.types):
+        return record
+    return RecordGrant(name=record.name, types=tuple(each for each in record.types if each not in DELEGATING_TYPES))
 
 
 class Eviction(Model):

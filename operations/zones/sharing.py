@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from controllers.api.grants import matches_name
-from controllers.api.zone import HOSTNAMES
+from controllers.api.zone import ANY_NAME, HOSTNAMES
 from kube.client import Client
 from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
@@ -47,10 +47,10 @@ async def propose_sharing(client: Client, zone: StoredZone, *, allowed: bool, fo
 def inherit_sharing(parent: StoredZone, child: StoredZone) -> Manifest:
     """Return the spec fields that keep a new child's names open to the namespaces that can use them in the parent.
 
-    Grants that list names are left out, because their patterns are relative to the parent.
+    Other grants are left out, because their patterns are relative to the parent.
     """
     cut = child.domain.removesuffix(f".{parent.domain}")
-    grants = [each for each in _grants_of(parent) if _is_for_all(each) and "records" not in each]
+    grants = [each for each in _grants_of(parent) if _is_open_throughout(each)]
     if not grants or parent.key.namespace != child.key.namespace or not matches_name(HOSTNAMES, cut):
         return {}
     evictions = []
@@ -64,6 +64,13 @@ def inherit_sharing(parent: StoredZone, child: StoredZone) -> Manifest:
 
 def _grants_of(zone: StoredZone) -> list[Manifest]:
     return list(zone.manifest["spec"].get("allowedRecordSets") or ())
+
+
+def _is_open_throughout(grant: Manifest) -> bool:
+    """Return whether a grant is open, and means the same in a child zone."""
+    if "records" not in grant:
+        return _is_for_all(grant)
+    return bool(grant.get("open")) and all(each["name"]["pattern"] == ANY_NAME for each in grant["records"])
 
 
 def _is_for_all(grant: Manifest) -> bool:

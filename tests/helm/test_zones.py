@@ -189,6 +189,12 @@ def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
             "allowedRecordSets: [{namespaces: {from: All}, records: [{name: {pattern: '*.a'}, types: [A]}]}]",
             "*.a is not a valid RE2 pattern",
         ),
+        ("route53", "allowedRecordSets: [{namespaces: {from: All}, open: false}]", "cannot be false without records"),
+        (
+            "route53",
+            "allowedRecordSets: [{namespaces: {from: All}, open: true, records: [{name: {pattern: a}, types: [NS]}]}]",
+            "a grant that is not open",
+        ),
         ("cloudflare", "identity: {accessToken: {secretRef: {name: a}}}", "'key'"),
         ("hosted", "provider: route53, identity: {accountID: '123456789012'}", "route53 is disabled"),
         ("hosted", "address: null, parameters: {nameServers: [{name: example.com}]}", "example.com needs addresses"),

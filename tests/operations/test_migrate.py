@@ -11,7 +11,9 @@ from unittest.mock import AsyncMock, MagicMock
 import pytest
 import yaml
 
+from controllers.api.grants import covers
 from controllers.api.pattern import Pattern
+from controllers.api.zone import AllowedRecordSets
 from controllers.api.zone_sources import ZoneSources
 from controllers.apps.registry import AppsConfig
 from controllers.providers.route53.codec import Route53Record, parse_record
@@ -23,11 +25,12 @@ from kube.objects import ObjectKey
 from operations.imports.external_dns.instances import Instance, read_instances
 from operations.imports.external_dns.settings import Settings
 from operations.imports.external_dns.sidecars import Sidecars
-from operations.imports.external_dns.values import Release, declared_objects
+from operations.imports.external_dns.values import Release, build_grants, declared_objects
 from operations.imports.external_dns.workloads import describe_legacy_routes
 from operations.imports.external_dns.zones import GrantedName, MigratedZone, group_zones
 from operations.read.manifests import dump_yaml
 from operations.read.tracking import derive_owner_id
+from operations.zones.sharing import inherit_sharing
 from ownership.naming import parse_writer_id
 from tests.interop.external_dns.workloads import deployment
 from tools.chart import CHART, NAMESPACE, helm
@@ -185,6 +188,32 @@ async def test_selectors_leave_out_the_sources_of_other_instances() -> None:
         {"kinds": ["HTTPRoute"], "gateways": [{"namespace": "*", "name": "public"}], "parentKinds": ["Gateway"]},
         {"kinds": ["Ingress"]},
     ]
+
+
+@pytest.mark.parametrize(
+    ("flags", "namespaces", "names"),
+    [
+        ("--domain-filter=example.com", "blog shop", "@ * eu *.eu _x.eu myeu"),
+        ("--namespace=shop --domain-filter=.example.com", "shop", "* eu *.eu _x.eu myeu"),
+        ("--domain-filter=eu.example.com --domain-filter=other.test", "blog shop", "eu *.eu _x.eu"),
+        ("--domain-filter=.eu.example.com", "blog shop", "*.eu _x.eu"),
+    ],
+)
+async def test_open_grant_has_the_namespaces_and_names_of_the_instance(flags: str, namespaces: str, names: str) -> None:
+    zone = MigratedZone(ZONE, MagicMock(), MagicMock(), [await settings_of(*flags.split())])
+    (grant,) = map(AllowedRecordSets.model_validate, build_grants(zone))
+    (record,) = grant.granted
+    matched = [each for each in ("blog", "shop") if grant.namespaces.matches({"kubernetes.io/metadata.name": each})]
+    assert (matched, grant.listed) == (namespaces.split(), ())
+    assert [each for each in ("@", "*", "eu", "*.eu", "_x.eu", "myeu") if covers(record, each, "A")] == names.split()
+
+
+async def test_child_zone_inherits_the_open_grant_but_no_listed_name() -> None:
+    zone = MigratedZone(ZONE, MagicMock(), MagicMock(), [await settings_of("--namespace=shop")])
+    zone.granted.append(GrantedName("shop", "api", ("A",)))
+    grants, key = build_grants(zone), ObjectKey("dns", "zone")
+    parent = MagicMock(domain=ZONE.domain, key=key, manifest={"spec": {"allowedRecordSets": grants}})
+    assert inherit_sharing(parent, MagicMock(domain=f"eu.{ZONE.domain}", key=key)) == {"allowedRecordSets": grants[:1]}
 
 
 async def webhook_instances() -> dict[str, Instance]:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, cast
@@ -33,6 +35,7 @@ pytestmark = pytest.mark.slow
 
 DOMAIN = "w.example"
 OLD, NEW, THEIRS = "192.0.2.21", "192.0.2.31", "192.0.2.22"
+TYPES = ("A", "CNAME", "TXT")
 
 
 def ingress(label: str, target: str, namespace: str = SHOP, **settings: str) -> Object:
@@ -43,6 +46,12 @@ def ingress(label: str, target: str, namespace: str = SHOP, **settings: str) -> 
     metadata = {"namespace": namespace, "name": label, "annotations": annotations}
     spec = {"rules": [{"host": f"{label}.{DOMAIN}"}]}
     return {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
+
+
+def dns_endpoint(name: str, hostname: str, kind: str, target: str) -> Object:
+    spec = {"endpoints": [{"dnsName": hostname, "recordType": kind, "targets": [target]}]}
+    metadata = {"namespace": OTHER_TEAM, "name": name}
+    return {"apiVersion": "externaldns.k8s.io/v1alpha1", "kind": "DNSEndpoint", "metadata": metadata, "spec": spec}
 
 
 def entry(owner: str, label: str) -> str:
@@ -77,7 +86,10 @@ class Migration:
             self.backend._aws.route53.change_record_sets(self.backend._zone(DOMAIN).account, self.zone_id, request)
 
     def addresses(self, label: str) -> set[str]:
-        return {text for _, text in self.backend.lookup(DOMAIN, f"{label}.{DOMAIN}", "A")}
+        return self.values(f"{label}.{DOMAIN}", "A")
+
+    def values(self, name: str, kind: str) -> set[str]:
+        return {text for _, text in self.backend.lookup(DOMAIN, name, kind)}
 
     def run(self, *options: str, flags: tuple[str, ...] = ()) -> Result:
         theirs = (f"--provider={self.provider.replace('route53', 'aws')}", "--source=ingress", "--txt-owner-id=blue")
@@ -111,8 +123,8 @@ class Migration:
 
 
 @contextmanager
-def migrating(provider: str = "route53") -> Iterator[Migration]:
-    with run_cluster(features(provider)) as cluster:
+def migrating(provider: str = "route53", source: str = "ingress") -> Iterator[Migration]:
+    with run_cluster(replace(features(provider), sources=frozenset({"ingress", source}))) as cluster:
         create_namespaces(cluster)
         yield Migration(cluster, provider)
 
@@ -294,15 +306,89 @@ def test_zone_of_another_domain_withholds_the_values_only_if_they_affect_it() ->
         assert "would lose its provider" in result.stderr
 
 
-def test_trial_announces_the_later_sources_that_will_be_refused() -> None:
+def test_site_moves_to_another_namespace_with_its_apex_and_wildcard() -> None:
     with migrating() as zone:
-        zone.apply(ingress("first", OLD, hostname=f"*.first.{DOMAIN}"))
-        result = zone.run()
-        assert "only the present wildcards" in result.stderr
+        names = (DOMAIN, f"*.apps.{DOMAIN}", f"www.{DOMAIN}")
+        for name in names:
+            zone._add_record(name, "A", OLD, {})
+            zone._add_record(f"a.registry.{name}", "TXT", entry("blue", "www"), {})
+        zone.apply(old := ingress("www", OLD, hostname=",".join(names)))
+        zone.switch(flags=("--txt-prefix=%{record_type}.registry.",))
+        zone.apply(ingress("www", NEW, OTHER_TEAM, hostname=",".join(names)))
+        zone.cluster.delete(old)
+        zone.cluster.world.sleep(QUIET_S)
+        assert [zone.values(each, "A") for each in names] == [{NEW}] * 3
 
+
+def test_open_grant_allows_new_names_of_the_managed_types_but_nothing_of_others() -> None:
+    with migrating(source="dnsendpoint") as zone:
+        zone.add("manual", THEIRS)
+        zone.add("www", OLD, "blue")
+        zone.apply(ingress("www", OLD))
+        flags = ("--source=crd", *(f"--managed-record-types={each}" for each in (*TYPES, "NS")))
+        assert "lets every namespace publish A, CNAME, TXT at any unused name" in zone.run(flags=flags).stderr
+        zone.switch(flags=flags)
+        allowed = [("*.pr-1", "A", NEW), ("verify", "TXT", "token"), ("s1._domainkey", "CNAME", "key.mail.test")]
+        refused = [
+            ("manual", "A", NEW),
+            ("manual", "TXT", "token"),
+            ("_acme-challenge.www", "TXT", "token"),
+            ("_dnsweaver.www", "TXT", "token"),
+            ("a-forged", "TXT", entry("blue", "forged").strip('"')),
+            ("mail", "MX", "10 mx.rival.test"),
+            ("child", "NS", "ns.rival.test"),
+        ]
+        requests = [(f"{label}.{DOMAIN}", kind, value) for label, kind, value in (*allowed, *refused)]
+        before = [zone.values(name, kind) for name, kind, _ in requests]
+        zone.apply(*(dns_endpoint(f"e{index}", *each) for index, each in enumerate(requests)))
+        changed = [each for each, old in zip(requests, before, strict=True) if zone.values(*each[:2]) != old]
+        assert changed == requests[: len(allowed)]
+
+
+def test_existing_record_at_the_hostname_of_someone_else_keeps_following_its_source() -> None:
+    with migrating(source="dnsendpoint") as zone:
+        name, flags = f"manual.{DOMAIN}", ("--source=crd", *(f"--managed-record-types={each}" for each in TYPES))
+        zone.add("manual", THEIRS)
+        zone._add_record(name, "TXT", '"old"', {})
+        zone._add_record(f"txt-{name}", "TXT", entry("blue", "spf").replace(SHOP, OTHER_TEAM), {})
+        zone.apply(dns_endpoint("spf", name, "TXT", "new"))
+        zone.switch(flags=flags)
+        assert zone.values(name, "TXT") == {'"new"'}
+
+
+def test_grant_in_the_note_lets_a_new_member_join_the_name_of_another_cluster() -> None:
+    with migrating() as zone:
+        (grant,) = re.findall(r"such as (\{.*\})", " ".join(zone.run().stderr.split()))
         zone.switch()
-        zone.apply(ingress("second", NEW, hostname=f"*.second.{DOMAIN}"))
-        assert list(map(zone.addresses, ("*.first", "second", "*.second"))) == [{OLD}, {NEW}, set()]
+        zone.add("www", THEIRS, "green", SetIdentifier="two", Weight=50)
+        zone.apply(ingress("www", NEW, set_identifier="one", aws_weight="50"))
+        assert zone.addresses("www") == {THEIRS}
+
+        (migrated,) = zone.cluster.list(ZONES)
+        migrated["spec"]["allowedRecordSets"].append(yaml.safe_load(grant))
+        manifest = {key: migrated[key] for key in ("apiVersion", "kind", "spec")}
+        zone.apply(manifest | {"metadata": {"namespace": PLATFORM, "name": DOMAIN}})
+        assert zone.addresses("www") == {NEW, THEIRS}
+
+
+def test_row_says_if_only_the_ttl_changes() -> None:
+    with migrating() as zone:
+        for label in ("moved", "ttl"):
+            zone.add(label, OLD, "blue", TTL=60)
+        zone.apply(ingress("moved", NEW), ingress("ttl", OLD))
+        moved, ttl = (each["detail"] for each in json.loads(zone.run("-o", "json").stdout)["results"])
+        assert NEW in moved
+        assert ttl.endswith("Only the TTL changes, from 60 to 300")
+
+
+def test_service_that_external_dns_ignores_needs_no_review() -> None:
+    with migrating() as zone:
+        zone.add("data", OLD, "blue")
+        annotations = {"external-dns.kubernetes.io/hostname": f"data.{DOMAIN}"}
+        metadata = {"namespace": SHOP, "name": "data", "annotations": annotations}
+        spec = {"type": "ClusterIP", "clusterIP": "10.96.0.9", "ports": [{"port": 80}]}
+        zone.apply(ingress("data", OLD), {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec})
+        assert zone.run(flags=("--source=service",)).code == 0
 
 
 def test_new_type_at_the_name_of_another_owner_needs_review() -> None:
@@ -315,11 +401,7 @@ def test_new_type_at_the_name_of_another_owner_needs_review() -> None:
 
 def test_type_that_external_dns_ignores_earns_no_grant() -> None:
     with migrating() as zone:
-        spec = {"endpoints": [{"dnsName": DOMAIN, "recordType": "MX", "targets": ["10 mx.rival.test"]}]}
-        metadata = {"namespace": OTHER_TEAM, "name": "mail"}
-        zone.apply(
-            {"apiVersion": "externaldns.k8s.io/v1alpha1", "kind": "DNSEndpoint", "metadata": metadata, "spec": spec}
-        )
+        zone.apply(dns_endpoint("mail", DOMAIN, "MX", "10 mx.rival.test"))
         sources = ("--source=crd", "--source=traefik-proxy")
         assert zone.outcomes(flags=sources) == {DOMAIN: "unsupported"}
         assert zone.outcomes(flags=(*sources, "--managed-record-types=MX")) == {DOMAIN: "would be created"}

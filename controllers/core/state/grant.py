@@ -93,7 +93,7 @@ def evaluate_grants(
 ) -> ConditionResult:
     """Check whether the Zone grants a name and type to a namespace with these labels.
 
-    A RecordSet that `adopts` needs a grant with explicit `records`. The default of `from: All` is for unused names.
+    A RecordSet that `adopts` needs a grant that lists the name. An open one, such as `from: All`, is for unused names.
     Otherwise, any namespace could take over a `www` that an administrator has made by hand at the provider.
     """
     grants = _grants_for(zone, labels)
@@ -104,7 +104,7 @@ def evaluate_grants(
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAME_DENIED)
     if not any(record_type in record.types for record in matching):
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, TYPE_DENIED)
-    if adopts and not any(covers(record, name, record_type) for grant in grants for record in grant.records or ()):
+    if adopts and not any(covers(record, name, record_type) for grant in grants for record in grant.listed):
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAME_DENIED)
     return ACCEPTED
 
@@ -137,14 +137,14 @@ def is_granted_to_anyone(zone: Zone, name: str, record_type: str) -> bool:
 def is_certificate_issuer(zone: Zone, labels: Mapping[str, str], challenge: UnitRecordSet, hostname: str) -> bool:
     """Return whether the Zone lets a namespace with these labels answer challenges for another tenant's hostname.
 
-    The grant must mention the challenge label, and the namespace must have no grant for the hostname itself. So a
-    grant of only `_acme-challenge.*` lets `cert-manager` answer for the `www` of `shop`. A grant of `.*` that `blog`
-    shares with `shop` does not let `blog` do so.
+    The grant must list the challenge and mention its label, and the namespace must have no grant for the hostname
+    itself. So a grant of only `_acme-challenge.*` lets `cert-manager` answer for the `www` of `shop`. A grant of `.*`
+    that `blog` shares with `shop` does not let `blog` do so.
     """
-    records = [record for grant in _grants_for(zone, labels) for record in grant.granted]
-    if any(matches_name(record, hostname) for record in records):
+    grants = _grants_for(zone, labels)
+    if any(matches_name(record, hostname) for grant in grants for record in grant.granted):
         return False
-    explicit = (record for record in records if CHALLENGE_LABEL in record.name.pattern)
+    explicit = (record for grant in grants for record in grant.listed if CHALLENGE_LABEL in record.name.pattern)
     return any(covers(record, challenge.name, challenge.type) for record in explicit)
 
 

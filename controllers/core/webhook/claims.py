@@ -20,7 +20,7 @@ from controllers.api.record_withdrawal import (
     is_canonical_address,
 )
 from controllers.api.server_group import PRIVATE_GROUP
-from controllers.api.zone import GrantFrom, Zone
+from controllers.api.zone import DELEGATING_TYPES, GrantFrom, Zone
 from controllers.api.zone_class import MAX_CLASS_TTL_S, NamespacesFrom
 from controllers.api.zone_unit import PART_NAME
 from controllers.core.celruntime.expression import Bindings
@@ -381,7 +381,10 @@ def _validate_grant(grant: Field, sizes: list[int]) -> Iterator[FieldError]:
     yield from _validate_grant_namespaces(namespaces)
     if grant.child("maxRecordSets").present:
         yield from require_integer(grant.child("maxRecordSets"), 0, MAX_RECORD_COUNT)
+    is_open = grant.child("open")
     if namespaces.child("from").value == GrantFrom.ALL and not records.present:
+        if is_open.value is False:
+            yield is_open.error("true or no value, because a grant without records lists no name")
         return
     errors = list(require_list(records, "a non-empty list of objects with name and types", MAX_PATTERNS))
     yield from errors
@@ -390,6 +393,14 @@ def _validate_grant(grant: Field, sizes: list[int]) -> Iterator[FieldError]:
     for record in records.items():
         yield from _validate_pattern(record.at("name.pattern"), sizes)
         yield from _validate_types(record.child("types"))
+        if is_open.value:
+            yield from _forbid_delegations(record.child("types"))
+
+
+def _forbid_delegations(types: Field) -> Iterator[FieldError]:
+    for item in types.items():
+        if item.text in DELEGATING_TYPES:
+            yield item.error("a type that delegates no names (move it to a grant that is not open)")
 
 
 def _validate_grant_namespaces(namespaces: Field) -> Iterator[FieldError]:

@@ -327,6 +327,11 @@ class Route53Record:
         return self.key.type
 
     @property
+    def ttl_s(self) -> int | None:
+        """None for an alias."""
+        return self.raw.get("TTL")
+
+    @property
     def routing_id(self) -> str | None:
         """Set if a routing policy or traffic policy controls the record set."""
         return self.raw.get("SetIdentifier") or self.raw.get("TrafficPolicyInstanceId")

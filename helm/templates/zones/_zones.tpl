@@ -295,7 +295,13 @@ annotations:
 {{- else if not $grant.records }}
 {{- fail (printf "%s.records: is required with a selector, such as [{name: {pattern: shop}, types: [A, AAAA, CNAME]}]" $path) }}
 {{- end }}
+{{- if and (hasKey $grant "open") (not $grant.open) (not $grant.records) }}
+{{- fail (printf "%s.open: cannot be false without records; list the names in records" $path) }}
+{{- end }}
 {{- range $grant.records }}
+{{- if and $grant.open (or (has "NS" .types) (has "DS" .types) (has "DNAME" .types)) }}
+{{- fail (printf "%s.records: NS, DS and DNAME delegate names; move them to a grant that is not open" $path) }}
+{{- end }}
 {{- /* The empty alternative always matches, so only a syntax error makes this false. */}}
 {{- if not (regexMatch (print "|" .name.pattern) "") }}
 {{- fail (printf "%s.records: %s is not a valid RE2 pattern; for the names below shop, write .*[.]shop" $path .name.pattern) }}

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
 
-from controllers.providers.shared.lifecycle.model import RemoteRecord
+from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
 from controllers.providers.shared.lifecycle.peers import (
     set_identifier_of,
     split_by_set_identifier,
@@ -124,12 +124,26 @@ class ZoneResults:
             existing = [each for each in plan.owned if set_identifier_of(codec, each) == identifier]
             if codec.diff(member, existing) is None:
                 outcome, detail = Outcome.IDENTICAL, source
+            elif ttl_change := self._describe_ttl_change(item, identifier, existing):
+                outcome, detail = Outcome.CHANGED, f"{source}: {ttl_change}"
             else:
                 outcome, detail = Outcome.CHANGED if existing else Outcome.CREATED, f"{source}: {new_records}"
             if obstacle:
                 detail += f". Also requested by {obstacle}"
             needs_review = bool(obstacle) or outcome is not Outcome.IDENTICAL
             yield Result(self.name, item.name, str(item.source.type), identifier, outcome, detail, needs_review)
+
+    def _describe_ttl_change(self, item: Item, identifier: str, existing: Sequence[RemoteRecord]) -> str:
+        """Describe how an item's records with a set identifier change, or return "" unless only their TTL does."""
+        codec = self.zone.codec
+        # A provider's records need not have a TTL.
+        old_s = getattr(existing[0], "ttl_s", None) if existing else None
+        if old_s is None:
+            return ""
+        with_old_ttl = codec.convert(item.source.model_copy(update={"ttl": old_s}), self.zone.domain)
+        if with_old_ttl.error or codec.diff(split_by_set_identifier(codec, with_old_ttl)[identifier], existing):
+            return ""
+        return f"Only the TTL changes, from {old_s} to {item.adjusted_ttl_s or item.source.ttl}"
 
     def _describe_unplanned(self, record: RemoteRecord) -> Result:
         key, owners = self._key(record), self.zone.owners(record)

@@ -9,6 +9,7 @@ from ipaddress import ip_network
 from typing import Any, Final
 
 from controllers.api.pattern import Pattern, PatternError
+from controllers.api.zone import ANY_NAME
 from controllers.api.zone_sources import ROUTE_KINDS
 from controllers.apps.shared.filters import parse_selector
 from controllers.apps.source.annotations import PREFIXES, parse_ttl
@@ -47,6 +48,7 @@ _SERVICE_SOURCES: Final = {
 _LISTENER_SETS: Final = "listenerset"
 _FAMILIES: Final = {"A": "IPv4", "AAAA": "IPv6"}
 _AUTOMATIC_TTL: Final = 1
+_BELOW_APEX: Final = "[^@].*"
 _NEW_PREFIX, _LEGACY_PREFIX = PREFIXES
 _FIRST_WITH_NEW_PREFIX: Final = (0, 22)
 _FIRST_WITH_UNFORCED_TARGETS: Final = (0, 18)
@@ -99,6 +101,16 @@ class Settings:
     def managed_types(self) -> set[str]:
         managed = set(self.flags.get_all("managed-record-types") or HOST_TYPES)
         return managed.difference(self.flags.get_all("exclude-record-types"))
+
+    @property
+    def host_types(self) -> set[str]:
+        """The types for hostnames. Whatever the flags say, sources get CNAMEs and addresses of at least one family."""
+        return {"CNAME", *(self.managed_types.intersection(_FAMILIES) or _FAMILIES)}
+
+    @property
+    def namespaces(self) -> set[str]:
+        """The namespaces that the instance reads. Empty means all."""
+        return {each.strip() for text in self.flags.get_all("namespace") for each in text.split(",")} - {""}
 
     @property
     def annotation_prefixes(self) -> set[str]:
@@ -166,9 +178,8 @@ class Settings:
 
     def build_selectors(self, enabled: Set[str]) -> list[Manifest]:
         """Return `sources.select` for a release with the `enabled` sources, which can be more than this instance has."""
-        namespaces = {each.strip() for text in self.flags.get_all("namespace") for each in text.split(",")}
         common = {
-            "namespaces": sorted(namespaces - {""}),
+            "namespaces": sorted(self.namespaces),
             "labels": _parse_selector(self.flags, "label-filter"),
             "annotations": _parse_selector(self.flags, "annotation-filter"),
         }
@@ -212,6 +223,17 @@ class Settings:
             "defaults": self._build_defaults(),
         }
         return without_empty(fields)
+
+    def build_name_patterns(self, domain: str) -> list[str]:
+        """Return patterns for the relative names that `--domain-filter` includes in a zone.
+
+        A grant cannot express exclusions or expressions for absolute names. Only the hostname filter has those.
+        """
+        domains = self.domains
+        if domains.regex_include or domains.regex_exclude or DomainFilter(include=domains.include).matches(domain):
+            return [ANY_NAME]
+        relative = [each.removesuffix(f".{domain}") for each in _filters_in(domains.include, domain)]
+        return [_to_pattern(each) if each else _BELOW_APEX for each in relative] or [ANY_NAME]
 
     def _build_hostname_filter(self, domain: str) -> Manifest:
         domains = self.domains

@@ -68,7 +68,9 @@ _GRANT_EVERYTHING: Final = {
     "records": [{"name": {"pattern": ".*"}, "types": [each.value for each in RecordType]}],
 }
 _DEFAULT_TARGETS: Final = "a Zone's default serves any object without an address, and never replaces a declared target"
-_FILTERED: Final = (EndpointReason.NOT_SELECTED, EndpointReason.ADDRESSES_EXCLUDED)
+_FILTERED: Final = (EndpointReason.NOT_SELECTED, EndpointReason.ADDRESSES_EXCLUDED, EndpointReason.SOURCE_DISABLED)
+"""These follow from the flags, so external-dns ignores the same requests."""
+_WEIGHTED_GRANT: Final = "{namespaces: {from: All}, records: [{name: {pattern: www}, types: [A, AAAA, CNAME]}]}"
 
 
 @dataclass(slots=True)
@@ -380,8 +382,7 @@ def _describe_release(release: Release, generated: SourcePrediction) -> Iterator
     if generated.outside:
         yield f"no migrated zone contains {format_list(sorted(generated.outside), MAX_LISTED)}"
     yield "dns-api does not discover new zones; add each to `zones` in the values"
-    if any(each.spec.name.startswith("*") for each in generated.record_sets.values()):
-        yield "the values grant only the present wildcards, so new ones need a pattern in allowedRecordSets"
+    yield _describe_open_grants([zone for entry in release.entries for zone in entry.zones])
     if trusted := sorted(release.apps.istio_namespaces):
         yield (
             f"Services in {', '.join(trusted)} can supply the address of any Istio Gateway; "
@@ -390,6 +391,19 @@ def _describe_release(release: Release, generated: SourcePrediction) -> Iterator
     for entry in release.entries:
         for writer in entry.zones[0].writers:
             yield from map(writer.instance.describe, _describe_entry(release, entry))
+
+
+def _describe_open_grants(zones: Sequence[MigratedZone]) -> str:
+    rights = dict.fromkeys(
+        f"{format_list(each.namespaces, MAX_LISTED) or 'every namespace'} publish {', '.join(each.open_types)}"
+        for each in zones
+    )
+    return (
+        f"the open grant in allowedRecordSets lets {' or '.join(rights)} at any unused name that external-dns could "
+        "use, even an apex or a wildcard; to narrow it, edit its namespaces, pattern or types. A new delegation, or a "
+        "new weighted name that other clusters or namespaces share, needs a grant that lists it, "
+        f"such as {_WEIGHTED_GRANT}"
+    )
 
 
 def _describe_entry(release: Release, entry: Entry) -> Iterator[str]:

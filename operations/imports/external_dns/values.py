@@ -37,14 +37,25 @@ def build_grants(zone: MigratedZone) -> list[Manifest]:
     by_namespace = defaultdict(list)
     for each in zone.granted:
         by_namespace[each.namespace].append(each)
-    grants: list[Manifest] = [{"namespaces": {"from": "All"}}]
+    grants = [_build_open_grant(zone)]
     grants += [_build_grant(each, by_namespace[each]) for each in sorted(by_namespace)]
     for error in validate_grants(Field("allowedRecordSets", grants)):
         raise CommandError(
-            f"zone {zone.domain} has too many wildcards and other names that need a grant: {error}",
+            f"zone {zone.domain} has too many shared names and delegations, each of which needs a grant: {error}",
             "append `-- --exclude-domains=DOMAIN` for them, and replace that filter in the values with one wider grant",
         )
     return grants
+
+
+def _build_open_grant(zone: MigratedZone) -> Manifest:
+    """Allow what external-dns allows: any object that it reads can have any unused name."""
+    namespaces: Manifest = {"from": "All"}
+    if zone.namespaces:
+        requirement = {"key": _NAMESPACE_LABEL, "operator": "In", "values": zone.namespaces}
+        namespaces = {"selector": {"matchExpressions": [requirement]}}
+    patterns = _join_patterns(zone.writers[0].build_name_patterns(zone.domain))
+    records = [{"name": {"pattern": each}, "types": zone.open_types} for each in patterns]
+    return {"namespaces": namespaces, "open": True, "records": records}
 
 
 def _build_grant(namespace: str, names: Collection[GrantedName]) -> Manifest:
@@ -54,18 +65,18 @@ def _build_grant(namespace: str, names: Collection[GrantedName]) -> Manifest:
     records = [
         {"name": {"pattern": pattern}, "types": list(types)}
         for types in sorted(by_types)
-        for pattern in _patterns(by_types[types])
+        for pattern in _join_patterns(map(escape_name, by_types[types]))
     ]
     return {"namespaces": {"selector": {"matchLabels": {_NAMESPACE_LABEL: namespace}}}, "records": records}
 
 
-def _patterns(names: Iterable[str]) -> list[str]:
+def _join_patterns(alternatives: Iterable[str]) -> list[str]:
     patterns: list[str] = []
-    for literal in map(escape_name, sorted(names)):
-        if patterns and len(patterns[-1]) + len(literal) < MAX_PATTERN_CHARS:
-            patterns[-1] += f"|{literal}"
+    for each in sorted(alternatives):
+        if patterns and len(patterns[-1]) + len(each) < MAX_PATTERN_CHARS:
+            patterns[-1] += f"|{each}"
         else:
-            patterns.append(literal)
+            patterns.append(each)
     return patterns
 
 

@@ -9,9 +9,8 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Final
 
-from controllers.api.pattern import Pattern
 from controllers.api.record_set import RecordSet
-from controllers.api.zone import HOSTNAMES
+from controllers.api.zone import DELEGATING_TYPES
 from controllers.api.zone_sources import HostnameFilter, allows_hostname
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.account import Account, AccountZone, ListedZone
@@ -26,9 +25,10 @@ from controllers.providers.shared.ownership import ImportRegistry
 from kube.objects import ObjectKey
 from operations.imports.external_dns.settings import WEBHOOK, Settings
 from operations.read.manifests import Manifest
+from zonemodel.hostname import hostnames_of
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
+from zonemodel.records import RecordType
 
-_OPEN_NAMES: Final = Pattern(HOSTNAMES.name.pattern)
 _DEFAULT_TTL_S: Final = 300
 _FIRST_WITH_AAAA_ALIASES: Final = (0, 16)
 
@@ -69,7 +69,7 @@ class MigratedZone:
     """A zone, and the instances that write to it. `decide` fills in the attributes below.
 
     Attributes:
-        granted: What `from: All` does not cover.
+        granted: What the open grant does not cover.
         unregistered: By hostname, the namespace for records that the zone's own registry does not assign to it.
         defaults: The source defaults that the records show, and no flag does.
         obstacles: By hostname, why a source's request is not carried out.
@@ -106,6 +106,23 @@ class MigratedZone:
     @cached_property
     def hostnames(self) -> HostnameFilter:
         return HostnameFilter.model_validate(self.writers[0].build_zone_settings(self.domain).get("hostnames", {}))
+
+    @property
+    def namespaces(self) -> list[str]:
+        """The namespaces that any writer reads. Empty means all."""
+        if not all(each.namespaces for each in self.writers):
+            return []
+        return sorted({namespace for each in self.writers for namespace in each.namespaces})
+
+    @property
+    def open_types(self) -> list[str]:
+        """The types of the open grant."""
+        types = {kind for each in self.writers for kind in each.host_types}
+        types.update(each.value for each in RecordType if self._is_managed(each))
+        return sorted(types - DELEGATING_TYPES)
+
+    def _is_managed(self, kind: str) -> bool:
+        return all(kind in each.managed_types for each in self.writers)
 
     def owners(self, record: RemoteRecord) -> set[str]:
         return {owner for each in self.readers for owner in each.owners(record)}
@@ -196,19 +213,34 @@ class MigratedZone:
             obstacle = self._find_obstacle(hostname, request, [each for each in affected if each.id not in heirs])
         if obstacle:
             self.obstacles.setdefault(hostname, f"{request.source}: {obstacle}")
-        elif _needs_grant(request) or len(holders) > 1:
+        elif len(holders) > 1 or self._needs_listing(request, heirs):
             self.granted.append(self._grant(hostname, request))
 
     def _find_obstacle(self, hostname: str, request: Request, not_imported: Sequence[RemoteRecord]) -> str:
         kind = request.record_set.spec.type
         # Any tenant can leave a DNSEndpoint for NS or MX records that external-dns ignores.
-        if kind not in HOST_TYPES and not all(kind in each.managed_types for each in self.writers):
+        if kind not in HOST_TYPES and not self._is_managed(kind):
             return f"external-dns does not manage {kind} records. To grant them, extend --managed-record-types."
         if not not_imported:
             return ""
         if kind not in HOST_TYPES or any(map(self.owners, not_imported)):
             return "Its request is refused."
         return f"If the records are this object's, add {_adopt_option(hostname, request)}."
+
+    def _needs_listing(self, request: Request, heirs: Mapping[str, Heir]) -> bool:
+        """Return whether the open grant would refuse a request, because it delegates or shares its name."""
+        spec = request.record_set.spec
+        if request.has_peers or spec.type in DELEGATING_TYPES:
+            return True
+        if spec.type in HOST_TYPES or not request.existing:
+            return False
+        # `unregistered` can name the namespace only for addresses and CNAMEs.
+        if not all(heirs[each.id].namespace for each in request.existing):
+            return True
+        # For example, external-dns maintains the MX records of an apex whose address was made by hand.
+        names = map(self.hostname_of, {spec.name, *hostnames_of(spec.name, spec.type)})
+        hosts = [each for name in names for each in self.listed.listing.at_name(name) if each.type in HOST_TYPES]
+        return any(each.id not in heirs or heirs[each.id].namespace != request.namespace for each in hosts)
 
     def _grant(self, hostname: str, request: Request) -> GrantedName:
         """Grant a RecordSet's type. A host may later change between addresses and a CNAME, unless others have those."""
@@ -237,11 +269,6 @@ class MigratedZone:
 
 def _adopt_option(hostname: str, request: Request) -> str:
     return f"--adopt '{request.namespace}/{hostname}'"
-
-
-def _needs_grant(request: Request) -> bool:
-    spec = request.record_set.spec
-    return spec.type not in HOSTNAMES.types or not _OPEN_NAMES.fullmatch(spec.name) or request.has_peers
 
 
 def build_registries(zones: Sequence[MigratedZone]) -> list[Manifest]:

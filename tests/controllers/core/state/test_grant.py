@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given, settings
@@ -17,10 +18,13 @@ from controllers.core.state.grant import (
     TYPE_DENIED,
     evaluate_grants,
     evaluate_record_set_grant,
+    is_certificate_issuer,
 )
+from controllers.core.webhook.claims import validate_grants
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose
 from tests.controllers.core.build import inputs, record_set, zone, zone_class
+from zonemodel.field import Field
 
 LABELS = {"team": "web", "tier": "front"}
 GRANTED = {"matchLabels": {"team": "web"}}
@@ -55,6 +59,32 @@ def test_grant_for_all_namespaces_leaves_out_names_that_affect_others(owner: str
 @pytest.mark.parametrize("record_type", ["NS", "MX", "TXT"])
 def test_grant_for_all_namespaces_covers_only_the_types_of_hostnames(record_type: str) -> None:
     assert evaluate_grants(zone(allowedRecordSets=[EVERYONE]), {}, "www", record_type).message == TYPE_DENIED
+
+
+@pytest.mark.parametrize("is_open", [False, True])
+def test_open_grant_lists_no_name_and_delegates_nothing(is_open: bool) -> None:
+    here = zone(allowedRecordSets=[grant("_acme-challenge.*", "TXT", "NS", "DS", "DNAME") | {"open": is_open}])
+    name = "_acme-challenge.www"
+    challenge = Mock(type="TXT")
+    challenge.name = name
+    assert evaluate_grants(here, LABELS, name, "TXT").accepted
+    rights = [
+        evaluate_grants(here, LABELS, name, "TXT", adopts=True).accepted,
+        is_certificate_issuer(here, LABELS, challenge, "www"),
+        *(evaluate_grants(here, LABELS, name, each).accepted for each in ("NS", "DS", "DNAME")),
+    ]
+    assert rights == [not is_open] * 5
+
+
+@pytest.mark.parametrize(
+    ("entry", "path"),
+    [
+        (EVERYONE | {"open": False}, "grants[0].open"),
+        (grant(".*", "A", "NS") | {"open": True}, "grants[0].records[0].types[1]"),
+    ],
+)
+def test_admission_rejects_an_open_field_that_would_be_ignored(entry: dict[str, Any], path: str) -> None:
+    assert [each.field for each in validate_grants(Field("grants", [entry]))] == [path]
 
 
 @pytest.mark.parametrize("incomplete", [grant(".*") | {"namespaces": {}}, {"namespaces": {"selector": GRANTED}}])
