@@ -115,7 +115,6 @@ spec:
                 required:
                 - id
                 - name
-                - type
                 properties:
                   id:
                     type: string
@@ -125,7 +124,7 @@ spec:
                     description: Name of the account.
                   type:
                     type: string
-                    description: Type of the account.
+                    description: Type of the account, if the token can read its settings.
               accessToken:
                 type: object
                 description: Token metadata reported by Cloudflare.

@@ -28,8 +28,8 @@ CloudflareAccountAmbiguous:
   meaning: The API token has access to more than one Cloudflare account.
   action: Create a token that is scoped to one account.
 CloudflareAccountNotFound:
-  meaning: The API token has no access to any Cloudflare account.
-  action: Grant the token a permission on the account.
+  meaning: The API token can read no Cloudflare zone and no account.
+  action: Grant the token Zone Read. If the account has no zone yet, grant it Account Settings Read.
 CompetingHistories:
   meaning: The zone's ownership records have revisions that do not follow from each other, so no record is changed.
   action: Stop any other writer that has this owner ID, and inspect the revisions with `dns-api ownership verify`.

@@ -30,18 +30,26 @@ async def open_account(flags: ExternalDnsFlags, namespace: str) -> AsyncIterator
         raise SettingError(f"set the environment variable {TOKEN_ENV} to a token that can read the zones")
     client = CloudflareClient(token, ApiEndpoint(os.environ.get(URL_ENV)), RateLimiter(DEFAULT_RATE_LIMIT))
     try:
+        listed = await client.list_zones()
         zones = []
-        for zone in await client.list_zones():
+        for zone in listed:
             unsupported = "" if zone.type == FULL_ZONE_TYPE else _NOT_FULL
             zones.append(AccountZone(Fqdn(zone.name), zone.id, partial(_read, client, zone), unsupported))
         yield Account(
             describe_provider(lambda _: None, AccountRegistry(), CloudflareConfig()),
             zones,
-            f"create the Secret {namespace}/cloudflare with the key `token`, for a token of one account that can edit DNS",
+            _describe_secret(namespace, accounts=len({zone.account_id for zone in listed})),
             identity={"accessToken": {"secretRef": {"name": "cloudflare", "key": "token"}}},
         )
     finally:
         await client.close()
+
+
+def _describe_secret(namespace: str, accounts: int) -> str:
+    secret = f"create the Secret {namespace}/cloudflare with the key `token`"
+    if accounts > 1:
+        return f"{secret}, for a new token that is limited to one account; this one reads zones of {accounts} accounts"
+    return f"{secret}, for a token of one account with Zone Read and DNS Edit, such as that of external-dns"
 
 
 async def _read(client: CloudflareClient, zone: CloudflareZone) -> ListedZone:

@@ -38,6 +38,7 @@ from controllers.providers.cloudflare.errors import (
     ApiErrorDetail,
     CloudflareError,
     InvalidResponseError,
+    InvalidTokenError,
     NotFoundError,
     RateLimitedError,
     RejectedError,
@@ -191,7 +192,21 @@ class CloudflareClient:
         return parse_token(read_object(_response_body(response), response.status_code, authenticating=True))
 
     async def list_accounts(self) -> tuple[CloudflareAccount, ...]:
-        """List the accounts that the token can access."""
+        """List the accounts that the token can read, or else those of its zones.
+
+        A token with only zone permissions, like that of external-dns, gets an empty list of accounts or an error.
+        """
+        try:
+            if accounts := await self._list_readable_accounts():
+                return accounts
+        except InvalidTokenError:
+            raise
+        except AccessDeniedError:
+            pass
+        names = {zone.account_id: zone.account_name for zone in await self.list_zones()}
+        return tuple(CloudflareAccount(account_id, name) for account_id, name in names.items())
+
+    async def _list_readable_accounts(self) -> tuple[CloudflareAccount, ...]:
         items, _ = await self._paginate(
             lambda page: self._sdk.accounts.with_raw_response.list(page=page, per_page=ZONES_PER_PAGE)
         )

@@ -127,6 +127,7 @@ class CloudflareRecord:
 
     `values` lists the possible interpretations of the content, most likely first, and is empty if it is
     unparsable. `name` is absolute and lowercase, `ttl_s` is 1 for an automatic TTL, and `tags` is sorted.
+    `is_read_only` marks a record that another Cloudflare product maintains, such as Workers or Email Routing.
     """
 
     id: str
@@ -138,6 +139,7 @@ class CloudflareRecord:
     comment: str
     tags: tuple[str, ...]
     created: datetime | None
+    is_read_only: bool = False
 
 
 def parse_record(raw: object) -> CloudflareRecord:
@@ -146,7 +148,7 @@ def parse_record(raw: object) -> CloudflareRecord:
     name, record_type = raw.get("name"), raw.get("type")
     if not isinstance(name, str) or not isinstance(record_type, str):
         raise InvalidResponseError("Cloudflare API returned a record without a name or type")
-    ttl = raw.get("ttl")
+    ttl, meta = raw.get("ttl"), raw.get("meta")
     return CloudflareRecord(
         id=str(raw["id"]),
         name=parse_name(name),
@@ -157,6 +159,7 @@ def parse_record(raw: object) -> CloudflareRecord:
         comment=str(raw.get("comment") or ""),
         tags=tuple(sorted(normalize_tag(each) for each in raw.get("tags") or () if isinstance(each, str))),
         created=parse_time(raw.get("created_on")),
+        is_read_only=isinstance(meta, Mapping) and meta.get("read_only") is True,
     )
 
 
@@ -365,6 +368,7 @@ class CloudflareZone:
     status: str
     type: str
     account_id: str
+    account_name: str
     name_servers: tuple[str, ...]
     batch_limit: int
     created: datetime | None
@@ -372,9 +376,11 @@ class CloudflareZone:
 
 @dataclass(frozen=True, slots=True)
 class CloudflareAccount:
+    """An account. `type` is None if the account is known only from its zones."""
+
     id: str
     name: str
-    type: str
+    type: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -400,6 +406,7 @@ def parse_zone(raw: object) -> CloudflareZone:
         status=str(raw.get("status") or ""),
         type=str(raw.get("type") or ""),
         account_id=str(account["id"]),
+        account_name=str(account.get("name") or ""),
         name_servers=tuple(sorted({each.lower().rstrip(".") for each in _parse_strings(raw.get("name_servers"))})),
         batch_limit=MAX_BATCH_PAID if legacy in _PAID_PLANS else MAX_BATCH_FREE,
         created=parse_time(raw.get("created_on")),

@@ -12,7 +12,15 @@ from typing import Any, Final
 
 from controllers.providers.cloudflare.codec import AUTO_TTL, CloudflareRecord
 from controllers.providers.cloudflare.config import BINDING
-from controllers.providers.shared.source_zone import SetKey, SourceZone, to_name, type_code, type_name
+from controllers.providers.shared.source_zone import (
+    SetKey,
+    SkipError,
+    SkipReason,
+    SourceZone,
+    to_name,
+    type_code,
+    type_name,
+)
 from zonemodel import rdtype
 from zonemodel.records.txt import encode_text
 from zonemodel.rrset import RRset, ZoneData
@@ -86,6 +94,8 @@ def convert_records(domain: str, records: Iterable[CloudflareRecord], zone_id: s
 
 
 def _add_group(source: SourceZone, name: str, group: Sequence[CloudflareRecord]) -> None:
+    if any(each.is_read_only for each in group):
+        raise SkipError(SkipReason.UNMANAGED, "read-only at Cloudflare, for a product such as Workers or Email Routing")
     if not all(each.values for each in group):
         raise ValueError("the content cannot be parsed")
     if len({(each.ttl_s, each.proxied) for each in group}) > 1:

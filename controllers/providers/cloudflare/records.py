@@ -100,12 +100,22 @@ def _types_conflict(first: RecordType, second: RecordType) -> bool:
     return RecordType.CNAME in types and not types.isdisjoint(_ADDRESS_TYPES)
 
 
+def _unmanageable(record: CloudflareRecord) -> str | None:
+    if not record.is_read_only:
+        return None
+    return (
+        f"The {record.type} record of {record.name} is read-only, because another Cloudflare product maintains it, "
+        "such as Workers or Email Routing. Remove it in that product, or use another name."
+    )
+
+
 class CloudflareRecords(Codec):
     """`Item.desired` is a DesiredRecords, and `Change.request` is an ApiChange."""
 
     abilities = CodecAbilities(
         resolve_targets=_resolve_targets,
         types_conflict=_types_conflict,
+        unmanageable=_unmanageable,
         is_proxied=lambda records: records.proxied,
         created_at=lambda record: record.created,
     )

@@ -105,7 +105,7 @@ async def check_token(client: CloudflareClient, now: datetime) -> CheckResult:
     except CloudflareError as error:
         return CheckResult(IdentityReason.RECONCILE_ERROR, error.message)
     if not accounts:
-        message = "The token cannot access any account. Grant it permission to read one."
+        message = "The token can read no zone and no account. Grant it Zone Read, or Account Settings Read if there is no zone yet."
         return CheckResult(IdentityReason.CLOUDFLARE_ACCOUNT_NOT_FOUND, message, token_status)
     if len(accounts) > 1:
         message = f"The token can access {len(accounts)} accounts. Restrict it to one."

@@ -75,7 +75,7 @@ class AccountStatus(Model):
 
     id: Annotated[str, Field(description="Identifier of the account.")]
     name: Annotated[str, Field(description="Name of the account.")]
-    type: Annotated[str, Field(description="Type of the account.")]
+    type: Annotated[str | None, Field(description="Type of the account, if the token can read its settings.")] = None
 
 
 class TokenStatus(Model):

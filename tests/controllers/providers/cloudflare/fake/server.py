@@ -157,7 +157,7 @@ class FakeCloudflare:
         return {"result": self._typed(result, TokenVerifyResponse), "messages": messages}
 
     def _accounts(self, request: web.Request, token: Token, body: Any) -> dict[str, Any]:
-        found = [self.state.accounts[each] for each in token.accounts]
+        found = [] if token.zone_read_and_dns_edit_only else [self.state.accounts[each] for each in token.accounts]
         return self._page(request, found, List[Account])  # noqa: UP006
 
     def _zones(self, request: web.Request, token: Token, body: Any) -> dict[str, Any]:

@@ -42,7 +42,7 @@ def to_unicode(name: str) -> str:
 
 @dataclass
 class Token:
-    """An API token and its permissions."""
+    """An API token and its permissions. With `zone_read_and_dns_edit_only`, it has those of external-dns's tutorial."""
 
     accounts: list[str]
     id: str = field(default_factory=new_id)
@@ -51,6 +51,7 @@ class Token:
     not_before: str | None = None
     may_write: bool = True
     account_owned: bool = False
+    zone_read_and_dns_edit_only: bool = False
 
 
 @dataclass
@@ -141,7 +142,7 @@ class State:
 
     def create_zone(self, token: Token, body: dict[str, Any]) -> dict[str, Any]:
         account, name = body.get("account", {}).get("id"), body.get("name")
-        if not token.may_write or account not in token.accounts:
+        if not token.may_write or token.zone_read_and_dns_edit_only or account not in token.accounts:
             raise ApiError(403, 0, 'Requires permission "com.cloudflare.api.account.zone.create"')
         if not isinstance(name, str) or "." not in name:
             raise ApiError(400, 1049, f"{name} is not a registered domain")
@@ -153,7 +154,7 @@ class State:
 
     def delete_zone(self, token: Token, zone_id: str) -> dict[str, Any]:
         self.zone(token, zone_id)
-        if not token.may_write:
+        if not token.may_write or token.zone_read_and_dns_edit_only:
             raise UNAUTHORIZED
         del self.zones[zone_id], self.records[zone_id]
         return {"id": zone_id}
