@@ -14,6 +14,7 @@ from typing import Any, Final
 from controllers.providers.route53.backend import describe_provider, to_remote
 from controllers.providers.route53.client import HostedZone, Route53Api
 from controllers.providers.route53.config import REQUESTS_PER_S, Intervals
+from controllers.providers.route53.errors import PermissionDeniedError
 from controllers.providers.route53.identity.resource import IdentitySpec
 from controllers.providers.route53.ownership_backend import Route53Backend, user_credentials
 from controllers.providers.route53.session import SessionCache
@@ -23,7 +24,9 @@ from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 from kube.timestamp import utc_now
 from zonemodel.name import Fqdn
 
-_PREPARATION: Final = "give the manager's ServiceAccount an IAM role with the policy of the Route 53 guide"
+_PREPARATION: Final = (
+    "give the manager's ServiceAccount the IAM role of external-dns, and add it to the role's trust policy"
+)
 
 
 @asynccontextmanager
@@ -64,9 +67,16 @@ def _build_identity(flags: ExternalDnsFlags, account_id: str, region: str) -> di
 
 async def _has_tags(client: Route53Api, zone: HostedZone, filters: Sequence[str]) -> bool:
     """Return whether a zone matches each filter, which is `KEY=VALUE`, or `KEY` or `KEY=` for any value."""
-    tags = await client.list_tags(zone.id) if filters else {}
+    tags = await _read_tags(client, zone) if filters else {}
     wanted = {key.strip(): value.strip() for key, _, value in (each.partition("=") for each in filters)}
     return all(key in tags and value in ("", tags[key]) for key, value in wanted.items())
+
+
+async def _read_tags(client: Route53Api, zone: HostedZone) -> dict[str, str]:
+    try:
+        return await client.list_tags_in_bulk(zone.id)  # as external-dns does
+    except PermissionDeniedError:
+        return await client.list_tags(zone.id)
 
 
 async def _read(client: Route53Api, zone: HostedZone) -> ListedZone:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import Executor
+from contextlib import suppress
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Final
 
 from controllers.api.zone_unit import UnitZone
@@ -21,14 +23,15 @@ from controllers.providers.route53.contract import (
     parse_adopted_zone_id,
 )
 from controllers.providers.route53.errors import (
-    AccessDeniedError,
     BatchRejectedError,
     CallerReferenceUsedError,
     NotFoundError,
+    PermissionDeniedError,
     RejectedError,
 )
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES, Route53Identity
 from controllers.providers.route53.ownership_backend import Route53Backend, delete_ownership_records
+from controllers.providers.route53.permissions import Denials, Permission
 from controllers.providers.route53.records import Route53Records
 from controllers.providers.route53.routing import Route53Routing
 from controllers.providers.route53.session import CredentialChain, SessionCache
@@ -50,6 +53,7 @@ from zonemodel.name import Fqdn
 
 COMMENT: Final = "Managed by dns-api"
 LIMITS: Final = BatchLimits(MAX_BATCH, MAX_BATCH, "1,000 values or 32,000 characters")
+MAX_REMEMBERED_ZONES: Final = 10_000
 
 
 def describe_provider(
@@ -58,12 +62,18 @@ def describe_provider(
     limiters: KeyedRateLimiter,
     executor: Executor,
     intervals: Intervals,
+    now: Callable[[], float] = system.monotonic,
 ) -> ApiProvider:
     """Describe Route 53 to the lifecycle. All zones share the sessions, per-account rate limiters and threads."""
 
+    @lru_cache(maxsize=MAX_REMEMBERED_ZONES)
+    def denials_for(chain: CredentialChain, zone: ObjectKey) -> Denials:
+        return Denials(now)
+
     def connect(chain: CredentialChain, parameters: Parameters, spec: UnitZone, events: ZoneEvents) -> Backend:
         client = Route53Api(chain, sessions, limiters.for_key(chain.spec.account_id), executor)
-        return HostedZoneBackend(client, parameters, spec, events)
+        denials = denials_for(chain, ObjectKey(spec.ref.namespace, spec.ref.name))
+        return HostedZoneBackend(client, parameters, spec, events, denials)
 
     return ApiProvider(
         name="route53",
@@ -93,6 +103,7 @@ class HostedZoneBackend(Backend):
     parameters: Parameters
     spec: UnitZone
     events: ZoneEvents
+    denials: Denials
 
     @property
     def abilities(self) -> BackendAbilities:
@@ -110,9 +121,23 @@ class HostedZoneBackend(Backend):
 
     async def get_zone(self, zone_id: str) -> RemoteZone | None:
         try:
-            return self._to_remote(await self.client.get_zone(zone_id))
+            return self._to_remote(await self._read_zone(zone_id))
         except NotFoundError:
             return None
+
+    async def _read_zone(self, zone_id: str) -> HostedZone:
+        if not self.denials.should_try(Permission.GET_HOSTED_ZONE):
+            with suppress(PermissionDeniedError):  # The role may have been given the full policy instead.
+                return await self.client.find_listed_zone(zone_id)
+        try:
+            zone = await self.client.get_zone(zone_id)
+        except PermissionDeniedError:
+            # If this fails too, the Zone reports the error, and the next attempt starts with GetHostedZone again.
+            zone = await self.client.find_listed_zone(zone_id)
+            self.denials.record_denied(Permission.GET_HOSTED_ZONE, self.events)
+        else:
+            self.denials.record_allowed(Permission.GET_HOSTED_ZONE)
+        return zone
 
     async def find_zone(self, creation_token: str | None) -> ZoneSearch:
         new_token = f"dns-api-{system.token_hex(16)}"
@@ -148,17 +173,22 @@ class HostedZoneBackend(Backend):
         return change_id
 
     async def configure_zone(self, zone: RemoteZone, *, created: bool) -> None:
-        # The writers of a shared zone must not keep overwriting each other's tags.
-        overwrite = created or self.parameters.ownership.owner is None
+        if created:
+            # These tags are required: they identify the hosted zone if the Zone's status is lost.
+            await self._sync_tags(zone.id, overwrite=True)
+            return
+        if not self.denials.should_try(Permission.TAGS):
+            return
         try:
-            await self._sync_tags(zone.id, overwrite=overwrite)
-        except (AccessDeniedError, RejectedError) as error:
-            if created:
-                raise
-            message = (
-                f"Failed to tag hosted zone {zone.id}; check the IAM policy and the limit of 50 tags. {error.message}"
-            )
+            # The writers of a shared zone must not keep overwriting each other's tags.
+            await self._sync_tags(zone.id, overwrite=self.parameters.ownership.owner is None)
+        except PermissionDeniedError:
+            self.denials.record_denied(Permission.TAGS, self.events)
+        except RejectedError as error:
+            message = f"Failed to tag hosted zone {zone.id}; check the limit of 50 tags. {error.message}"
             self.events.on_zone("Route53HostedZoneNotTagged", message, EventType.WARNING)
+        else:
+            self.denials.record_allowed(Permission.TAGS)
 
     async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
         observed = await self.client.list_records(zone.id)
@@ -185,19 +215,31 @@ class HostedZoneBackend(Backend):
         return Receipt(created_ids, change_id, is_proof=True)
 
     async def is_pending(self, change_id: str) -> bool:
+        """Without GetChange, no change counts as pending. The lifecycle still confirms each one with a listing."""
+        if not self.denials.should_try(Permission.GET_CHANGE):
+            return False
         try:
-            return await self.client.is_pending(change_id)
+            is_pending = await self.client.is_pending(change_id)
         except NotFoundError:  # old change IDs expire
             return False
+        except PermissionDeniedError:
+            self.denials.record_denied(Permission.GET_CHANGE, self.events)
+            return False
+        self.denials.record_allowed(Permission.GET_CHANGE)
+        return is_pending
 
     def ownership_backend(self, zone: RemoteZone) -> Route53Backend:
         return Route53Backend(self.client, zone.id, Fqdn(self.spec.domain_name))
 
     def on_zone_change_done(self, zone_id: str, change: ZoneChange) -> None:
+        if Permission.GET_CHANGE in self.denials:
+            return  # Route 53 has not said that it is in sync.
         message = f"{self._describe(change.operation, zone_id)} is in sync: change {change.change_id}."
         self.events.on_zone("Route53HostedZoneChangeInSync", message)
 
     def on_record_change_done(self, record_set: ObjectKey, change_id: str) -> None:
+        if Permission.GET_CHANGE in self.denials:
+            return
         self.events.on_record_set(record_set, "Route53RecordSetChangeInSync", f"Change {change_id} is in sync.")
 
     async def _check_not_tagged(self, same_name: Sequence[HostedZone]) -> str | None:

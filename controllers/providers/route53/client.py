@@ -6,9 +6,10 @@ import asyncio
 import contextvars
 import functools
 import itertools
-from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor
-from dataclasses import dataclass
+from contextlib import aclosing
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar
 
 from controllers.providers.route53.codec import (
@@ -20,6 +21,7 @@ from controllers.providers.route53.codec import (
     group_by_key,
     parse_name,
     parse_record,
+    raw_values,
     strip_id_prefix,
 )
 from controllers.providers.route53.errors import (
@@ -28,6 +30,7 @@ from controllers.providers.route53.errors import (
     BatchRejectedError,
     InvalidInputError,
     NotFoundError,
+    PermissionDeniedError,
     ServiceUnavailableError,
 )
 from controllers.providers.route53.ownership_scan import skip_to_snapshots
@@ -49,6 +52,16 @@ RECORDS_PER_NAME: Final = 20
 ZONES_PER_PAGE: Final = "100"
 MAX_TAGS_PER_CALL: Final = 10
 INVALID_RESPONSE: Final = "Route 53 returned a malformed response; retrying."
+_OFTEN_DENIED: Final = frozenset(
+    {
+        "change_resource_record_sets",  # A denied batch follows a successful read, and is then narrowed down.
+        "change_tags_for_resource",
+        "get_change",
+        "get_hosted_zone",
+        "list_tags_for_resource",
+    }
+)
+"""Operations that a working role may lack, so a denial is no reason to assume the roles again."""
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -112,7 +125,25 @@ class Route53Api:
 
     @_translate_parse_errors
     async def list_zones(self) -> list[HostedZone]:
-        """List all hosted zones of the account."""
+        """List all hosted zones of the account, with either of the two permissions for that."""
+        try:
+            return [zone async for zone in self._iterate_zones()]
+        except PermissionDeniedError:
+            return await self._list_zones_in_name_order()
+
+    async def _iterate_zones(self) -> AsyncGenerator[HostedZone, None]:
+        cursor: dict[str, str] = {}
+        guard = _PaginationGuard("hosted zones")
+        while True:
+            guard.visit(cursor)
+            response = await self._call("list_hosted_zones", MaxItems=ZONES_PER_PAGE, **cursor)
+            for each in response["HostedZones"]:
+                yield _parse_zone(each)
+            if not response["IsTruncated"]:
+                return
+            cursor = {"Marker": response["NextMarker"]}
+
+    async def _list_zones_in_name_order(self) -> list[HostedZone]:
         results: list[HostedZone] = []
         cursor: dict[str, str] = {}
         guard = _PaginationGuard("hosted zones")
@@ -129,6 +160,32 @@ class Route53Api:
         """Return a hosted zone with its name servers."""
         response = await self._call("get_hosted_zone", Id=zone_id)
         return _parse_zone(response["HostedZone"], response.get("DelegationSet", {}).get("NameServers", ()))
+
+    @_translate_parse_errors
+    async def find_listed_zone(self, zone_id: str) -> HostedZone:
+        """Return a hosted zone without GetHostedZone. Its name servers are those of the apex NS records."""
+        try:
+            zone = await self._search_zones(zone_id)
+        except PermissionDeniedError:
+            raise PermissionDeniedError(
+                "AWS denied GetHostedZone and ListHostedZones. Add one of them to the IAM policy."
+            ) from None
+        if zone is None:
+            # A listing can miss a zone. Only NoSuchHostedZone, which this request would raise, shows that it is gone.
+            await self._get_page(zone_id, 1, {})
+            raise ServiceUnavailableError(f"Route 53 does not list hosted zone {zone_id} yet; retrying.")
+        if zone.private:
+            return zone
+        apex = await self.get_records(zone_id, RecordKey(zone.name, "NS"))
+        name_servers = sorted(parse_name(value) for record in apex for value in raw_values(record))
+        return replace(zone, name_servers=tuple(name_servers))
+
+    async def _search_zones(self, zone_id: str) -> HostedZone | None:
+        async with aclosing(self._iterate_zones()) as zones:
+            async for zone in zones:
+                if zone.id == zone_id:
+                    return zone
+        return None
 
     @_translate_parse_errors
     async def create_zone(self, domain: str, reference: str, comment: str) -> tuple[HostedZone, str]:
@@ -225,7 +282,14 @@ class Route53Api:
     @_translate_parse_errors
     async def list_tags(self, zone_id: str) -> dict[str, str]:
         response = await self._call("list_tags_for_resource", ResourceType="hostedzone", ResourceId=zone_id)
-        return {each["Key"]: each.get("Value", "") for each in response["ResourceTagSet"].get("Tags", ())}
+        return _parse_tags(response["ResourceTagSet"])
+
+    @_translate_parse_errors
+    async def list_tags_in_bulk(self, zone_id: str) -> dict[str, str]:
+        """Like `list_tags`, but with ListTagsForResources, which is a separate IAM action."""
+        response = await self._call("list_tags_for_resources", ResourceType="hostedzone", ResourceIds=[zone_id])
+        (tag_set,) = response["ResourceTagSets"]
+        return _parse_tags(tag_set)
 
     async def add_tags(self, zone_id: str, tags: Mapping[str, str]) -> None:
         """Add or update tags, leaving other tags unchanged."""
@@ -264,9 +328,8 @@ class Route53Api:
                 assert_leading()  # The lifecycle cannot cancel a thread, and creating the session takes time.
                 return method(**params)
         except AccessDeniedError as denial:
-            # A batch follows a successful read, and narrowing it down must not assume the roles again each time.
-            is_about_records = denial.scope is Scope.RECORD and operation == "change_resource_record_sets"
-            if not is_about_records:
+            is_expected = isinstance(denial, PermissionDeniedError) and operation in _OFTEN_DENIED
+            if not is_expected:
                 self._sessions.forget(self._chain.identity)  # the credentials may have been rotated
             raise
 
@@ -294,6 +357,10 @@ def _parse_zone(response: HostedZoneTypeDef, name_servers: Iterable[str] = ()) -
         caller_reference=response.get("CallerReference", ""),
         name_servers=tuple(sorted(parse_name(name) for name in name_servers)),
     )
+
+
+def _parse_tags(tag_set: Mapping[str, Any]) -> dict[str, str]:
+    return {each["Key"]: each.get("Value", "") for each in tag_set.get("Tags", ())}
 
 
 def _next_page_cursor(response: Mapping[str, Any]) -> Iterator[tuple[str, str]]:

@@ -60,6 +60,10 @@ class AccessDeniedError(Route53Error):
     reason = Reason.PROVIDER_ACCESS_DENIED
 
 
+class PermissionDeniedError(AccessDeniedError):
+    """The credentials are valid, but IAM does not allow this request."""
+
+
 class InvalidCredentialsError(AccessDeniedError):
     """AWS does not accept the credentials for any request."""
 
@@ -269,7 +273,7 @@ def _classify_response(response: Any, operation: str) -> Route53Error:
     if code in _CREDENTIAL_CODES or status == 401:
         return InvalidCredentialsError("AWS did not accept the credentials, which may be wrong or expired.")
     if code in _ACCESS_DENIED_CODES or status == 403:
-        return AccessDeniedError(_explain_denial(operation))
+        return PermissionDeniedError(_explain_denial(operation))
     if not 400 <= status < 500:  # Only a client error shows that nothing was changed.
         return ServiceUnavailableError(SERVICE_FAILED, retry_after_s=wait_s, outcome_unknown=True)
     if _ERROR_CODE.fullmatch(code):

@@ -24,12 +24,14 @@ from controllers.providers.route53.codec import (
     group_by_key,
     quote_octets,
     raw_values,
+    strip_id_prefix,
     txt_values,
 )
 from controllers.providers.route53.config import REQUESTS_PER_S
 from controllers.providers.route53.errors import (
     BatchErrorKind,
     BatchRejectedError,
+    PermissionDeniedError,
     Route53Error,
     ServiceUnavailableError,
 )
@@ -269,5 +271,8 @@ async def open_route53_backend(zone_id: str) -> AsyncIterator[Route53Backend]:
     with ThreadPoolExecutor(1, thread_name_prefix="route53") as executor:
         client = Route53Api(user_credentials(), sessions, limiter, executor)
         with translate_read_errors():
-            zone = await client.get_zone(zone_id)
+            try:
+                zone = await client.get_zone(zone_id)
+            except PermissionDeniedError:
+                zone = await client.find_listed_zone(strip_id_prefix(zone_id))
         yield Route53Backend(client, zone.id, Fqdn(zone.name))

@@ -31,7 +31,7 @@ async def lead(
     executor = ThreadPoolExecutor(THREADS, thread_name_prefix="route53")
     sessions = SessionCache(config.endpoint_url, context.wall_clock)
     limiters = KeyedRateLimiter(RateLimitPolicy(config.requests_per_s), context.now)
-    provider = describe_provider(identities.get, sessions, limiters, executor, config.intervals)
+    provider = describe_provider(identities.get, sessions, limiters, executor, config.intervals, context.now)
     try:
         with closing(Watches()) as watches:
             controllers = (

@@ -117,7 +117,7 @@ class InMemoryHarness:
         controller_context = context.for_controllers(binding)
         identities: Callable[[ObjectKey], Route53Identity | None] = lambda _: self._identity  # noqa: E731
         sessions, limiters = SessionCache(self._aws.url, self.wall_clock), _NoopLimiters(RateLimitPolicy(2000.0))
-        provider = describe_provider(identities, sessions, limiters, self._threads, INTERVALS)
+        provider = describe_provider(identities, sessions, limiters, self._threads, INTERVALS, self.clock)
         self._reconciler = Lifecycle(provider, controller_context, partial(send_patches, context.client))
 
     def clock(self) -> float:

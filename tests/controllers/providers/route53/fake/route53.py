@@ -89,10 +89,16 @@ class Route53:
         del self.zones[zone_id]
         return {"ChangeInfo": self._new_change().info()}
 
-    def list_hosted_zones(self, account: str) -> Body:
-        """List all zones on one page. Only external-dns sends this request."""
-        zones = [_to_response(zone) for zone in self._zones_in(account)]
-        return {"HostedZones": zones, "IsTruncated": False, "MaxItems": "100"}
+    def list_hosted_zones(self, account: str, query: dict[str, str]) -> Body:
+        limit = _limit(query, 100, 100)
+        zones = sorted(self._zones_in(account), key=lambda zone: zone.id)
+        zones = [zone for zone in zones if zone.id >= query.get("marker", "")]
+        return {
+            "HostedZones": [_to_response(zone) for zone in zones[:limit]],
+            "IsTruncated": len(zones) > limit,
+            "NextMarker": zones[limit].id if len(zones) > limit else None,
+            "MaxItems": str(limit),
+        }
 
     def list_hosted_zones_by_name(self, account: str, query: dict[str, str]) -> Body:
         limit = _limit(query, 100, 100)

@@ -35,10 +35,15 @@ ROUTES = tuple(
         ("POST", f"/hostedzone/{ID}/rrset", "ChangeResourceRecordSets"),
         ("GET", f"/change/{ID}", "GetChange"),
         ("GET", f"/tags/hostedzone/{ID}", "ListTagsForResource"),
+        ("POST", "/tags/hostedzone", "ListTagsForResources"),
         ("POST", f"/tags/hostedzone/{ID}", "ChangeTagsForResource"),
     )
 )
 WRITES = frozenset({"CreateHostedZone", "DeleteHostedZone", "ChangeResourceRecordSets", "ChangeTagsForResource"})
+EXTERNAL_DNS_ACTIONS = frozenset(
+    {"ChangeResourceRecordSets", "ListResourceRecordSets", "ListTagsForResources", "ListHostedZones"}
+)
+"""The IAM policy of external-dns's AWS tutorial."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +64,8 @@ class FakeAws:
         self.faults = FaultInjector()
         self.bare_batch_errors = False
         """Whether to return InvalidChangeBatch without an error code, as the API reference shows it."""
+        self.allowed_actions: frozenset[str] | None = None
+        """The IAM policy of all callers for Route 53. None allows everything."""
         self.calls: list[Call] = []
         self.url = ""
         self.lock = threading.RLock()
@@ -73,6 +80,8 @@ class FakeAws:
         request = xml.read(body) if body else {}
         code = ""
         try:
+            if self.allowed_actions is not None and operation not in self.allowed_actions:
+                raise access_denied(caller.arn, f"route53:{operation}", f"arn:aws:route53:::hostedzone/{zone_id}")
             with self.lock:
                 value = self._dispatch(operation, caller.account, zone_id, query, request)
         except AwsError as error:
@@ -94,7 +103,7 @@ class FakeAws:
             case "DeleteHostedZone":
                 return service.delete_hosted_zone(account, zone_id)
             case "ListHostedZones":
-                return service.list_hosted_zones(account)
+                return service.list_hosted_zones(account, query)
             case "ListHostedZonesByName":
                 return service.list_hosted_zones_by_name(account, query)
             case "ListResourceRecordSets":
@@ -105,6 +114,9 @@ class FakeAws:
                 return service.get_change(zone_id)
             case "ListTagsForResource":
                 return service.list_tags(account, zone_id)
+            case "ListTagsForResources":
+                tag_sets = [service.list_tags(account, each)["ResourceTagSet"] for each in request["ResourceIds"]]
+                return {"ResourceTagSets": tag_sets}
             case "ChangeTagsForResource":
                 return service.change_tags(account, zone_id, request)
         raise AssertionError(operation)

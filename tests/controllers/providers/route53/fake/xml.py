@@ -16,6 +16,8 @@ LISTS = {
     "AddTags": "Tag",
     "RemoveTagKeys": "Key",
     "Tags": "Tag",
+    "ResourceIds": "ResourceId",
+    "ResourceTagSets": "ResourceTagSet",
     "Messages": "Message",
 }
 
