@@ -23,6 +23,7 @@ from controllers.providers.shared.lifecycle.registry import Affix, Registry, par
 from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import ObjectKey
 from operations.imports.external_dns.instances import Instance, read_instances
+from operations.imports.external_dns.rollback import format_entry_name
 from operations.imports.external_dns.settings import Settings
 from operations.imports.external_dns.sidecars import Sidecars
 from operations.imports.external_dns.values import Release, build_grants, declared_objects
@@ -214,6 +215,14 @@ async def test_child_zone_inherits_the_open_grant_but_no_listed_name() -> None:
     grants, key = build_grants(zone), ObjectKey("dns", "zone")
     parent = MagicMock(domain=ZONE.domain, key=key, manifest={"spec": {"allowedRecordSets": grants}})
     assert inherit_sharing(parent, MagicMock(domain=f"eu.{ZONE.domain}", key=key)) == {"allowedRecordSets": grants[:1]}
+
+
+@pytest.mark.parametrize(
+    "affix", [Affix(), Affix("x.", wildcard="any"), Affix("%{record_type}.r."), Affix(suffix="-%{record_type}")]
+)
+@pytest.mark.parametrize("name", ["www.example.com", "*.apps.example.com"])
+def test_suggested_entry_is_read_as_that_of_its_record(name: str, affix: Affix) -> None:
+    assert parse_txt_name(format_entry_name(name, "AAAA", affix), affix) == (name, RecordType.AAAA)
 
 
 async def webhook_instances() -> dict[str, Instance]:

@@ -27,7 +27,7 @@ from tests.controllers.providers.route53 import harness as route53
 from tests.simulation.backends import WEBHOOK_PORT
 from tests.simulation.cluster import Cluster, Object, run_cluster
 from tests.simulation.promises import QUIET_S
-from tests.simulation.site import OTHER_TEAM, PLATFORM, SHOP, View, create_namespaces
+from tests.simulation.site import OTHER_TEAM, PLATFORM, SHOP, Change, View, create_namespaces
 from tests.simulation.test_lifecycle import features
 from tests.support.objects import new_namespace
 
@@ -203,6 +203,27 @@ def test_new_values_make_a_zone_that_stayed_import_once_more(is_uninstalled: boo
         zone.add("forged", OLD, "blue")
         zone.apply(ingress("forged", NEW))
         assert zone.addresses("forged") == {OLD}
+
+
+def test_uninstall_lists_the_records_that_external_dns_will_not_maintain() -> None:
+    def listed(environment: dict[str, str]) -> list[list[str]]:
+        output = Cli({**zone.cluster.cli.environment, **environment}).ok("uninstall")
+        assert f"nothing updates manual.{DOMAIN}." in " ".join(output.split())
+        return [line.replace(f".{DOMAIN}", "").split()[:4] for line in output.splitlines() if "owner=blue" in line]
+
+    with migrating("cloudflare") as zone:
+        for label in ("old", "retyped"):
+            zone.add(label, OLD, "blue")
+        zone.apply(ingress("old", OLD), ingress("retyped", OLD))
+        zone.switch(flags=("--policy=upsert-only",))
+        zone.apply(ingress("retyped", "lb.other.test"), gone := ingress("gone", NEW))
+        zone.cluster.delete(gone)
+        view = View(zone.cluster, DOMAIN, DOMAIN, "cloudflare")
+        zone.apply(ingress("new", NEW), view.record_set(Change(PLATFORM, "manual", NEW)))
+        zone.cluster.remove_managers()
+        added = [["new", "A", "-", "a-new"], ["retyped", "CNAME", "-", "cname-retyped"], ["gone", "A", "-", "a-gone"]]
+        assert listed(zone.environment) == added
+        assert listed({"CLOUDFLARE_API_TOKEN": ""}) == [*added[:2], ["old", "A", "-", "a-old"]]
 
 
 def test_names_outside_the_domain_filter_are_left_to_the_cluster_that_shares_the_owner_id() -> None:

@@ -8,4 +8,5 @@
 | `values`, `sidecars` | Build the chart values, and the objects that they declare. |
 | `trial` | Run the manager's planners on those objects. |
 | `workloads`, `report` | Say what happens to each record set. |
+| `rollback` | After an uninstall, find the records that external-dns will not maintain. |
 """

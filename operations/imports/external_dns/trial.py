@@ -27,7 +27,7 @@ from controllers.apps.source.traefik import TRAEFIK_SOURCE
 from controllers.core.preview.dry_run import ClusterState, ZoneDiff, make_plan
 from controllers.core.webhook.claims import require_selector
 from controllers.core.webhook.zone_sources import validate_sources
-from controllers.providers.shared.account import Account, AccountZone, SettingError
+from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, SettingError
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan
 from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMemory
@@ -132,7 +132,9 @@ class Trial:
             with _naming_instance(settings):
                 _check_own_address(settings, all_settings[:position])
                 self._gaps += [(settings.instance, each) for each in settings.find_gaps()]
-                account = await stack.enter_async_context(_open_account(settings, self.namespace))
+                account = await stack.enter_async_context(
+                    open_account(settings.provider, settings.flags, self.namespace)
+                )
                 for found in self._select_zones(settings, account):
                     _validate_settings(settings, found.domain)
                     place = found.id or account.identity.get("server") or account.endpoint["url"]
@@ -325,12 +327,13 @@ def _check_own_address(settings: Settings, others: Sequence[Settings]) -> None:
         raise SettingError(f"another instance is also read at {url}; forward a second port, and append `{flag}`")
 
 
-def _open_account(settings: Settings, namespace: str) -> AbstractAsyncContextManager[Account]:
+def open_account(provider: str, flags: ExternalDnsFlags, namespace: str) -> AbstractAsyncContextManager[Account]:
+    """Open a provider with the user's credentials. Raises CommandError if its libraries are not installed."""
     try:
-        module = import_module(f"controllers.providers.{settings.provider}.account")
+        module = import_module(f"controllers.providers.{provider}.account")
     except ModuleNotFoundError as error:
-        raise CommandError(missing_extra_message("This migration", settings.provider)) from error
-    account: AbstractAsyncContextManager[Account] = module.open_account(settings.flags, namespace)
+        raise CommandError(missing_extra_message("This migration", provider)) from error
+    account: AbstractAsyncContextManager[Account] = module.open_account(flags, namespace)
     return account
 
 
