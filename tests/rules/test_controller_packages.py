@@ -56,4 +56,5 @@ def test_route53_and_cloudflare_use_the_same_file_names() -> None:
     routing_policies = {Path("routing.py"), Path("record_group.py")}
     aliases = {Path("alias.py")}  # At Cloudflare, an alias is an ordinary CNAME.
     searches = {Path("ownership_scan.py")}  # Cloudflare has filters instead
-    assert route53 - routing_policies - aliases - searches == cloudflare
+    iam_fallbacks = {Path("permissions.py")}
+    assert route53 - routing_policies - aliases - searches - iam_fallbacks == cloudflare

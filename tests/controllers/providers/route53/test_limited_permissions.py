@@ -52,7 +52,8 @@ def addresses(zone: HostedZone) -> dict[str, str]:
 
 
 def zone_condition(unit: InMemoryHarness) -> dict[str, str]:
-    return next(each for each in unit.unit["status"]["zone"]["conditions"] if each["type"] == "Programmed")
+    conditions: list[dict[str, str]] = unit.unit["status"]["zone"]["conditions"]
+    return next(each for each in conditions if each["type"] == "Programmed")
 
 
 async def publish(unit: InMemoryHarness, address: str) -> None:
