@@ -29,6 +29,7 @@ class TrackingFault(StrEnum):
     UNREADABLE = "Unreadable"
     COMPETING_HISTORIES = "CompetingHistories"
     DUPLICATE_OWNER = "DuplicateOwner"
+    PROVIDER_UNAVAILABLE = "ProviderUnavailable"
 
 
 class TrackingProblem(Model):

@@ -871,6 +871,7 @@ spec:
                                 - Unreadable
                                 - CompetingHistories
                                 - DuplicateOwner
+                                - ProviderUnavailable
                               message:
                                 type: string
                                 description: The problem, what it blocks, and the fix.

@@ -13,7 +13,7 @@ from typing import Annotated, Final
 from pydantic import Field
 
 from controllers.api.condition import Cause, ConditionResult, Reason, condition_false, condition_unknown
-from controllers.api.ownership import TRACKING_BLOCKED
+from controllers.api.ownership import TRACKING_BLOCKED, TrackingFault, TrackingProblem
 from controllers.api.provider import ValidationRule
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.shared.api import Payload
@@ -169,6 +169,20 @@ def ownership_error_condition(error: OwnershipError) -> ConditionResult:
         case AmbiguousError():
             return condition_false(Reason.PROVIDER_CONFLICT, message, Cause.TRACKING_BLOCKED)
     return condition_unknown(Reason.PROVIDER_UNAVAILABLE, message, Cause.TRACKING_BLOCKED)
+
+
+def ownership_error_problem(error: OwnershipError | None) -> TrackingProblem | None:
+    """Return what the Zone reports while its changes wait because of a failed request for ownership records."""
+    if error is None:
+        return None
+    cause = str(error).removesuffix(".")
+    if isinstance(error, RejectedError | AmbiguousError | FormatError):
+        message = (
+            f"Changes wait, because the ownership records cannot be read: {cause}. Run `dns-api ownership verify`."
+        )
+        return TrackingProblem(reason=TrackingFault.UNREADABLE, message=message)
+    message = f"Changes wait, because a request for ownership records failed: {cause}. If this persists, see the provider's log or status."
+    return TrackingProblem(reason=TrackingFault.PROVIDER_UNAVAILABLE, message=message)
 
 
 OWNED_BY_ANOTHER_ZONE: Final = condition_false(

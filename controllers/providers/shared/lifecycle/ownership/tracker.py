@@ -37,7 +37,7 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import (
 )
 from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
 from controllers.providers.shared.lifecycle.registry import Heir
-from controllers.providers.shared.ownership import ownership_error_condition
+from controllers.providers.shared.ownership import ownership_error_condition, ownership_error_problem
 from kube import system
 from ownership.backends.protocol import Backend, StateLookup
 from ownership.errors import FormatError, OwnershipError
@@ -127,7 +127,7 @@ class OwnershipTracker:
         self._review: Review | None = None
         self._orphans: list[Orphan] | None = None
         self._needs_listing = False
-        self._needs_operator = False
+        self._permanent_error: OwnershipError | None = None
         self.transient_error: OwnershipError | None = None
         self._former_owners = tracking.former_owners
 
@@ -368,10 +368,14 @@ class OwnershipTracker:
 
     def get_status(self, previous: OwnershipStatus | None) -> OwnershipStatus | None:
         """Return the Zone's status. What this sync has not observed is taken from the `previous` one."""
-        if self._review is None:
-            return previous
         status = previous or OwnershipStatus(owner_id=self._memory.owner)
-        update: dict[str, object] = {"owner_id": self._memory.owner, "problem": self._syncer.find_problem()}
+        if self._review is not None:
+            problem = self._syncer.find_problem() or ownership_error_problem(self.transient_error)
+        elif status.has_duplicate_owner:
+            return status  # It protects the records of the second cluster, so a failed read must not replace it.
+        else:
+            problem = ownership_error_problem(self.transient_error or self._permanent_error)
+        update: dict[str, object] = {"owner_id": self._memory.owner, "problem": problem}
         if self._orphans is not None:
             update["orphan_count"] = len(self._orphans) or None
             update["orphans"] = tuple(orphan.describe() for orphan in self._orphans[:MAX_LISTED_ORPHANS])
@@ -384,7 +388,7 @@ class OwnershipTracker:
         waits_s = []
         if self._needs_listing:
             waits_s.append(intervals.change_poll_s)
-        if self._needs_operator or (self._review is not None and (self._review.awaits_others or self._is_stopped)):
+        if self._permanent_error or (self._review is not None and (self._review.awaits_others or self._is_stopped)):
             waits_s.append(intervals.rejection_retry_s)
         if not self._is_stopped and not self._tracking.only_deletes:
             if self._memory.absent:
@@ -396,7 +400,7 @@ class OwnershipTracker:
 
     def _record_error(self, error: OwnershipError) -> ConditionResult:
         if isinstance(error, PERMANENT_ERRORS):
-            self._needs_operator = True
+            self._permanent_error = error
         else:
             self.transient_error = error
         return ownership_error_condition(error)

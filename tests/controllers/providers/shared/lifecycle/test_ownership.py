@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from typing import Any, cast
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, patch
 
 import pytest
 
@@ -288,12 +288,10 @@ def test_snapshot_is_split_without_an_entry_change() -> None:
     [
         (RejectedError("denied"), Reason.PROVIDER_ACCESS_DENIED, TrackingFault.WRITE_REFUSED),
         (QuotaError("full"), Reason.PROVIDER_INVALID_REQUEST, TrackingFault.WRITE_REFUSED),
-        (UnavailableError("timed out"), Reason.PROVIDER_UNAVAILABLE, None),
+        (UnavailableError("timed out"), Reason.PROVIDER_UNAVAILABLE, TrackingFault.PROVIDER_UNAVAILABLE),
     ],
 )
-def test_unwritable_snapshot_blocks_only_new_records(
-    error: Exception, reason: Reason, reported: TrackingFault | None
-) -> None:
+def test_unwritable_snapshot_blocks_only_new_records(error: Exception, reason: Reason, reported: TrackingFault) -> None:
     cluster = tracked(a(), a("old"), a("lb"))
     refuse_writes(cluster, error)
     changed = [a("www", OTHER_ADDRESS), cname("alias", name="lb"), a("new")]
@@ -307,6 +305,24 @@ def test_unwritable_snapshot_blocks_only_new_records(
     cluster.declare(*changed)
     check_drift(cluster)
     assert (listed(cluster), fault(cluster)) == ({f"www {OTHER_ADDRESS}", f"lb {TARGET}", f"new {ADDRESS}"}, None)
+
+
+@pytest.mark.parametrize(
+    ("error", "reported"),
+    [
+        (UnavailableError("timed out"), TrackingFault.PROVIDER_UNAVAILABLE),
+        (RejectedError("denied"), TrackingFault.UNREADABLE),
+    ],
+)
+def test_zone_reports_that_failed_reads_block_its_records(error: Exception, reported: TrackingFault) -> None:
+    cluster = tracked(a())
+    with patch.object(cluster.service.ownership, "list_states", side_effect=error):
+        cluster.declare(a(deleting=True), a("new"))
+        run_for(cluster, 60)
+        assert cluster.cause("new") is Cause.TRACKING_BLOCKED
+        assert fault(cluster) is reported
+    run_for(cluster, 600)
+    assert (cluster.names, fault(cluster)) == (["new"], None)
 
 
 def test_refused_entry_is_not_tried_again_before_each_edit() -> None:
