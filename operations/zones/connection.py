@@ -71,7 +71,7 @@ async def build_connected_class(client: Client, key: ObjectKey, domain: str, con
         "controllerName": f"{RFC2136.name}/controller",
         "identityRef": {"name": key.name},
         "parameters": {
-            # The servers in the NS records of a private zone often cannot be resolved or reached from here.
+            # This repeats the default for `verify` and `trace`, whose users may not be able to read the identity.
             "nameServers": [connection.address],
             "ownership": track_ownership(await choose_owner_id(client, key.namespace)),
         },

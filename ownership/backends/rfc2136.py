@@ -6,7 +6,6 @@ Each addition has the previously read RRset as a prerequisite, so only one of tw
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field
 from typing import Final, NamedTuple, cast
 
 import dns.asyncquery
@@ -40,12 +39,14 @@ _REJECTION_RCODES: Final = frozenset(
 )
 _MAX_EDIT_OCTETS: Final = 50_000
 """The values of one UPDATE. A message has at most 65,535 octets, including names and the signature."""
+_NEW_TTL_S: Final = 300
+"""Existing RRsets keep their TTL (RFC 2181 section 5.2)."""
 _CATALOG_CHUNK_NAMES: Final = 100
 _MAX_CATALOG_CHUNKS: Final = 4096
 _CATALOG_ATTEMPTS: Final = 4
 
 
-class _TxtSet(NamedTuple):
+class TxtSet(NamedTuple):
     """A TXT RRset. `ttl_s` is None if it does not exist."""
 
     ttl_s: int | None
@@ -57,34 +58,39 @@ class _TxtSet(NamedTuple):
         return {word for rdata in self.rdatas for string in rdata.strings for word in string.split()}
 
 
-_EMPTY_SET: Final = _TxtSet(None, ())
+EMPTY_SET: Final = TxtSet(None, ())
 
 
-@dataclass(frozen=True, slots=True)
 class Rfc2136Backend:
     """A zone on the primary server at IP address `host`. If set, `key` signs every request.
 
-    `ttl_s` applies to new RRsets. Existing RRsets keep their TTL (RFC 2181 section 5.2).
+    It reads with queries, so the key need not be allowed to transfer the zone.
     """
 
-    zone: Fqdn
-    host: str
-    port: int = 53
-    key: dns.tsig.Key | None = field(default=None, repr=False)
-    timeout_s: float = 5.0
-    ttl_s: int = 300
-    txt_value_bytes: int = MAX_VALUE_BYTES
+    txt_value_bytes: Final = MAX_VALUE_BYTES
+    enumerates: Final = False
 
-    @property
-    def enumerates(self) -> bool:
-        return False
+    def __init__(
+        self, zone: Fqdn, host: str, port: int = 53, key: dns.tsig.Key | None = None, timeout_s: float = 5.0
+    ) -> None:
+        self.zone = zone
+        self.host = host
+        self.port = port
+        self.key = key
+        self.timeout_s = timeout_s
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
         names = state_names(self.zone, owners)
         return [TxtRecord(name, value) for name in names for value in await self.read_txt(name)]
 
     async def list_markers(self) -> Sequence[TxtRecord]:
-        """Find the legacy markers with a zone transfer (RFC 5936)."""
+        """Find the legacy markers with a zone transfer."""
+        found = await self._transfer()
+        names = [name for name in found if is_marker_name(name, self.zone)]
+        return [TxtRecord(name, _join_strings(rdata)) for name in names for rdata in found[name].rdatas]
+
+    async def _transfer(self) -> dict[Fqdn, TxtSet]:
+        """Return all TXT RRsets of the zone (RFC 5936)."""
         found = dns.zone.Zone(_to_name(self.zone), relativize=False)
         query, _ = dns.xfr.make_query(found)
         self._sign(query)
@@ -98,18 +104,16 @@ class Rfc2136Backend:
             raise UnavailableError(
                 f"{self.zone}: zone transfer from {self.host} failed: {_format_error(error)}"
             ) from error
-        texts = [
-            TxtRecord(_to_fqdn(name), _join_strings(cast(TXT, rdata)))
+        return {
+            to_fqdn(name): TxtSet(rdataset.ttl, tuple(cast(TXT, rdata) for rdata in rdataset))
             for name, rdataset in found.iterate_rdatasets(dns.rdatatype.TXT)
-            for rdata in rdataset
-        ]
-        return [each for each in texts if is_marker_name(each.name, self.zone)]
+        }
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
-        return [_join_strings(rdata) for rdata in (await self._read(name)).rdatas]
+        return [_join_strings(rdata) for rdata in (await self.read_set(name)).rdatas]
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
-        existing = await self._read(name)
+        existing = await self.read_set(name)
         values = {_join_strings(rdata) for rdata in existing.rdatas}
         if value in values:
             return
@@ -123,7 +127,7 @@ class Rfc2136Backend:
             return False
         update = dns.update.UpdateMessage(_to_name(self.zone))
         for edit in edits:
-            existing = await self._read(edit.name)
+            existing = await self.read_set(edit.name)
             if {_join_strings(rdata) for rdata in existing.rdatas} != edit.old:
                 raise ConflictError(f"{edit.name}: the values changed since they were read")
             _require_unchanged(update, edit.name, existing)
@@ -131,7 +135,7 @@ class Rfc2136Backend:
                 update.delete(_to_name(edit.name), *removed)
             for value in sorted(edit.new - edit.old):
                 self._add(update, edit.name, existing, split_strings(value))
-        await self._update(update, edits[0].name)
+        await self.send_update(update, edits[0].name)
         return True
 
     async def restore_legacy_discovery(self, entries: Collection[Entry]) -> None:
@@ -149,17 +153,17 @@ class Rfc2136Backend:
                 failure = str(error)
         raise OutcomeUnknownError(f"{self.zone}: could not verify the dnsweaver catalog: {failure}")
 
-    async def _read_catalog(self) -> list[_TxtSet]:
+    async def _read_catalog(self) -> list[TxtSet]:
         """Return the catalog's chunks. Like dnsweaver, stop at the first missing one."""
-        chunks: list[_TxtSet] = []
-        while (chunk := await self._read(self._catalog_name(len(chunks)))).rdatas:
+        chunks: list[TxtSet] = []
+        while (chunk := await self.read_set(self._catalog_name(len(chunks)))).rdatas:
             chunks.append(chunk)
         return chunks
 
     async def _extend_catalog(self, index: int, missing: list[bytes]) -> None:
         """Move hostnames from `missing` into the chunks from `index` onwards."""
         while missing:
-            existing = await self._read(name := self._catalog_name(index))
+            existing = await self.read_set(name := self._catalog_name(index))
             words = existing.words
             while (
                 missing
@@ -176,40 +180,40 @@ class Rfc2136Backend:
             raise RejectedError(f"{self.zone}: the dnsweaver catalog has more than {_MAX_CATALOG_CHUNKS} chunks")
         return Fqdn(f"{CATALOG_PREFIX}{index}.{self.zone}")
 
-    async def _write(self, name: Fqdn, existing: _TxtSet, strings: Sequence[bytes], *, replace: bool = False) -> None:
+    async def _write(self, name: Fqdn, existing: TxtSet, strings: Sequence[bytes], *, replace: bool = False) -> None:
         """Add a TXT record, or replace the RRset with it, provided that the RRset still equals `existing`."""
         update = dns.update.UpdateMessage(_to_name(self.zone))
         _require_unchanged(update, name, existing)
         if replace:
             update.delete(_to_name(name), dns.rdatatype.TXT)
         self._add(update, name, existing, strings)
-        await self._update(update, name)
+        await self.send_update(update, name)
 
-    def _add(self, update: dns.update.UpdateMessage, name: Fqdn, existing: _TxtSet, strings: Sequence[bytes]) -> None:
-        ttl_s = self.ttl_s if existing.ttl_s is None else existing.ttl_s
+    def _add(self, update: dns.update.UpdateMessage, name: Fqdn, existing: TxtSet, strings: Sequence[bytes]) -> None:
+        ttl_s = _NEW_TTL_S if existing.ttl_s is None else existing.ttl_s
         update.add(_to_name(name), ttl_s, TXT(dns.rdataclass.IN, dns.rdatatype.TXT, strings))
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
         """Delete a value using the server's RDATA, since other writers may split it into strings differently."""
-        exact = [rdata for rdata in (await self._read(name)).rdatas if _join_strings(rdata) == value]
+        exact = [rdata for rdata in (await self.read_set(name)).rdatas if _join_strings(rdata) == value]
         if not exact:
             return
         update = dns.update.UpdateMessage(_to_name(self.zone))
         update.delete(_to_name(name), *exact)
-        await self._update(update, name)
+        await self.send_update(update, name)
 
-    async def _read(self, name: Fqdn) -> _TxtSet:
+    async def read_set(self, name: Fqdn) -> TxtSet:
         """Return the TXT RRset at `name`, ignoring answers synthesized from a wildcard (RFC 4592)."""
         found = await self._query(name)
         if found.rdatas and not any(_join_strings(rdata).startswith(_OWNERSHIP_PREFIXES) for rdata in found.rdatas):
             parent = name.partition(".")[2]
             while parent.endswith(self.zone):
                 if set((await self._query(Fqdn(f"*.{parent}"))).rdatas) == set(found.rdatas):
-                    return _EMPTY_SET
+                    return EMPTY_SET
                 parent = parent.partition(".")[2]
         return found
 
-    async def _query(self, name: Fqdn) -> _TxtSet:
+    async def _query(self, name: Fqdn) -> TxtSet:
         query = dns.message.make_query(_to_name(name), dns.rdatatype.TXT, flags=0)
         self._sign(query)
         try:
@@ -221,12 +225,14 @@ class Rfc2136Backend:
         code = reply.rcode()
         if code in _REJECTION_RCODES:
             raise RejectedError(f"{name}: {self.host} returned {dns.rcode.to_text(code)}")
-        if code not in {dns.rcode.NOERROR, dns.rcode.NXDOMAIN} or not reply.flags & dns.flags.AA:
-            raise UnavailableError(f"{name}: no authoritative answer from {self.host} ({dns.rcode.to_text(code)})")
+        is_authoritative = code in {dns.rcode.NOERROR, dns.rcode.NXDOMAIN} and reply.flags & dns.flags.AA
+        if not is_authoritative:
+            # A forwarder zone passes on the queries for names that it lacks, so only a transfer shows what it has.
+            return (await self._transfer()).get(name, EMPTY_SET)
         rrset = reply.get_rrset(reply.answer, _to_name(name), dns.rdataclass.IN, dns.rdatatype.TXT)
-        return _EMPTY_SET if rrset is None else _TxtSet(rrset.ttl, tuple(cast(TXT, rdata) for rdata in rrset))
+        return EMPTY_SET if rrset is None else TxtSet(rrset.ttl, tuple(cast(TXT, rdata) for rdata in rrset))
 
-    async def _update(self, update: dns.update.UpdateMessage, name: Fqdn) -> None:
+    async def send_update(self, update: dns.update.UpdateMessage, name: Fqdn) -> None:
         self._sign(update)
         try:
             reply = await dns.asyncquery.tcp(update, self.host, self.timeout_s, self.port)
@@ -252,7 +258,7 @@ class Rfc2136Backend:
             message.use_tsig(self.key)
 
 
-def _require_unchanged(update: dns.update.UpdateMessage, name: Fqdn, existing: _TxtSet) -> None:
+def _require_unchanged(update: dns.update.UpdateMessage, name: Fqdn, existing: TxtSet) -> None:
     if existing.rdatas:
         update.present(_to_name(name), *existing.rdatas)
     else:
@@ -263,7 +269,7 @@ def _to_name(name: Fqdn) -> dns.name.Name:
     return dns.name.from_text(name, dns.name.root)
 
 
-def _to_fqdn(name: dns.name.Name) -> Fqdn:
+def to_fqdn(name: dns.name.Name) -> Fqdn:
     return Fqdn(name.to_text(omit_final_dot=True).lower())
 
 

@@ -16,6 +16,7 @@ from tests.conformance.drivers import Object, rrset
 from tests.conformance.existing_zones import ExistingZoneDriver, Rfc2136Driver, WebhookDriver
 from tests.conformance.harness import EXISTING_ZONES, OWNER, PLATFORM, Harness, start_harness, zone
 from tests.conformance.scenario import Scenario
+from tests.controllers.providers.rfc2136.forwarder import forwarding
 from tests.controllers.providers.rfc2136.servers import Knot
 from tests.controllers.providers.webhook.services import FakeWebhook
 from tests.support.installation import current_condition
@@ -242,6 +243,28 @@ def test_programmed_waits_for_every_name_server(
     assert case.lookup("www") == rrset("A", OLD)
     secondary.set_records(case.domain, case.fqdn("www"), "A", 60, OLD)
     case.wait_until_programmed(www)
+
+
+@on_rfc2136
+def test_tracked_forwarder_zone_works_without_name_servers(
+    harness: Harness, case: Scenario, driver: Rfc2136Driver
+) -> None:
+    """The zone's only NS record names a server that does not exist, and the primary is reachable only over TCP."""
+    metadata = {"namespace": PLATFORM, "name": case.domain}
+    secret, identity = ({**each, "metadata": metadata} for each in driver.credentials())
+    identity["spec"]["tsig"]["secretRef"]["name"] = case.domain
+    zone_class, www = case.use_class(ownership=OWNERSHIP), case.a("www", OLD)
+    zone_class["spec"]["identityRef"]["name"] = case.domain
+    del zone_class["spec"]["parameters"]["nameServers"]
+    with forwarding(driver.backend.port) as forwarder:
+        identity["spec"]["server"] = f"{HOST}:{forwarder.port}"
+        harness.apply(secret, identity, zone_class)
+        case.publish(case.zone, www)
+        case.expect(case.zone, "True/Tracked", condition="OwnershipTracked")
+        assert case.lookup("www") == rrset("A", OLD)
+        assert case.lookup("_dnsweaver-state", "TXT")
+        case.remove(www, case.zone)
+    assert not case.lookup("www")
 
 
 @on_rfc2136

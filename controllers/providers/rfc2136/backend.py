@@ -6,12 +6,14 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from controllers.api.delegation import CDS_FIELD, DNSKEYS_FIELD, GLUE_FIELD, MAX_DNSKEYS, describe_dnskey
+from controllers.probe.address import parse_server
 from controllers.probe.client import DnsClient
 from controllers.providers.rfc2136.client import Primary, PrimaryClient
 from controllers.providers.rfc2136.codec import build_update
 from controllers.providers.rfc2136.config import NAME
 from controllers.providers.rfc2136.contract import Parameters, evaluate_parameters
 from controllers.providers.rfc2136.name_servers import apex_cds, apex_glue, apex_name_servers, find_unserved
+from controllers.providers.rfc2136.ownership_backend import TransferBackend
 from controllers.providers.shared.lifecycle.abilities import (
     BackendAbilities,
 )
@@ -27,7 +29,6 @@ from controllers.providers.shared.lifecycle.model import (
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend, Identities, Intervals
 from controllers.providers.shared.lifecycle.rrset import RRsetCodec, applied_receipt, merge_edits
 from kube.objects import ObjectKey
-from ownership.backends.rfc2136 import Rfc2136Backend
 from zonemodel.name import Fqdn
 
 LIMITS: Final = BatchLimits(
@@ -41,7 +42,7 @@ LIMITS: Final = BatchLimits(
 
 
 class PrimaryBackend(Backend):
-    """The requests of one reconcile. It transfers the zone once, in `get_zone`."""
+    """The requests of one reconcile. It transfers the zone in `get_zone`, and again only to verify ownership writes."""
 
     def __init__(self, primary: Primary, parameters: Parameters, domain: Fqdn, network: DnsClient) -> None:
         self._primary = primary
@@ -50,6 +51,7 @@ class PrimaryBackend(Backend):
         self._network = network
         self._client = PrimaryClient(primary, domain)
         self._listing = Listing(())
+        self._ownership: TransferBackend | None = None
 
     @property
     def abilities(self) -> BackendAbilities:
@@ -65,6 +67,7 @@ class PrimaryBackend(Backend):
         if rrsets is None:
             return None
         self._listing = Listing(rrsets)
+        self._ownership = TransferBackend(self._domain, self._client, self._primary.key, self._listing)
         found = {CDS_FIELD: apex_cds(self._listing, self._domain), GLUE_FIELD: apex_glue(self._listing, self._domain)}
         data = {name: records for name, records in found.items() if records}
         data[DNSKEYS_FIELD] = sorted(map(describe_dnskey, self._client.signing_keys))[:MAX_DNSKEYS]
@@ -78,13 +81,14 @@ class PrimaryBackend(Backend):
         return applied_receipt(changes)
 
     async def find_unserved(self, zone: RemoteZone, items: Sequence[Item]) -> Mapping[ObjectKey, str]:
-        configured = self._parameters.name_servers
-        return await find_unserved(self._network, configured, self._listing, self._domain, items, self._primary.key)
+        assert self._client.address is not None, "the zone was transferred"
+        configured = {f"name server {each}": parse_server(each) for each in self._parameters.name_servers}
+        servers = configured or {"the primary": self._client.address}
+        return await find_unserved(self._network, servers, self._listing, self._domain, items, self._primary.key)
 
-    def ownership_backend(self, zone: RemoteZone) -> Rfc2136Backend:
-        address = self._client.address
-        assert address is not None, "the zone was transferred"
-        return Rfc2136Backend(self._domain, address.host, address.port, self._primary.key)
+    def ownership_backend(self, zone: RemoteZone) -> TransferBackend:
+        assert self._ownership is not None, "the zone was transferred"
+        return self._ownership
 
 
 def describe_provider(identities: Identities | None, network: DnsClient, intervals: Intervals) -> ApiProvider:

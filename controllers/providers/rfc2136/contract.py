@@ -51,7 +51,7 @@ class Parameters(ExistingZoneParameters):
             max_length=MAX_NAME_SERVERS,
             description=(
                 "Servers that must answer with a record before it is Programmed, each an IP address or host name "
-                "with an optional :port. Defaults to the zone's NS records."
+                "with an optional :port. Defaults to the identity's server."
             ),
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import struct
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import ip_address
 from itertools import takewhile
@@ -18,7 +18,7 @@ import dns.rdatatype
 import dns.tsig
 
 from controllers.api.delegation import DELETE_DS, MAX_CDS_RECORDS, MAX_GLUE_RECORDS
-from controllers.probe.address import Address, ServerName, parse_server
+from controllers.probe.address import Address, ServerName
 from controllers.probe.answer import MALFORMED, TIMED_OUT, Answer, Question
 from controllers.probe.client import BoundedDnsClient, DnsClient
 from controllers.providers.rfc2136.client import resolve
@@ -29,7 +29,7 @@ from controllers.providers.shared.lifecycle.rrset import RRset
 from kube import system
 from kube.objects import ObjectKey
 from zonemodel import rdtype
-from zonemodel.name import Fqdn, ancestors
+from zonemodel.name import ancestors
 from zonemodel.protocol.client import Client, PrimaryError
 from zonemodel.protocol.tsig import TsigKey
 from zonemodel.records import RecordType
@@ -47,10 +47,10 @@ MAX_SIGNED_QUERIES: Final = 4
 
 @dataclass(frozen=True, slots=True)
 class NameServer:
-    """A server, with the addresses at which it responds."""
+    """A server, with the addresses at which it responds and the clients to try for each. `name` is for messages."""
 
     name: str
-    addresses: Sequence[Address]
+    clients: Mapping[Address, Sequence[DnsClient]]
 
 
 class SignedDnsClient:
@@ -120,51 +120,56 @@ def apex_cds(listing: Listing, domain: str) -> list[str]:
 
 async def find_unserved(
     network: DnsClient,
-    configured: Sequence[str],
+    hosts: Mapping[str, Address | ServerName],
     listing: Listing,
     domain: str,
     items: Sequence[Item],
     key: dns.tsig.Key | None = None,
 ) -> dict[ObjectKey, str]:
-    """Return a message for each item that some server does not answer with. `configured` replaces the NS records.
+    """Return a message for each item that some server does not answer with. `hosts` has the servers by their description.
 
     A server that lacks the records is asked again with `key`, which may select another view.
     """
     # No query shows a hidden record set. The deletion of a child zone waits for such records, so they must not wait for it.
     items = [item for item in items if not _is_hidden(listing, domain, item.desired)]
-    client = BoundedDnsClient(network, budget_s=BUDGET_S)
-    clients = [client]
+    clients = [BoundedDnsClient(network, budget_s=BUDGET_S)]
     if key is not None:
         clients.append(BoundedDnsClient(SignedDnsClient(key), MAX_SIGNED_QUERIES, BUDGET_S))
-    names = [parse_server(each) for each in configured]
-    names = names or [ServerName(Fqdn(each)) for each in apex_name_servers(listing, domain)]
-    servers = await asyncio.gather(*(_find_server(client, each, listing, domain) for each in names))
-    if silent := [server.name for server in servers if not server.addresses]:
+    servers = await asyncio.gather(
+        *(_find_server(clients, name, host, listing, domain) for name, host in hosts.items())
+    )
+    if silent := [server.name for server in servers if not server.clients]:
         message = (
-            f"The primary has the records, but name server {silent[0]} cannot be reached. "
+            f"The zone has the records, but {silent[0]} does not respond to queries. "
             "To wait for other servers, set spec.parameters.nameServers in the ZoneClass."
         )
         return {item.key: message for item in items}
     lagging = await asyncio.gather(
-        *(_find_lagging(clients, servers, item.desired, _find_cut(listing, domain, item.desired)) for item in items)
+        *(_find_lagging(servers, item.desired, _find_cut(listing, domain, item.desired)) for item in items)
     )
     return {
-        item.key: f"The primary has the records, but name server {name} does not answer with them yet."
+        item.key: f"The zone has the records, but {name} does not answer with them yet."
         for item, name in zip(items, lagging, strict=True)
         if name is not None
     }
 
 
-async def _find_server(client: DnsClient, name: Address | ServerName, listing: Listing, domain: str) -> NameServer:
+async def _find_server(
+    clients: Sequence[DnsClient], name: str, host: Address | ServerName, listing: Listing, domain: str
+) -> NameServer:
     """Keep the addresses that respond, so that a dead one costs one timeout instead of one per record."""
     # The zone's own address records come first, because the system resolver may not know an internal zone.
-    addresses = (_listed_addresses(listing, name) or await resolve(name))[:MAX_ADDRESSES]
-    question = Question(domain, rdtype.SOA)
-    replies = await asyncio.gather(*(client.query(each, question, QUERY_TIMEOUT_S) for each in addresses))
-    responding = [
-        each for each, reply in zip(addresses, replies, strict=True) if isinstance(reply, dns.message.Message)
-    ]
-    return NameServer(str(name), responding)
+    addresses = (_listed_addresses(listing, host) or await resolve(host))[:MAX_ADDRESSES]
+    usable = await asyncio.gather(*(_skip_unanswered(clients, each, domain) for each in addresses))
+    return NameServer(name, {address: each for address, each in zip(addresses, usable, strict=True) if each})
+
+
+async def _skip_unanswered(clients: Sequence[DnsClient], address: Address, domain: str) -> Sequence[DnsClient]:
+    """Return the clients from the first that gets a response. Updates need only TCP, so a firewall may drop UDP."""
+    for index, client in enumerate(clients):
+        if isinstance(await client.query(address, Question(domain, rdtype.SOA), QUERY_TIMEOUT_S), dns.message.Message):
+            return clients[index:]
+    return ()
 
 
 def _listed_addresses(listing: Listing, server: Address | ServerName) -> list[Address]:
@@ -208,11 +213,9 @@ async def _has_zone(clients: Sequence[DnsClient], address: Address, domain: str)
     return False
 
 
-async def _find_lagging(
-    clients: Sequence[DnsClient], servers: Sequence[NameServer], desired: RRset, cut: str | None
-) -> str | None:
+async def _find_lagging(servers: Sequence[NameServer], desired: RRset, cut: str | None) -> str | None:
     for server in servers:
-        for address in server.addresses:
+        for address, clients in server.clients.items():
             if await _answers_with(clients, address, desired):
                 continue
             # A server that also has the child answers from that zone, and never shows the referral.

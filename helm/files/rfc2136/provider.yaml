@@ -36,7 +36,7 @@ spec:
               nameServers:
                 type: array
                 description: Servers that must answer with a record before it is Programmed, each an IP address or host name
-                  with an optional :port. Defaults to the zone's NS records.
+                  with an optional :port. Defaults to the identity's server.
                 maxItems: 32
                 x-kubernetes-list-type: atomic
                 items:

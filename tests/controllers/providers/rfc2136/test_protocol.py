@@ -15,7 +15,7 @@ import dns.rrset
 import pytest
 
 from controllers.api.condition import ConditionResult, Reason
-from controllers.probe.address import Address
+from controllers.probe.address import Address, parse_server
 from controllers.probe.answer import TIMED_OUT, Answer, Question
 from controllers.providers.rfc2136.client import AccessDeniedError, LostUpdateError, Primary, PrimaryClient
 from controllers.providers.rfc2136.codec import build_update
@@ -225,14 +225,14 @@ class Network:
     [
         ({"127.0.0.2": "192.0.2.1"}, None),
         ({"127.0.0.2": "192.0.2.1", "::1": "192.0.2.9"}, "does not answer"),
-        ({}, "cannot be reached"),
+        ({}, "does not respond"),
     ],
 )
-async def test_name_servers_are_found_in_the_zone(served: dict[str, str], problem: str | None) -> None:
+async def test_addresses_of_name_servers_are_found_in_the_zone(served: dict[str, str], problem: str | None) -> None:
     server = f"ns.{DOMAIN}"
     glue = rrset("A", "127.0.0.2", name=server), rrset("AAAA", "::1", name=server), rrset("TXT", "a", name=server)
     listing = Listing([rrset("NS", f"{server}.", name=DOMAIN), rrset("A", "127.0.0.9", name=DOMAIN), *glue])
-    unserved = await find_unserved(Network(served), (), listing, DOMAIN, [item()])
+    unserved = await find_unserved(Network(served), {server: parse_server(server)}, listing, DOMAIN, [item()])
     assert [f"{server} {problem}" in each for each in unserved.values()] == ([] if problem is None else [True])
 
 
