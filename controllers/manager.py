@@ -52,6 +52,7 @@ from controllers.core.zoneunit.metrics import UnprogrammedMetrics
 from controllers.providers.registration import EnabledProvider, ProviderContext
 from controllers.providers.shared.context import SharedInformers
 from controllers.providers.shared.health.monitor import HealthConfig, HealthMonitor
+from controllers.providers.shared.source_objects import is_absent
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
@@ -183,7 +184,7 @@ class Manager:
         shared = SharedInformers(self._core.providers, self._core.zone_classes, self._core.all_units)
         shared.register_indexes()
         self._health = HealthMonitor(config.health)
-        context = ProviderContext(client, shared, self._recorder, health=self._health)
+        context = ProviderContext(client, shared, self._recorder, health=self._health, is_absent=self._is_source_absent)
         self._providers = [provider.attach(context) for provider in config.providers]
         self.conversion_apis = tuple(
             ConversionApi(item.endpoint) for item in config.providers if item.endpoint is not None
@@ -223,6 +224,9 @@ class Manager:
             return self._reconciler.find_rejection(zone, changed)
 
         return build_update_gateway(self._client, self._core, self._config.namespace, preview)
+
+    def _is_source_absent(self, resource: str) -> bool:
+        return is_absent((each for app in self._apps for each in (*app.informers, *app.optional_informers)), resource)
 
     def _attach_apps(self, config: AppsConfig) -> list[AttachedApp]:
         conversions = [each.local_endpoint for each in self._config.providers if each.local_endpoint]

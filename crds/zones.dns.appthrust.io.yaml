@@ -165,6 +165,21 @@ spec:
                     type:
                       type: string
                       description: Record type. If omitted, all types, and also the name's ACME challenges and service bindings.
+              takeovers:
+                type: array
+                description: Hostnames that a namespace gets although the provider has other A, AAAA or CNAME records for
+                  them. An entry can be removed once its hostname is live.
+                x-kubernetes-list-type: atomic
+                items:
+                  type: object
+                  description: A hostname whose existing addresses, aliases or CNAME at the provider go to a namespace.
+                  properties:
+                    name:
+                      type: string
+                      description: Name relative to the zone, such as www or @. This is not a pattern.
+                    namespace:
+                      type: string
+                      description: Namespace whose request replaces the records. It still needs a grant for the name.
               sources:
                 type: object
                 description: Services, Ingresses and routes whose hostnames the zone publishes.

@@ -27,7 +27,7 @@ TENANT_KEY: Final = "dns-api-tenant"
 WITHDRAWN_KEY: Final = "dns-api-withdrawn"
 """Marks a shared value that its owner wants to replace. Other owners may change it, but do not delete it."""
 RETAINED_KEY: Final = "dns-api-retained"
-"""Marks a record that was kept on purpose when its RecordSet was deleted."""
+"""Marks a record that was kept on purpose when its RecordSet was deleted. With the value `released`, any tenant may have it."""
 
 _SUBSTITUTE_KEY: Final = "dns-api-value"
 _SET_KEY: Final = "dns-api-set"

@@ -27,34 +27,7 @@ Members = Set[Member | None]
 """Observed records in canonical form. None represents a record that no ownership entry describes."""
 Units = Mapping[str, Members]
 """The members of each unit that the provider can delete, by its ID: a Cloudflare record or a whole Route 53 record set."""
-
-
-@dataclass(frozen=True, slots=True)
-class Claimant:
-    """A tenant that asks for records. A grant permits an adoption, and is never one itself.
-
-    Attributes:
-        may_adopt: A grant lists the name.
-        adopts: The tenant may adopt and asks to, or the Zone is its own.
-        is_routed: The tenant asks for members of a routing policy.
-    """
-
-    tenant_tag: str
-    may_adopt: bool = False
-    adopts: bool = False
-    is_routed: bool = False
-
-    def is_entitled_to(self, entry: Entry) -> bool:
-        """Return whether the record of one of the owner's entries may return to this tenant."""
-        holder = entry.get(TENANT_KEY)
-        if self.adopts or holder == self.tenant_tag:
-            return True
-        # One RecordSet publishes the members of all namespaces that share a name, and any of them can return first.
-        is_shared_policy = self.is_routed and bool(entry.member.set_tag)
-        return self.may_adopt and (not holder or is_shared_policy)
-
-
-ANY_TENANT: Final = Claimant("", adopts=True)
+_RELEASED: Final = "released"
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,11 +44,16 @@ class RecordSetPolicy:
     own: frozenset[Entry]
     former_owners: Collection[OwnerID] = ()
 
-    def find_own(self, units: Units, claimant: Claimant) -> tuple[str, ...]:
-        """Return the IDs of the units whose values are all listed by this owner, for a tenant that may have them."""
-        entries = (*self.own, *self.view.own_markers(self.key))
-        listed = {entry.member for entry in entries if claimant.is_entitled_to(entry)}
-        return tuple(unit_id for unit_id, members in units.items() if members and members <= listed)
+    def find_entries(self, members: Members) -> list[Entry]:
+        """Return this owner's entries for the members of one unit, or none unless it lists them all."""
+        listed: dict[Member | None, Entry] = {
+            each.member: each for each in (*self.view.own_markers(self.key), *self.own)
+        }
+        return [listed[member] for member in members] if members <= listed.keys() else []
+
+    def find_own(self, units: Units) -> tuple[str, ...]:
+        """Return the IDs of the units whose values are all listed by this owner."""
+        return tuple(unit_id for unit_id, members in units.items() if self.find_entries(members))
 
     def find_shared(self, units: Units) -> tuple[str, ...]:
         """Return the IDs of the units that a deletion must leave to another owner."""
@@ -107,23 +85,23 @@ class RecordSetPolicy:
                 opponents.append(owner)
         return opponents
 
-    def build_entries(self, members: Iterable[Member], claimant: Claimant) -> dict[Member, Entry]:
+    def build_entries(self, members: Iterable[Member], tenant_tag: str) -> dict[Member, Entry]:
         """Return an unmarked entry for each value. Metadata of other programs is kept. Raises FormatError."""
         current = {entry.member: entry for entry in self.own}
-        metadata = {TENANT_KEY: claimant.tenant_tag, WITHDRAWN_KEY: "", RETAINED_KEY: ""}
+        metadata = {TENANT_KEY: tenant_tag, WITHDRAWN_KEY: "", RETAINED_KEY: ""}
         entries = {}
         for member in members:
             entry = current.get(member)
             # Another program may have stored a value in full that is too long for this one's pages.
             if entry is None or entry.marker.member.substitute != member.substitute:
-                entries[member] = self._build_entry(member, claimant)
+                entries[member] = self._build_entry(member, tenant_tag)
             else:
                 entries[member] = entry.with_metadata(metadata)
         return entries
 
-    def _build_entry(self, member: Member, claimant: Claimant) -> Entry:
+    def _build_entry(self, member: Member, tenant_tag: str) -> Entry:
         name, record_type = self.key
-        metadata = {TENANT_KEY: claimant.tenant_tag}
+        metadata = {TENANT_KEY: tenant_tag}
         if member.type is not record_type:
             metadata[ALIAS_KEY] = record_type.value
         return build_entry(self.view.owner_id, name, member, metadata)
@@ -137,7 +115,15 @@ def mark_withdrawn(entry: Entry) -> Entry:
 
 
 def mark_retained(entry: Entry) -> Entry:
-    return entry.with_metadata({RETAINED_KEY: "true"})
+    return entry.with_metadata({RETAINED_KEY: entry.get(RETAINED_KEY) or "true"})
+
+
+def mark_released(entry: Entry) -> Entry:
+    return entry.with_metadata({RETAINED_KEY: _RELEASED})
+
+
+def is_released(entry: Entry) -> bool:
+    return entry.get(RETAINED_KEY) == _RELEASED
 
 
 def check_zone_deletion(view: ZoneOwnership) -> str:

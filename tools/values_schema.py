@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 from typing import Any, Final
 
+from controllers.api.zone import MAX_TAKEOVERS
 from controllers.core.webhook.claims import MAX_GRANTS
 from controllers.registry import REGISTRATIONS
 from tools.chart import CHART
@@ -46,6 +47,7 @@ def _entry_schema(specs: dict[str, Schema]) -> Schema:
         zoneID={"type": "string"},
         allowedRecordSets=_reference("allowedRecordSets"),
         sources=_reference("sources"),
+        takeovers=zone["takeovers"] | {"maxItems": MAX_TAKEOVERS},
         include=zone["include"],
         reverse=zone["reverse"],
         catalog=zone["catalog"],

@@ -9,8 +9,8 @@ from controllers.api.provider import ProviderVersion
 from controllers.api.zone import Zone
 
 ADOPTION_REQUIREMENTS: Final = (
-    f"A generated RecordSet adopts only if the Zone has the annotation {ADOPTION_ANNOTATION}=enabled. "
-    "Outside the Zone's namespace, adoption needs a grant that lists the name."
+    "The Zone's owner can give a hostname to a source's namespace in spec.takeovers. "
+    "Outside the Zone's namespace, spec.adoption needs a grant that lists the name."
 )
 
 

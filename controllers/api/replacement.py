@@ -5,7 +5,7 @@ A Provider that sets `zoneUnit.atomicReplacement` receives both at once, and app
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
@@ -38,11 +38,14 @@ def can_replace(
 
 
 def find_replacements(
-    items: Iterable[UnitRecordSet], conflicts: Callable[[RecordType, RecordType], bool] = involves_cname
+    items: Iterable[UnitRecordSet],
+    conflicts: Callable[[RecordType, RecordType], bool] = involves_cname,
+    leftovers: Container[ObjectKey] = (),
 ) -> list[Replacement]:
     """Return at most one replacement per name. `conflicts` returns whether two different types exclude each other.
 
-    An item whose grant was revoked replaces nothing, so it cannot delay a deletion.
+    An item whose grant was revoked replaces nothing, so it cannot delay a deletion. Addresses also replace the other
+    address family, if its deletion is among the `leftovers`.
     """
     terminating: dict[str, list[UnitRecordSet]] = {}
     live = []
@@ -54,7 +57,8 @@ def find_replacements(
     by_name: dict[str, tuple[set[ObjectKey], set[ObjectKey]]] = {}
     for item in live:
         for old in terminating.get(item.name, ()):
-            if can_replace(item.type, old.type, conflicts):
+            is_other_family = old.key in leftovers and {item.type, old.type} == {RecordType.A, RecordType.AAAA}
+            if is_other_family or can_replace(item.type, old.type, conflicts):
                 old_keys, new_keys = by_name.setdefault(item.name, (set(), set()))
                 old_keys.add(old.key)
                 new_keys.add(item.key)

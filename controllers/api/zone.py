@@ -159,6 +159,19 @@ class Eviction(Model):
         return self.name in (None, name, *hostnames_of(name, record_type))
 
 
+MAX_TAKEOVERS: Final = 5000
+"""So many entries leave most of a ZoneUnit's first part to its other content."""
+
+
+class Takeover(Model):
+    """A hostname whose existing addresses, aliases or CNAME at the provider go to a namespace."""
+
+    name: Annotated[str, Field(description="Name relative to the zone, such as www or @. This is not a pattern.")]
+    namespace: Annotated[
+        str, Field(description="Namespace whose request replaces the records. It still needs a grant for the name.")
+    ]
+
+
 class TsigSecretRef(Model):
     """A reference to a Secret with the entries name, algorithm (such as hmac-sha256) and secret (base64 text)."""
 
@@ -274,6 +287,14 @@ class ZoneSpec(Model):
             json_schema_extra=ATOMIC,
         ),
     ] = None
+    takeovers: Annotated[
+        tuple[Takeover, ...] | None,
+        Field(
+            description="Hostnames that a namespace gets although the provider has other A, AAAA or CNAME records for them. "
+            "An entry can be removed once its hostname is live.",
+            json_schema_extra=ATOMIC,
+        ),
+    ] = None
     sources: Annotated[
         ZoneSources | None,
         Field(description="Services, Ingresses and routes whose hostnames the zone publishes."),
@@ -320,6 +341,12 @@ class ZoneSpec(Model):
     def declared(self) -> ZoneSpec:
         """The spec as it is stored, with the zone's first place."""
         return self
+
+    def is_takeover(self, namespace: str, name: str, record_type: str) -> bool:
+        """Return whether `takeovers` gives a namespace the records that a request for this name and type replaces."""
+        if record_type not in HOSTNAMES.types:
+            return False
+        return any((each.name, each.namespace) == (name, namespace) for each in self.takeovers or ())
 
     @property
     def places(self) -> tuple[Place, ...]:

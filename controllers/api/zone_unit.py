@@ -25,13 +25,14 @@ from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, U
 from controllers.api.routing import HEALTH
 from controllers.api.server_group import PRIVATE_GROUP, group_of_class, is_private
 from controllers.api.ttl import TTL_ADJUSTMENT
-from controllers.api.zone import Secondary
+from controllers.api.zone import Secondary, Takeover
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_sources import HostnameFilter
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.model import INTERNED, CompactModel, Model
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
 
 PART_NAME: Final = re.compile(r".+\.(part|place)-[0-9]+\Z")
@@ -120,6 +121,13 @@ class UnitZone(Model):
         HostnameFilter | None,
         Field(description="The Zone's spec.sources.hostnames. Other names are not imported from external-dns."),
     ] = None
+    takeovers: Annotated[
+        tuple[Takeover, ...] | None,
+        Field(
+            description="The Zone's spec.takeovers. Set only on part 0.",
+            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+        ),
+    ] = None
     remove_orphans: Annotated[
         str | None,
         Field(
@@ -139,6 +147,12 @@ class UnitZone(Model):
     def place_key(self) -> ObjectKey:
         """The key of part 0, which identifies the zone at its provider. It is the Zone's key until that moves."""
         return ObjectKey(self.ref.namespace, place_name(self.ref.name, self.place)) if self.place else self.ref.key
+
+    @property
+    def taken_over(self) -> dict[str, str]:
+        """The namespace of each entry of `takeovers`, by absolute name."""
+        domain = Fqdn(self.domain_name)
+        return {owner_fqdn(OwnerName(each.name), domain): each.namespace for each in self.takeovers or ()}
 
     @property
     def group(self) -> str:
@@ -177,6 +191,12 @@ class Declared(Model):
         bool | None,
         Field(
             description="Whether the deletion is for a disabled RecordSet. It is not complete while records are kept."
+        ),
+    ] = None
+    released: Annotated[
+        bool | None,
+        Field(
+            description="Whether the deletion is for a source that gave up the name. Any tenant may have kept records."
         ),
     ] = None
 
@@ -227,6 +247,10 @@ class UnitRecordSet(RecordBodies):
     @property
     def disabled(self) -> bool:
         return self.declared is not None and bool(self.declared.disabled)
+
+    @property
+    def released(self) -> bool:
+        return self.declared is not None and bool(self.declared.released)
 
     @property
     def tenant(self) -> str:
@@ -386,8 +410,17 @@ def with_disabled(item: UnitRecordSet, *, disabled: bool) -> UnitRecordSet:
     """Return `item` with that mark. It is the same object if the mark does not change."""
     if item.disabled == disabled:
         return item
-    declared = Declared(ttl=item.declared_ttl, disabled=disabled or None)
-    return item.model_copy(update={"declared": declared if declared != Declared() else None})
+    return _with_declared(item, disabled=disabled or None)
+
+
+def with_released(item: UnitRecordSet, *, released: bool) -> UnitRecordSet:
+    """Return `item` with that mark. It is the same object if the mark does not change."""
+    return item if item.released == released else _with_declared(item, released=released or None)
+
+
+def _with_declared(item: UnitRecordSet, **marks: bool | None) -> UnitRecordSet:
+    declared = (item.declared or Declared()).model_copy(update=marks)
+    return item.model_copy(update={"declared": declared if declared.dump() else None})
 
 
 class UnitProviderStatus(Model):

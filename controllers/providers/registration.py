@@ -44,6 +44,7 @@ class ProviderContext:
     wall_clock: Callable[[], datetime] = utc_now
     clock: Callable[[], float] = system.monotonic
     health: HealthMonitor = field(default_factory=HealthMonitor)
+    is_absent: Callable[[str], bool] = lambda _: False
 
     def for_controllers(self, binding: ProviderBinding, converter: Converter | None = None) -> ControllerContext:
         """Create the context for one leadership term. `converter` calls the Provider's conversion webhook."""
@@ -60,6 +61,7 @@ class ProviderContext:
             self.wall_clock,
             self.clock,
             ProviderHealth(self.health),
+            self.is_absent,
         )
 
 

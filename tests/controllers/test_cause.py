@@ -30,8 +30,9 @@ from controllers.core.state.parts import MergedZoneUnit, build_item
 from controllers.core.state.places import find_failure
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.projection import adds_only_progress, project_record_set, strip_provider_status
-from controllers.providers.shared.lifecycle.gate import _is_refused
+from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.record_set import DEFERRED, SUBMITTED
+from controllers.providers.shared.lifecycle.state import NO_RECORDS
 from controllers.providers.shared.ownership import ownership_error_condition
 from controllers.providers.shared.status import ItemResult, StatusDelay, ZoneResult, basic_items, compute_statuses
 from operations.diagnose.runbook import find_action, find_cause, load_runbook
@@ -96,7 +97,7 @@ def decide(programmed: ConditionResult) -> set[str]:
         "move awaits tracking": is_blocked_by_tracking(place, ITEM),
         "delegation fails": bool(_find_failure(claim)),
         "gives way": bool(refusals.select_outranked(rival, build_item(rival), [ITEM.key])),
-        "request is refused": _is_refused(cast("Any", SimpleNamespace(blocked=programmed))),
+        "request is refused": Plan(cast("Any", None), NO_RECORDS, blocked=programmed).is_refused,
         "hostname is frozen": hostname.state is HostnameState.FROZEN,
         "hostname names tracking": hostname.message == f"{TRACKING_BLOCKED}.",
         "special advice": find_action(manifest, programmed.reason) != load_runbook()[programmed.reason][1],

@@ -19,19 +19,19 @@ from controllers.apps.registry import AppsConfig
 from controllers.providers.route53.codec import Route53Record, parse_record
 from controllers.providers.route53.records import Route53Records
 from controllers.providers.shared.account import Account, AccountZone, SettingError
-from controllers.providers.shared.lifecycle.registry import Affix, Registry, parse_txt_name, parse_txt_value
+from controllers.providers.shared.ownership import ImportRegistry
 from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import ObjectKey
 from operations.imports.external_dns.instances import Instance, read_instances
-from operations.imports.external_dns.rollback import format_entry_name
 from operations.imports.external_dns.settings import Settings
 from operations.imports.external_dns.sidecars import Sidecars
 from operations.imports.external_dns.values import Release, build_grants, declared_objects
 from operations.imports.external_dns.workloads import describe_legacy_routes
-from operations.imports.external_dns.zones import GrantedName, MigratedZone, group_zones
+from operations.imports.external_dns.zones import AdoptingRegistry, GrantedName, MigratedZone, group_zones
 from operations.read.manifests import dump_yaml
 from operations.read.tracking import derive_owner_id
 from operations.zones.sharing import inherit_sharing
+from ownership.external_dns import Affix, format_txt_name, parse_txt_name, parse_txt_value
 from ownership.naming import parse_writer_id
 from tests.interop.external_dns.workloads import deployment
 from tools.chart import CHART, NAMESPACE, helm
@@ -222,7 +222,7 @@ async def test_child_zone_inherits_the_open_grant_but_no_listed_name() -> None:
 )
 @pytest.mark.parametrize("name", ["www.example.com", "*.apps.example.com"])
 def test_suggested_entry_is_read_as_that_of_its_record(name: str, affix: Affix) -> None:
-    assert parse_txt_name(format_entry_name(name, "AAAA", affix), affix) == (name, RecordType.AAAA)
+    assert parse_txt_name(format_txt_name(name, "AAAA", affix), affix) == (name, RecordType.AAAA)
 
 
 async def webhook_instances() -> dict[str, Instance]:
@@ -268,7 +268,7 @@ async def test_chart_creates_the_objects_that_the_trial_assumes(tmp_path: Path) 
     found = [ZONE, replace(ZONE, id="Z2", domain=Fqdn("apps.example.com")), replace(ZONE, id="Z3", is_private=True)]
     zones = [MigratedZone(each, MagicMock(), Account(MagicMock(), [], "", identity), [aws]) for each in found]
     zones[0].granted.append(GrantedName("shop", "@", ("A",)))
-    zones[0].unregistered[ZONE.domain] = "shop"
+    zones[0].takeovers[ZONE.domain] = "shop"
     webhooks = await webhook_instances()
     account = Account(MagicMock(), [], "", endpoint={"namespaces": [NAMESPACE], "types": ["A"]})
     zones += [MigratedZone(replace(ZONE, id=""), MagicMock(), account, [Settings(*each)]) for each in webhooks.items()]
@@ -314,7 +314,10 @@ def test_entry_proves_ownership_of_its_type_only(kind: str, value: str, entries:
     texts = [
         record(name, "TXT", f'"heritage=external-dns,external-dns/owner={each}"') for name, each in entries.items()
     ]
-    assert Registry(Route53Records(), texts, Affix(), "blue").is_ours(record("www", kind, value)) == is_ours
+    assert (
+        AdoptingRegistry(Route53Records(), texts, ImportRegistry(owner_id="blue")).is_ours(record("www", kind, value))
+        == is_ours
+    )
 
 
 @pytest.mark.parametrize(
@@ -345,7 +348,9 @@ def test_unrelated_txt_values_are_not_registry_entries() -> None:
 @pytest.mark.parametrize("entry", ["green-a-www", "_dns.a-www", "k8scname-www"])
 def test_wildcard_does_not_adopt_what_another_owner_registered_under_its_prefix(entry: str) -> None:
     def adopts(pattern: str, label: str) -> bool:
-        registry = Registry(Route53Records(), [record(entry, "TXT", f'"{REGISTRY}"')], Affix(), "blue", [pattern])
+        registry = AdoptingRegistry(
+            Route53Records(), [record(entry, "TXT", f'"{REGISTRY}"')], ImportRegistry(owner_id="blue"), [pattern]
+        )
         return registry.is_ours(record(label, "A", "alias"))
 
     assert not adopts("*", "www")

@@ -9,7 +9,7 @@ import pytest
 from ownership.entry import TENANT_KEY, build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import Layout, OwnerID, owner_state_name
-from ownership.policy import Claimant, RecordSetPolicy, check_zone_deletion, mark_withdrawn
+from ownership.policy import RecordSetPolicy, check_zone_deletion, mark_withdrawn
 from ownership.publish import Publisher
 from ownership.view import read_ownership
 from tests.ownership.fake_zone import ZONE, FakeBackend, FakeZone, run
@@ -18,7 +18,7 @@ from zonemodel.name import Fqdn
 ME, OTHER = OwnerID("prod"), OwnerID("test")
 NAME = Fqdn(f"www.{ZONE}")
 KEY = NAME, MemberType.A
-SHOP = Claimant("shop")
+SHOP = "shop"
 TARGET = Member(MemberType.CNAME, "lb.example.net")
 
 
@@ -63,25 +63,7 @@ def units(records: str) -> dict[str, set[Member | None]]:
     ],
 )
 def test_only_records_whose_values_are_all_listed_are_ours(ours: str, theirs: str, records: str, own: str) -> None:
-    assert " ".join(policy(ours, theirs).find_own(units(records), SHOP)) == own
-
-
-@pytest.mark.parametrize(
-    ("tenant", "claimant", "returns"),
-    [
-        ("shop", SHOP, True),
-        ("shop", Claimant("blog"), False),
-        ("shop", Claimant("blog", may_adopt=True), False),
-        ("shop", Claimant("blog", may_adopt=True, is_routed=True), False),
-        ("shop", Claimant("blog", may_adopt=True, adopts=True), True),
-        ("", SHOP, False),
-        ("", Claimant("shop", may_adopt=True), True),
-    ],
-)
-def test_record_returns_to_its_tenant_or_to_one_that_adopts(tenant: str, claimant: Claimant, returns: bool) -> None:
-    rules = policy("1")
-    rules = replace(rules, own=frozenset(entry.with_metadata({TENANT_KEY: tenant}) for entry in rules.own))
-    assert bool(rules.find_own(units("1"), claimant)) is returns
+    assert " ".join(policy(ours, theirs).find_own(units(records))) == own
 
 
 @pytest.mark.parametrize(("theirs", "kept"), [("", ""), ("1", "1"), ("12", "1 23"), ("1-", "1"), ("4", ""), ("!", "")])
@@ -134,7 +116,7 @@ def test_entry_keeps_the_metadata_of_other_programs_and_loses_its_marks() -> Non
 
 def test_alias_entry_applies_only_to_its_record_type() -> None:
     rules = policy("@", "@")
-    assert (rules.find_own({"id": {TARGET}}, SHOP), rules.owners_of({TARGET})) == (("id",), [OTHER])
+    assert (rules.find_own({"id": {TARGET}}), rules.owners_of({TARGET})) == (("id",), [OTHER])
     assert set(policy("").build_entries([TARGET], SHOP).values()) == rules.own
     for kind in (MemberType.AAAA, MemberType.CNAME):
         assert not replace(rules, key=(NAME, kind)).owners_of({TARGET})
@@ -143,10 +125,3 @@ def test_alias_entry_applies_only_to_its_record_type() -> None:
 @pytest.mark.parametrize(("theirs", "is_allowed"), [("", True), ("2", False), ("!", False)])
 def test_zone_deletion_requires_sole_ownership(theirs: str, is_allowed: bool) -> None:
     assert (not check_zone_deletion(policy("1", theirs).view)) is is_allowed
-
-
-@pytest.mark.parametrize(("may_adopt", "is_routed"), [(True, True), (True, False), (False, True)])
-def test_member_of_a_routing_policy_returns_to_any_tenant_that_may_share_it(may_adopt: bool, is_routed: bool) -> None:
-    entry = build_entry(ME, NAME, TARGET.in_set("blue"), {TENANT_KEY: "shop"})
-    canary = Claimant("canary", may_adopt=may_adopt, is_routed=is_routed)
-    assert canary.is_entitled_to(entry) is (may_adopt and is_routed)

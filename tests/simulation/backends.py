@@ -236,12 +236,16 @@ def register(backend: SharedZoneDriver, domain: str, label: str, namespace: str)
     text = (
         f"heritage=external-dns,external-dns/owner={PREVIOUS_OWNER},external-dns/resource=ingress/{namespace}/{label}"
     )
+    add_text(backend, domain, name, text)
+    return text
+
+
+def add_text(backend: SharedZoneDriver, domain: str, name: str, text: str) -> None:
     if isinstance(backend, Route53Backend | CloudflareBackend):
         backend.add_text(domain, name, text)
     else:
         assert isinstance(backend, ExistingZoneDriver)
         backend.backend.set_records(domain, name, "TXT", TTL, f'"{text}"')
-    return text
 
 
 BACKENDS: Final[dict[str, type[SharedZoneDriver]]] = {

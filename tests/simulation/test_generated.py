@@ -6,7 +6,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from typing import Any
-from unittest.mock import patch
+from unittest.mock import MagicMock, PropertyMock, patch
 
 import pytest
 
@@ -71,7 +71,7 @@ def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pyt
     [
         ("providers.shared.lifecycle.gate.is_gated", False, "intrude_on_someone_else", "holder_decides_the_answer"),
         (
-            "providers.shared.lifecycle.gate._is_refused",
+            "providers.shared.lifecycle.plan.Plan.is_refused",
             False,
             "wait_with_unusable_request",
             "holder_decides_the_answer",
@@ -81,7 +81,8 @@ def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pyt
 )
 def test_contested_zone_catches_a_planted_fault(function: str, result: bool, step: str, promise: str) -> None:
     only_this_step = patch.dict(EXACT_STEPS, {step: EXACT_STEPS[step]}, clear=True)
-    with only_this_step, patch(f"controllers.{function}", return_value=result):
+    stub = PropertyMock if ".Plan." in function else MagicMock
+    with only_this_step, patch(f"controllers.{function}", new_callable=stub, return_value=result):
         assert run_seed(PROVIDER_SEED, CONTESTED_STEPS[:1]).outcome == promise
 
 

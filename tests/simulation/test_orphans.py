@@ -13,7 +13,6 @@ import dns.zone
 import pytest
 from dns.rcode import Rcode
 
-from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, REMOVE_ORPHANS, ZONE_UNITS, ZONES
 from controllers.runtime.recorder import EVENTS
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
@@ -181,7 +180,7 @@ def test_record_of_another_tenant_needs_both_a_grant_and_an_adoption() -> None:
         site.cluster.world.sleep(SETTLE_S)
         assert site.public.answers("web") == only(before.value)
 
-        site.cluster.patch(zone, {"metadata": {"annotations": {ADOPTION_ANNOTATION: "enabled"}}})
+        site.cluster.patch(zone, {"spec": {"takeovers": [{"name": "web", "namespace": OTHER_TEAM}]}})
         site.public.wait_for("web", after.value)
 
 

@@ -177,6 +177,15 @@ def test_equal_request_is_live_until_the_holder_changes_its_targets(site: Site) 
     assert "RecordSetConflict" in site.cluster.cli.run("record", "list", site.domain).stdout
 
 
+def test_equal_request_is_not_live_before_the_holder_is(site: Site) -> None:
+    with site.cluster.backends["route53"].outage():
+        request(site, SHOP, BLUE)
+        request(site, OTHER_TEAM, BLUE)
+        site.cluster.world.sleep(600)
+        assert [each.partition("/")[0] for each in states(site, OTHER_TEAM)] == ["Waiting"]
+    site.cluster.world.poll_until(lambda: states(site, OTHER_TEAM) == [LIVE], lambda: "the equal request", 900)
+
+
 @pytest.mark.parametrize(("held", "requested"), [((BLUE, BLUE_V6), (BLUE,)), ((BLUE,), (BLUE, BLUE_V6))])
 def test_request_for_other_address_types_is_not_equal(site: Site, held: list[str], requested: list[str]) -> None:
     request(site, SHOP, *held)

@@ -228,6 +228,23 @@ spec:
                         x-kubernetes-list-type: atomic
                         items:
                           type: string
+                  takeovers:
+                    type: array
+                    description: The Zone's spec.takeovers. Set only on part 0.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: A hostname whose existing addresses, aliases or CNAME at the provider go to a namespace.
+                      required:
+                      - name
+                      - namespace
+                      properties:
+                        name:
+                          type: string
+                          description: Name relative to the zone, such as www or @. This is not a pattern.
+                        namespace:
+                          type: string
+                          description: Namespace whose request replaces the records. It still needs a grant for the name.
                   removeOrphans:
                     type: string
                     description: If this equals status.zone.ownership.removalToken, the provider deletes the listed orphans.
@@ -705,6 +722,10 @@ spec:
                           type: boolean
                           description: Whether the deletion is for a disabled RecordSet. It is not complete while records
                             are kept.
+                        released:
+                          type: boolean
+                          description: Whether the deletion is for a source that gave up the name. Any tenant may have kept
+                            records.
                     options:
                       type: object
                       description: Provider-specific options, in the Provider's storage version.

@@ -232,10 +232,7 @@ class EndpointController:
         ):
             return False
         zones = (zone for each in hostnames for zone in deciding_zones(each, inputs.zones_for_domain))
-        classes = (
-            self._context.zone_classes.get(each.spec.zone_class_ref.resolve_key(each.meta.namespace)) for each in zones
-        )
-        return any((each.spec.parameters or {}).get("importRegistries") for each in classes if each is not None)
+        return any(inputs.parameters_of(each).get("importRegistries") for each in zones)
 
     async def _remove_go_finalizer(self, meta: ObjectMeta) -> None:
         if GO_ENDPOINT_FINALIZER in meta.finalizers:

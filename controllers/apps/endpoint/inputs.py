@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Any, Final
 
 from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.endpoint import (
@@ -38,7 +38,7 @@ from controllers.apps.endpoint.selection import (
     place,
 )
 from controllers.apps.shared.context import AppContext
-from controllers.apps.shared.hostnames import read_skipped_hostnames
+from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, read_skipped_hostnames
 from kube.informer import Informer
 from kube.objects import ObjectKey
 
@@ -116,6 +116,20 @@ class EndpointInputs:
 
     def default_ttl_s(self, zone: Zone) -> int:
         return default_ttl_s(self.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace)))
+
+    def parameters_of(self, zone: Zone) -> Mapping[str, Any]:
+        """Return the parameters of a Zone's class, or none if that is missing."""
+        zone_class = self.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
+        return (zone_class.spec.parameters if zone_class is not None else None) or {}
+
+    def is_requested(self, hostname: str) -> bool:
+        """Return whether a source in this namespace asks for a hostname, even if it has no address for it."""
+        own = self.live_endpoint
+        if own is not None and len(read_skipped_hostnames(own)) == MAX_SKIPPED_HOSTNAMES:
+            return True  # The list may be cut off.
+        nearby = self.informers.endpoints.by_index(SUFFIX_INDEX, hostname.removeprefix("*."))
+        live = (each for each in nearby if each.meta.namespace == self.key.namespace and not each.deleting)
+        return any(hostname in _requested_hostnames(each) for each in live)
 
     def owner(self, hostname: str) -> EndpointRecordSet:
         return self.members[hostname][0]

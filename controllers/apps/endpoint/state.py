@@ -45,6 +45,9 @@ LIVE: Final = Publication(state=HostnameState.LIVE, reason=Reason.PROGRAMMED)
 
 _ASK_OWNER: Final = "Ask the Zone's owner to run `dns-api doctor`."
 _WAIT: Final = "Wait. If this lasts, ask the Zone's owner to run `dns-api doctor`."
+_TAKEOVER_FIX: Final = (
+    "Use another hostname, or ask the Zone's owner to give this one to the namespace in spec.takeovers."
+)
 _FIXES: Final[dict[str, str]] = {
     EndpointReason.INVALID_HOSTNAME: "Correct the hostname or its target.",
     EndpointReason.TOO_MANY_HOSTNAMES: "Split the hostnames across several objects.",
@@ -79,11 +82,8 @@ _FIXES: Final[dict[str, str]] = {
     EndpointReason.RECORD_SET_REJECTED: "Correct the setting that the message names.",
     EndpointReason.CONVERSION_FAILED: "Use targets and annotations that the Zone's provider supports.",
     Reason.RECORD_SET_CONFLICT: "Use another hostname, or have the other records deleted. The Zone's owner can find them.",
-    Reason.PROVIDER_CONFLICT: "Use another hostname, or ask the Zone's owner to adopt or delete the existing records.",
-    Reason.EXTERNAL_RESOURCE_MISMATCH: (
-        "Ask the Zone's owner to point the existing records to the source's targets, "
-        "or keep the existing values with a target annotation until the hostname is live."
-    ),
+    Reason.PROVIDER_CONFLICT: _TAKEOVER_FIX,
+    Reason.EXTERNAL_RESOURCE_MISMATCH: _TAKEOVER_FIX,
     Reason.PROVIDER_INVALID_REQUEST: "Follow the Programmed condition of the hostname's RecordSets.",
     Reason.HIDDEN_BY_DELEGATION: "Publish the hostname in the delegated zone, or use another one.",
     Reason.TUNNEL_NOT_PROXIED: (

@@ -23,6 +23,7 @@ from controllers.api.endpoint_group import (
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
+    RELEASED,
     RETIREMENT_ANNOTATION,
     SELECTED_BY_ANNOTATION,
 )
@@ -305,20 +306,23 @@ class RecordSetWriter:
 
         If another request waits for the name, or a second cluster may still need it, announce all deletions first. The
         core controller then passes them on together. The announcement causes another reconcile, which deletes them.
+        It also tells a provider that retains the records whether their source has given them up.
         """
         own = {each.key for each in record_sets}
         has_successor = any(each.key not in own for each in waiting_for(record_sets[0], inputs.context))
         must_go_together = has_successor or has_duplicate_owner(inputs.zone_for(record_sets[0]))
         held = [each for each in record_sets if not has_conflict(each)]
-        unannounced = [each for each in held if LEAVING_ANNOTATION not in each.meta.annotations]
-        if must_go_together and len(held) > 1 and unannounced:
-            await run_concurrently(map(self._announce_deletion, unannounced))
+        is_released = _releases_records(record_sets[0], inputs)
+        value = RELEASED if is_released else "true"
+        unannounced = [each for each in held if each.meta.annotations.get(LEAVING_ANNOTATION) != value]
+        if unannounced and (is_released or (must_go_together and len(held) > 1)):
+            await run_concurrently(self._announce_deletion(each, value) for each in unannounced)
         else:
             await run_concurrently(map(self._delete, record_sets))
 
-    async def _announce_deletion(self, existing: RecordSet) -> None:
+    async def _announce_deletion(self, existing: RecordSet, value: str) -> None:
         meta = existing.meta
-        patch = {"metadata": {"uid": meta.uid, "annotations": {LEAVING_ANNOTATION: "true"}}}
+        patch = {"metadata": {"uid": meta.uid, "annotations": {LEAVING_ANNOTATION: value}}}
         try:
             await self._client.patch_merge(RECORD_SETS, patch, namespace=meta.namespace, name=meta.name)
         except REJECTION_ERRORS:
@@ -352,6 +356,14 @@ class RecordSetWriter:
         """Delete a RecordSet unless it has changed since its ownership was checked."""
         if await delete_unchanged(self._client, RECORD_SETS, existing.meta):
             _log.info("orphaned RecordSet deleted", record_set=str(existing.key))
+
+
+def _releases_records(existing: RecordSet, inputs: EndpointInputs) -> bool:
+    """Return whether the provider will retain a RecordSet's records, although no source asks for its hostname."""
+    zone = inputs.zone_for(existing)
+    if zone is None or zone.deleting or inputs.parameters_of(zone).get("recordDeletionPolicy") != "Retain":
+        return False
+    return not inputs.is_requested(absolute_name(existing.spec.name, zone))
 
 
 def _by_name(record_sets: Iterable[RecordSet]) -> list[list[RecordSet]]:

@@ -74,7 +74,7 @@ def _tenant_may_adopt(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> bool:
     labels = inputs.labels_of(tenant)
     if tenant == zone.meta.namespace or labels is None:
         return False
-    if _is_granted_delegation(claim, [zone], inputs):
+    if _is_granted_delegation(claim, [zone], inputs) or zone.spec.is_takeover(tenant, claim.spec.name, claim.spec.type):
         return True
     # Suppose that the RecordSet for an Ingress of `shop` is generated in the shared namespace `dns`. Both namespaces
     # need the right to adopt. Otherwise, a grant for `dns` would let every tenant adopt the name.

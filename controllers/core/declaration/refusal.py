@@ -18,6 +18,7 @@ from typing import NamedTuple
 from controllers.api.condition import Cause, ConditionType, find_refusal, is_condition_true
 from controllers.api.derived import gives_way
 from controllers.api.record_set import RecordSet
+from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, with_deletion_request
 from controllers.core.state.parts import MergedZoneUnit
 from kube.objects import ObjectKey
@@ -35,6 +36,7 @@ class Rank(NamedTuple):
     """The precedence of a request. The lowest is the best."""
 
     refusal: Refusal
+    is_refused_without_takeover: bool
     is_refused_without_right: bool
     """Of the refused requests, one that may adopt the records comes first. Otherwise, a grant gives no precedence."""
     created: str
@@ -56,6 +58,7 @@ class Refusals:
     standby: MergedZoneUnit
     claim_of: Callable[[ObjectKey], RecordSet | None]
     gave_way: Container[ObjectKey]
+    zone: Zone | None = None
 
     def is_refused(self, key: ObjectKey) -> bool:
         """Return whether the provider has refused an item, which has no records at any place."""
@@ -75,11 +78,12 @@ class Refusals:
         conditions = self.active.results[item.key].conditions if self.is_refused(item.key) else claim.status.conditions
         condition = find_refusal(conditions)
         if condition is None and claim.key not in self.gave_way:
-            return Rank(Refusal.NONE, False, claim.meta.creation_timestamp, claim.key)
+            return Rank(Refusal.NONE, False, False, claim.meta.creation_timestamp, claim.key)
         is_current = condition is not None and condition.observed_generation == claim.meta.generation
         refusal = Refusal.THIS_GENERATION if is_current else Refusal.EARLIER_GENERATION
         may_adopt = item.may_adopt_in(self.zone_namespace)
-        return Rank(refusal, not may_adopt, claim.meta.creation_timestamp, claim.key)
+        is_takeover = self.zone is not None and self.zone.spec.is_takeover(item.tenant, item.name, item.type)
+        return Rank(refusal, not is_takeover, not may_adopt, claim.meta.creation_timestamp, claim.key)
 
     def select_outranked(
         self, claim: RecordSet, item: UnitRecordSet, obstacles: Iterable[ObjectKey]

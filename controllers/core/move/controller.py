@@ -49,7 +49,7 @@ from controllers.core.move.progress import (
 )
 from controllers.core.move.signing import SIGNING_UNKNOWN, find_key_mismatch
 from controllers.core.providercontract.contract import ContractCache
-from controllers.core.state.empty_part import with_orphan_removal
+from controllers.core.state.empty_part import with_main_fields
 from controllers.core.state.family import Child, Family, Lookups, read_family
 from controllers.core.state.inputs import (
     CHILD_INDEX,
@@ -369,7 +369,7 @@ class _Step:
             # Later, a tenant could use the adoption to take records that only the destination has.
             adoption = move.record_adoption if self._phase is not MovePhase.READY and obstacle is None else None
             parts = self._plan_copy(destination, copies, adoption)
-            parts[0] = with_orphan_removal(parts[0], self.zone, ownership)
+            parts[0] = with_main_fields(parts[0], self.zone, ownership)
             problems += await self._write(destination, memory.standby, parts)
         status = await self._decide(move, destination, problems, is_in_place=is_in_place)
         return _with_destination_ownership(status, ownership)

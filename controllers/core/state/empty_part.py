@@ -41,10 +41,12 @@ def build_empty_part(zone: Zone, inputs: ZoneInputs, payloads: Converted) -> Zon
     return ZoneUnitSpec(provider=provider, zone=unit_zone)
 
 
-def with_orphan_removal(main: ZoneUnitSpec, zone: Zone, ownership: OwnershipStatus | None) -> ZoneUnitSpec:
-    """Return part 0 with the Zone's confirmation, if that is for the orphans that the place lists now."""
+def with_main_fields(main: ZoneUnitSpec, zone: Zone, ownership: OwnershipStatus | None) -> ZoneUnitSpec:
+    """Return part 0 with the Zone's takeovers, and its confirmation if that is for the orphans that the place lists now."""
     token = ownership.removal_token if ownership is not None else None
     confirmed = token if token == zone.meta.annotations.get(REMOVE_ORPHANS) else None
-    if main.zone.remove_orphans == confirmed:
+    takeovers = zone.spec.takeovers or None
+    if (main.zone.remove_orphans, main.zone.takeovers) == (confirmed, takeovers):
         return main
-    return main.model_copy(update={"zone": main.zone.model_copy(update={"remove_orphans": confirmed})})
+    unit_zone = main.zone.model_copy(update={"remove_orphans": confirmed, "takeovers": takeovers})
+    return main.model_copy(update={"zone": unit_zone})

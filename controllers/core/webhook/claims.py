@@ -20,7 +20,7 @@ from controllers.api.record_withdrawal import (
     is_canonical_address,
 )
 from controllers.api.server_group import PRIVATE_GROUP
-from controllers.api.zone import DELEGATING_TYPES, GrantFrom, Zone
+from controllers.api.zone import DELEGATING_TYPES, MAX_TAKEOVERS, GrantFrom, Zone
 from controllers.api.zone_class import MAX_CLASS_TTL_S, NamespacesFrom
 from controllers.api.zone_unit import PART_NAME
 from controllers.core.celruntime.expression import Bindings
@@ -462,6 +462,25 @@ def _validate_evictions(evictions: Field, zone_namespace: str | None) -> Iterato
             yield from validate_type(record_type)
 
 
+def validate_takeovers(takeovers: Field) -> Iterator[FieldError]:
+    if not takeovers.present or takeovers.value == []:
+        return
+    errors = list(require_list(takeovers, "a list of objects with name and namespace", MAX_TAKEOVERS))
+    yield from errors
+    if errors:
+        return
+    seen = set()
+    for entry in takeovers.items():
+        name, namespace = entry.child("name"), entry.child("namespace")
+        yield from require_string(name, EXPECTED_OWNER)
+        yield from validate_owner_field(name)
+        if name.text and name.text in seen:
+            yield name.error("a name that no other entry has (a hostname can go to only one namespace)")
+        seen.add(name.text)
+        if not _is_namespace_name(namespace):
+            yield namespace.error(EXPECTED_NAMESPACE_NAME)
+
+
 def _is_namespace_name(field: Field) -> bool:
     return field.text is not None and "." not in field.text and not list(require_object_name(field))
 
@@ -489,6 +508,7 @@ def validate_zone(new: Manifest, old: Manifest | None, resolution: Resolution) -
     errors += validate_include(spec.child("include"), Field("", new).at("metadata.name").text)
     errors += validate_reverse(spec)
     errors += _validate_evictions(spec.child("evictions"), Field("", new).at("metadata.namespace").text)
+    errors += validate_takeovers(spec.child("takeovers"))
     errors += validate_zone_kind(spec, None if old is None else Field("spec", old.get("spec")), contract)
     return errors or rules.failures
 

@@ -7,9 +7,11 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 
 from controllers.api.condition import ConditionResult
+from controllers.api.derived import is_generated
+from controllers.api.endpoint_group import LEAVING_ANNOTATION, RELEASED
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, with_deletion_request, with_disabled
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, with_deletion_request, with_disabled, with_released
 from controllers.core.declaration.refusal import Refusals
 from controllers.core.providercontract.conversion import Converted
 from controllers.core.state.inputs import ZoneInputs
@@ -102,7 +104,12 @@ class Draft:
     def refusals(self) -> Refusals:
         cache = self.cache
         return Refusals(
-            self.inputs.key.namespace, self.current, cache.standby, self.find_claim, cache.progress.gave_way
+            self.inputs.key.namespace,
+            self.current,
+            cache.standby,
+            self.find_claim,
+            cache.progress.gave_way,
+            self.inputs.zone,
         )
 
     @property
@@ -115,7 +122,19 @@ class Draft:
         claim = self.claims.get(key)
         is_disabled = claim is not None and bool(claim.spec.disabled) and not claim.deleting
         requested = with_deletion_request(self.items[key], self.stored.results.get(key))
+        if claim is not None and self._is_given_up(claim):
+            requested = with_released(requested, released=True)
         self.items[key] = with_disabled(requested, disabled=is_disabled)
+
+    def _is_given_up(self, claim: RecordSet) -> bool:
+        """Return whether a RecordSet is deleted because its source no longer asks for the name."""
+        terminating = self.inputs.namespaces.terminating
+        is_zone_leaving = self.state is ZoneState.TERMINATING or self.inputs.key.namespace in terminating
+        if not claim.deleting or not is_generated(claim) or is_zone_leaving:
+            return False
+        # The deletion of a namespace can reach the RecordSet before the source.
+        is_namespace_deleted = self.inputs.tenant_of(claim) in terminating
+        return is_namespace_deleted or claim.meta.annotations.get(LEAVING_ANNOTATION) == RELEASED
 
     def hold(self, hold: Hold) -> None:
         """Undo the change to the hold's subject, and report why."""

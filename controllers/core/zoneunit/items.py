@@ -20,7 +20,7 @@ from controllers.core.declaration.hostname import HostnameIndex
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
 from controllers.core.declaration.record_rule import with_adoption_right
 from controllers.core.declaration.refusal import Rank
-from controllers.core.state.empty_part import build_empty_part, with_orphan_removal
+from controllers.core.state.empty_part import build_empty_part, with_main_fields
 from controllers.core.state.grant import GrantUsage
 from controllers.core.state.parts import (
     WITHDRAWAL_BYTES,
@@ -297,7 +297,7 @@ class ItemComposer:
         empty = build_empty_part(self.zone, self.draft.inputs, self.draft.payloads)
         specs = {part: _build_part(empty, part, tuple(items), existing.get(part)) for part, items in placed.items()}
         main = specs[0].model_copy(update={"parts": listed})
-        specs[0] = with_orphan_removal(main, self.zone, ownership_of(self.draft.inputs.units))
+        specs[0] = with_main_fields(main, self.zone, ownership_of(self.draft.inputs.units))
         return specs
 
     def _place_items(

@@ -22,7 +22,7 @@ class AliasTargets:
     def __init__(self, items: Sequence[Item], zone_id: str, listing: Listing) -> None:
         self._zone_id = zone_id
         self._listing = listing
-        self._declared = {item.name_and_type: item for item in items if _is_written(item)}
+        self._declared: dict[tuple[str, str], Item] = {item.name_and_type: item for item in items if _is_written(item)}
 
     def resolve(self, item: Item) -> Item:
         """Return the item without the aliases that it does not need, and with an obstacle if one lacks its target."""

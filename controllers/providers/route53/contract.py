@@ -219,7 +219,7 @@ def _schema_error(field: str, found: object) -> FieldError:
         "recordDeletionPolicy": "Delete or Retain",
         "sameNameZonePolicy": "Allow or Deny",
         "tags": f"a map of at most {MAX_TAGS} tags with string values",
-        "importRegistries": "a list of registries, each with an ownerID, whose unregistered names have a hostname and a namespace",
+        "importRegistries": "a list of registries, each with an ownerID",
         "ownership": "mode Disabled, or mode Snapshot with an ownerID of up to 63 printable characters other than ',' and '='",
     }
     name = field.partition(".")[0]

@@ -79,6 +79,8 @@ class ControllerContext:
     now: Callable[[], float]
     """Monotonic clock, in seconds."""
     health: ProviderHealth = field(default_factory=ProviderHealth)
+    is_absent: Callable[[str], bool] = lambda _: False
+    """Returns whether a source object, given as in external-dns's registry, is known not to exist."""
 
     def provider(self) -> Provider | None:
         """Return the bound Provider, or None if it does not exist."""

@@ -27,6 +27,7 @@ from ownership.errors import (
     RejectedError,
     SnapshotTooLargeError,
 )
+from ownership.external_dns import Affix
 from ownership.naming import MAX_OWNER_OCTETS, OwnerID, parse_writer_id
 
 OWNER_PATTERN: Final = "^[ -+\\--<>-~]+$"
@@ -34,7 +35,6 @@ OWNER_PATTERN: Final = "^[ -+\\--<>-~]+$"
 NAMESPACE_PATTERN: Final = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"
 MAX_REGISTRIES: Final = 16
 MAX_REPEAT_TOKENS: Final = 1000
-MAX_UNREGISTERED_NAMES: Final = 10_000
 
 
 _HAS_OWNERSHIP: Final = "has(self.spec.parameters) && has(self.spec.parameters.ownership)"
@@ -99,20 +99,6 @@ class OwnershipParameter(Payload):
         return ""
 
 
-class UnregisteredName(Payload):
-    """A hostname whose namespace the registry does not tell."""
-
-    hostname: Annotated[
-        str,
-        Field(
-            max_length=253,
-            pattern=r"^(\*\.)?([a-z0-9_-]+\.)*[a-z0-9_-]+$",
-            description="Absolute name, in lowercase and without a trailing dot.",
-        ),
-    ]
-    namespace: Annotated[str, Field(pattern=NAMESPACE_PATTERN, description="Namespace that gets the records.")]
-
-
 class ImportRegistry(Payload):
     """The TXT registry of one external-dns instance."""
 
@@ -124,16 +110,6 @@ class ImportRegistry(Payload):
     txt_wildcard_replacement: Annotated[
         str, Field(max_length=63, description="The instance's --txt-wildcard-replacement.")
     ] = ""
-    unregistered: Annotated[
-        tuple[UnregisteredName, ...],
-        Field(
-            max_length=MAX_UNREGISTERED_NAMES,
-            description=(
-                "Hostnames whose addresses, aliases or CNAME have no entry, or one of this owner without the right namespace."
-            ),
-            json_schema_extra={"x-kubernetes-list-type": "atomic"},
-        ),
-    ] = ()
     repeat_tokens: Annotated[
         tuple[Annotated[str, Field(max_length=64)], ...],
         Field(
@@ -142,6 +118,10 @@ class ImportRegistry(Payload):
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
     ] = ()
+
+    @property
+    def affix(self) -> Affix:
+        return Affix(self.txt_prefix, self.txt_suffix, self.txt_wildcard_replacement)
 
 
 ImportRegistries = Annotated[

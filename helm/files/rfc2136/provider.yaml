@@ -85,28 +85,6 @@ spec:
                       type: string
                       description: The instance's --txt-wildcard-replacement.
                       maxLength: 63
-                    unregistered:
-                      type: array
-                      description: Hostnames whose addresses, aliases or CNAME have no entry, or one of this owner without
-                        the right namespace.
-                      maxItems: 10000
-                      x-kubernetes-list-type: atomic
-                      items:
-                        type: object
-                        description: A hostname whose namespace the registry does not tell.
-                        required:
-                        - hostname
-                        - namespace
-                        properties:
-                          hostname:
-                            type: string
-                            description: Absolute name, in lowercase and without a trailing dot.
-                            maxLength: 253
-                            pattern: ^(\*\.)?([a-z0-9_-]+\.)*[a-z0-9_-]+$
-                          namespace:
-                            type: string
-                            description: Namespace that gets the records.
-                            pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
                     repeatTokens:
                       type: array
                       description: Set by the trial after a rollback. When they change, each Zone imports once more.

@@ -267,7 +267,7 @@ annotations:
 {{- if ne (index . 1) "hosted" }}
 {{- fail (printf "%s.catalog: must not be set, because only the hosted provider serves catalog zones" $path) }}
 {{- end }}
-{{- range list "allowedRecordSets" "sources" "include" "reverse" }}
+{{- range list "allowedRecordSets" "sources" "include" "reverse" "takeovers" }}
 {{- if hasKey $domain . }}
 {{- fail (printf "%s.%s: must not be set, because a catalog zone has no RecordSets" $path .) }}
 {{- end }}

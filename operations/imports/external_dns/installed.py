@@ -81,7 +81,9 @@ def _find_replaced_fields(old: Zone, new: Zone) -> list[str]:
     # A second switch grants the names that external-dns has added since the first.
     if all(each in after["allowedRecordSets"] for each in before.get("allowedRecordSets") or [None]):
         before["allowedRecordSets"] = after["allowedRecordSets"]
-    return [f"spec.{each}" for each in sorted(before | after) if before.get(each) != after.get(each)]
+    # A takeover has served its purpose once the first switch is done.
+    compared = sorted((before | after).keys() - {"takeovers"})
+    return [f"spec.{each}" for each in compared if before.get(each) != after.get(each)]
 
 
 def _class_settings(state: ClusterState, key: ObjectKey) -> Manifest:

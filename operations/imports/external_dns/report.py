@@ -161,7 +161,7 @@ class ZoneResults:
             return Result(
                 *key, Outcome.FOREIGN, f"Clusters share the owner {SHARED_OWNER_ID}, and this one has no {resource}."
             )
-        detail = f"Left by {resource}, unless another cluster has this owner ID. Its namespace can request it again."
+        detail = f"Left by {resource}, unless another cluster has this owner ID. It can be requested again."
         return Result(*key, Outcome.IDENTICAL, detail)
 
     def _key(self, record: RemoteRecord) -> tuple[str, str, str, str]:

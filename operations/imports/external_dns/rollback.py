@@ -25,7 +25,7 @@ from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Listing, RemoteRecord
 from controllers.providers.shared.lifecycle.peers import is_peer, set_identifier_of
 from controllers.providers.shared.lifecycle.protocol import Codec
-from controllers.providers.shared.lifecycle.registry import HERITAGE, TYPE_TEMPLATE, Affix, Registry
+from controllers.providers.shared.lifecycle.registry import Registry
 from controllers.providers.shared.ownership import ImportRegistry
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
@@ -36,6 +36,7 @@ from operations.output.errors import CommandError
 from operations.read.store import is_for_source
 from ownership.entry import RETAINED_KEY
 from ownership.errors import OwnershipError
+from ownership.external_dns import HERITAGE, format_txt_name
 from ownership.naming import OwnerID
 from ownership.state import read_state
 from zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn
@@ -93,7 +94,7 @@ class _MigratedZone:
 
     async def find_unregistered(self, codec: Codec, listed: ListedZone) -> list[Unregistered]:
         """Raises OwnershipError."""
-        readers = [Registry(codec, listed.listing.records, _affix_of(each), each.owner_id) for each in self.registries]
+        readers = [Registry(codec, listed.listing.records, each) for each in self.registries]
         records = [*self._find_requested(codec, listed.listing), *await self._find_retained(codec, listed)]
         missing = (record for record in records if not any(each.owners(record) for each in readers))
         return [self.describe(each.name, each.type, set_identifier_of(codec, each)) for each in missing]
@@ -120,7 +121,7 @@ class _MigratedZone:
         return found
 
     def describe(self, name: str, kind: str, set_identifier: str = "") -> Unregistered:
-        entry_name = format_entry_name(name, kind, _affix_of(self.registries[0]))
+        entry_name = format_txt_name(name, kind, self.registries[0].affix)
         has_valid_labels = all(len(label) <= _MAX_LABEL_CHARS for label in entry_name.split("."))
         is_possible = has_valid_labels and is_at_or_below(entry_name, self.domain)
         return Unregistered(name, str(kind), set_identifier, entry_name if is_possible else "")
@@ -208,17 +209,3 @@ def _find_published(state: ClusterState, zone: Zone) -> Iterator[tuple[RecordSet
         for item in unit.spec.record_sets:
             if item.key in with_records and item.key in state.record_sets:
                 yield state.record_sets[item.key], item
-
-
-def _affix_of(registry: ImportRegistry) -> Affix:
-    return Affix(registry.txt_prefix, registry.txt_suffix, registry.txt_wildcard_replacement)
-
-
-def format_entry_name(name: str, kind: str, affix: Affix) -> str:
-    """Return the name of the registry entry for a record's name and type. This is the inverse of `parse_txt_name`."""
-    first, dot, rest = name.partition(".")
-    if first == "*" and affix.wildcard:
-        first = affix.wildcard
-    if TYPE_TEMPLATE not in affix.prefix + affix.suffix:
-        first = f"{kind}-{first}"
-    return f"{affix.prefix}{first}{affix.suffix}{dot}{rest}".replace(TYPE_TEMPLATE, kind).lower()

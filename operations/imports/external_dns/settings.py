@@ -94,6 +94,12 @@ class Settings:
         return [{"ownerID": each, **without_empty(affix)} for each in owners]
 
     @property
+    def is_tracked(self) -> bool:
+        """Whether the values turn on ownership tracking."""
+        # Even a TXT registry does not show that a webhook's service stores values as long as a snapshot's.
+        return self.provider != WEBHOOK
+
+    @property
     def retains_records(self) -> bool:
         return self.flags.get("policy", "sync") != "sync"
 

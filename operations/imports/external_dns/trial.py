@@ -29,7 +29,7 @@ from controllers.core.webhook.claims import require_selector
 from controllers.core.webhook.zone_sources import validate_sources
 from controllers.providers.shared.account import Account, AccountZone, ExternalDnsFlags, SettingError
 from controllers.providers.shared.lifecycle.errors import ProviderError
-from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan
+from controllers.providers.shared.lifecycle.gate import block_registry_entry
 from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMemory
 from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTracker, Tracking
 from controllers.providers.shared.lifecycle.plan import Plan, Planner
@@ -187,16 +187,17 @@ class Trial:
         unrestricted = self._install(empty, release.build_values(lambda _: [_GRANT_EVERYTHING]), zones)
         endpoints = await predict_endpoints(self.client, release.apps, unrestricted, {})
         requested = await predict_record_sets(self.client, unrestricted, endpoints, endpoints)
+        workloads = await Workloads.read(self.client, release.apps.sources)
         for name, zone in zones.items():
+            zone.is_absent = workloads.is_deleted
             record_sets = [each for each in requested.record_sets.values() if each.spec.zone_ref.name == name]
-            zone.decide(record_sets, requested.sources, self.adoptions)
+            zone.decide(self.namespace, record_sets, requested.sources, self.adoptions)
             has_stayed = ObjectKey(self.namespace, name) in installed.zones
             zone.repeat_tokens = await _find_repeat_tokens(zone, release.owner(entries[name]), has_stayed=has_stayed)
 
         state = self._install(empty, release.build_values(), zones)
         generated = await predict_record_sets(self.client, state, endpoints, endpoints)
         _apply_refusals(zones, generated)
-        workloads = await Workloads.read(self.client, release.apps.sources)
         results = []
         for diff in make_plan(empty, generated.apply_to(state)).zones:
             name = diff.key.name
@@ -232,13 +233,13 @@ class Trial:
         plans = await self._plan_records(zone, composed, owner)
         for plan in plans:
             # Records that dns-api added before a rollback have no registry entry, but the snapshot recovers them.
-            is_recovered = bool(plan.state.ids) and plan.blocked is None and not is_orphan(plan)
+            is_recovered = bool(plan.state.ids) and plan.blocked is None and not plan.is_orphan
             if is_recovered and zone.obstacles.get(plan.item.name, "").startswith(f"{sources[plan.key]}: "):
                 del zone.obstacles[plan.item.name]
         for plan in plans:
             if plan.blocked is None:
                 carried_out.append((plan, sources.get(plan.key, "")))
-            elif not is_orphan(plan):
+            elif not plan.is_orphan:
                 zone.obstacles.setdefault(plan.item.name, f"{sources[plan.key]}: {plan.blocked.message}")
         for each in diff.record_sets:
             if each.result is not None and not each.result.accepted:
@@ -255,10 +256,11 @@ class Trial:
         planner = Planner(provider, listed.remote, zone.domain, listed.listing)
         tracker = None
         if owner is not None:
-            tracking = Tracking(SnapshotMemory(listed.remote.id, owner), self.namespace, items)
+            tracking = Tracking(SnapshotMemory(listed.remote.id, owner), items)
             tracker = OwnershipTracker(tracking, listed.ownership, planner)
         states = {item.key: RecordSetState() for item in items}
-        return await plan_and_review(planner, items, states, self.namespace, tracker, heirs=zone.find_heirs())
+        plans = await plan_and_review(planner, zone.find_holders(self.namespace, items), states, tracker)
+        return list(map(block_registry_entry, plans))
 
     def _find_unused_options(self, results: Sequence[Result]) -> Iterator[str]:
         for adoption in self.adoptions:

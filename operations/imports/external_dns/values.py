@@ -10,6 +10,7 @@ from typing import Final
 from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.pattern import MAX_PATTERN_CHARS
 from controllers.api.switches import source_switch
+from controllers.api.zone import MAX_TAKEOVERS
 from controllers.apps.registry import SOURCES, AppsConfig
 from controllers.core.webhook.claims import validate_grants
 from controllers.providers.shared.api import DeletionPolicy
@@ -24,6 +25,7 @@ from operations.read.setting import OFF
 from operations.read.tracking import derive_owner_id, track_ownership
 from ownership.naming import OwnerID
 from zonemodel.field import Field
+from zonemodel.name import Fqdn, relative_to
 
 _NAMESPACE_LABEL: Final = "kubernetes.io/metadata.name"
 _INHERITED: Final = ("allowedRecordSets", "sources")
@@ -96,8 +98,7 @@ class Release:
 
     def owner(self, entry: Entry) -> OwnerID | None:
         """Return the owner ID in the values, or None if they leave ownership tracking off."""
-        # Even a TXT registry does not show that a webhook's service stores values as long as a snapshot's.
-        return None if entry.settings.provider == WEBHOOK else self.cluster_owner(entry)
+        return self.cluster_owner(entry) if entry.settings.is_tracked else None
 
     def build_values(self, grants: GrantBuilder = build_grants) -> Manifest:
         """Return complete chart values, which enable only the providers in use."""
@@ -145,7 +146,7 @@ class Release:
         sources["defaults"] = zone.defaults | sources.get("defaults", {})
         sources["coverChildZones"] = self._has_foreign_child(zone)
         fields = {"allowedRecordSets": grants(zone), "sources": without_empty(sources)}
-        return {"name": zone.domain, "zoneID": zone.found.id, **fields}
+        return {"name": zone.domain, "zoneID": zone.found.id, **fields, "takeovers": _build_takeovers(zone)}
 
     def _has_foreign_child(self, zone: MigratedZone) -> bool:
         """Return whether external-dns publishes names in a zone although another view has a child zone for them."""
@@ -153,6 +154,16 @@ class Release:
         return any(
             zone.writers[0] not in each.writers or zone.found.is_private != each.found.is_private for each in children
         )
+
+
+def _build_takeovers(zone: MigratedZone) -> list[Manifest]:
+    if len(zone.takeovers) > MAX_TAKEOVERS:
+        raise CommandError(
+            f"zone {zone.domain} has {len(zone.takeovers):,} hostnames without a registry entry; a Zone can take over {MAX_TAKEOVERS:,}",
+            "switch with a narrower --adopt, and list the other hostnames in `takeovers` once these are live",
+        )
+    names = sorted(zone.takeovers.items())
+    return [{"name": relative_to(Fqdn(name), zone.domain), "namespace": namespace} for name, namespace in names]
 
 
 def _build_parameters(entry: Entry) -> Manifest:
@@ -208,7 +219,7 @@ def _declare_entry(entry: Manifest, namespace: str) -> Iterator[Manifest]:
             "domainName": domain["name"],
             "provider": provider.binding.provider.dump(),
             "zoneClassRef": {"name": class_name},
-            **without_empty({key: domain.get(key, entry.get(key)) for key in _INHERITED}),
+            **without_empty({key: domain.get(key, entry.get(key)) for key in (*_INHERITED, "takeovers")}),
         }
         if "zoneID" in domain:
             spec["adoption"] = {provider.zone_adoption_key: domain["zoneID"]}

@@ -9,6 +9,7 @@ from typing import Final
 from controllers.apps.registry import SOURCES
 from controllers.apps.source.annotations import COMMON_NAMES, PREFIXES
 from controllers.apps.source.traefik import INGRESS_ROUTES
+from controllers.providers.shared.source_objects import registry_kind
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey
@@ -38,10 +39,8 @@ class Workloads:
                 objects = (await client.list(ref)).items
             except (Forbidden, NotFound, ResourceNotServed):
                 continue
-            kind = "crd" if ref.kind == "DNSEndpoint" else ref.kind.lower()
-            # In the registry, `gateway` is Istio's.
-            if ref.kind != "Gateway" or "istio" in ref.group:
-                kinds.add(kind)
+            kind = registry_kind(ref) or ref.plural
+            kinds.add(kind)
             for each in objects:
                 annotations[f"{kind}/{ObjectKey.parse(each)}"] = each["metadata"].get("annotations") or {}
         return cls(kinds, annotations)

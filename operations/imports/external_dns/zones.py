@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from functools import cached_property
@@ -14,12 +15,19 @@ from controllers.api.zone import DELEGATING_TYPES
 from controllers.api.zone_sources import HostnameFilter, allows_hostname
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.account import Account, AccountZone, ListedZone
+from controllers.providers.shared.lifecycle.holders import Holders
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
-from controllers.providers.shared.lifecycle.peers import (
-    is_peer,
-)
+from controllers.providers.shared.lifecycle.peers import is_peer, set_identifier_of
 from controllers.providers.shared.lifecycle.protocol import Codec
-from controllers.providers.shared.lifecycle.registry import HOST_TYPES, Affix, Heir, Registry, find_imports
+from controllers.providers.shared.lifecycle.registry import (
+    HOST_TYPES,
+    SHARED_OWNER_ID,
+    Heir,
+    Registry,
+    find_imports,
+    read_entries,
+    without_releases,
+)
 from controllers.providers.shared.lifecycle.rrset import RRset
 from controllers.providers.shared.ownership import ImportRegistry
 from kube.objects import ObjectKey
@@ -29,6 +37,7 @@ from zonemodel.hostname import hostnames_of
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import RecordType
 
+_HOST_TYPE_TAG: Final = re.compile(r"(?:a|cname)-")
 _DEFAULT_TTL_S: Final = 300
 _FIRST_WITH_AAAA_ALIASES: Final = (0, 16)
 
@@ -39,6 +48,35 @@ class Adoption:
 
     namespace: str
     pattern: str
+
+
+class AdoptingRegistry(Registry):
+    """A registry, and the shell patterns for the names that the user declares to be ours if they have no entry.
+
+    A name that another owner may have registered under its own prefix must be listed literally.
+    """
+
+    def __init__(
+        self, codec: Codec, records: Sequence[RemoteRecord], settings: ImportRegistry, patterns: Sequence[str] = ()
+    ) -> None:
+        super().__init__(codec, records, settings)
+        self._patterns = patterns
+        self._maybe_foreign: set[tuple[str, str]] = set()
+        for record in records:
+            if any(entry.owner != settings.owner_id for entry in read_entries(codec, record)):
+                # Its prefix is unknown, so whatever follows a type can be the name of its record.
+                names = (record.name[tag.end() :] for tag in _HOST_TYPE_TAG.finditer(record.name))
+                self._maybe_foreign.update((name, set_identifier_of(codec, record)) for name in names)
+
+    def is_ours(self, record: RemoteRecord) -> bool:
+        """Return whether this cluster alone owns a record."""
+        if owners := self.owners(record):
+            return owners == {self._owner_id}
+        if record.type not in HOST_TYPES:
+            return False
+        if (record.name, set_identifier_of(self.codec, record)) in self._maybe_foreign:
+            return record.name in self._patterns
+        return any(fnmatchcase(record.name, each) for each in self._patterns)
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +93,7 @@ class Request:
     """A RecordSet that a source would get if everything were granted, and the records that it would replace."""
 
     record_set: RecordSet
+    item: Item
     source: str
     existing: Sequence[RemoteRecord]
     has_peers: bool
@@ -70,11 +109,12 @@ class MigratedZone:
 
     Attributes:
         granted: What the open grant does not cover.
-        unregistered: By hostname, the namespace for records that the zone's own registry does not assign to it.
+        takeovers: By hostname, the namespace for records that the zone's own registry does not assign to it.
         defaults: The source defaults that the records show, and no flag does.
         obstacles: By hostname, why a source's request is not carried out.
         displaced: The RecordSets that give way, because their name is imported for another namespace.
         requested: The hostnames that sources request.
+        is_absent: Returns whether the object of a registry entry is known not to exist. Set by the trial.
         repeat_tokens: Set by the trial if dns-api has managed the zone before.
     """
 
@@ -82,13 +122,14 @@ class MigratedZone:
     listed: ListedZone
     account: Account
     writers: list[Settings]
-    readers: list[Registry] = field(default_factory=list)
+    readers: list[AdoptingRegistry] = field(default_factory=list)
     granted: list[GrantedName] = field(default_factory=list)
-    unregistered: dict[str, str] = field(default_factory=dict)
+    takeovers: dict[str, str] = field(default_factory=dict)
     defaults: Manifest = field(default_factory=dict)
     obstacles: dict[str, str] = field(default_factory=dict)
     displaced: set[ObjectKey] = field(default_factory=set)
     requested: set[str] = field(default_factory=set)
+    is_absent: Callable[[str], bool] = lambda _: False
     repeat_tokens: Sequence[str] = ()
 
     @property
@@ -138,15 +179,23 @@ class MigratedZone:
             return True
         return any(each.is_ours(record) for each in self.readers)
 
-    def find_heirs(self) -> dict[str, Heir]:
-        return find_imports(self.codec, self.records, self.registries, self.hostnames)
+    def find_holders(self, zone_namespace: str, items: Sequence[Item] = ()) -> Holders:
+        """Label the records as the manager would after its import."""
+        heirs = find_imports(self.codec, self.records, self.registries, self.hostnames, self.takeovers, self.is_absent)
+        if not self.writers[0].is_tracked:
+            heirs = without_releases(heirs)
+        return Holders(self.codec, self.domain, self.listed.listing, zone_namespace, items, heirs, self.takeovers)
 
     @property
     def registries(self) -> list[ImportRegistry]:
         return [ImportRegistry.model_validate(each) for each in build_registries([self])]
 
     def decide(
-        self, record_sets: Iterable[RecordSet], sources: Mapping[ObjectKey, str], adoptions: Sequence[Adoption]
+        self,
+        zone_namespace: str,
+        record_sets: Iterable[RecordSet],
+        sources: Mapping[ObjectKey, str],
+        adoptions: Sequence[Adoption],
     ) -> None:
         """Derive the values from the RecordSets that the zone would get if it granted everything."""
         by_hostname = defaultdict(list)
@@ -155,15 +204,17 @@ class MigratedZone:
             matching = self.listed.listing.matching(item)
             # The other members of a routing policy are peers, which stay as they are.
             existing = [record for record in matching if not is_peer(self.codec, item, record)]
-            by_hostname[item.name].append(Request(each, sources[each.key], existing, len(existing) < len(matching)))
+            by_hostname[item.name].append(
+                Request(each, item, sources[each.key], existing, len(existing) < len(matching))
+            )
         self.requested = set(by_hostname)
-        registered = self.find_heirs()
+        registered = self.find_holders(zone_namespace).heirs
         for hostname, requests in by_hostname.items():
             self._assign(hostname, requests, registered, adoptions)
-        heirs = self.find_heirs()
+        holders = self.find_holders(zone_namespace)
         for hostname, requests in by_hostname.items():
             for request in requests:
-                self._review(hostname, request, heirs)
+                self._review(hostname, request, holders)
         self.defaults = self._infer_defaults([each for requests in by_hostname.values() for each in requests])
 
     def hostname_of(self, name: str) -> str:
@@ -179,41 +230,67 @@ class MigratedZone:
     ) -> None:
         """Name the namespace of a host whose records are ours, if the user has or if only one namespace requests it."""
         requests = [each for each in requests if each.record_set.spec.type in HOST_TYPES]
-        existing = [record for each in requests for record in each.existing]
+        if not requests:
+            return
+        hosts = (each for each in self.listed.listing.at_name(hostname) if each.type in HOST_TYPES)
+        # A takeover replaces every address type, so all must be ours.
+        existing = [each for each in hosts if not all(is_peer(self.codec, request.item, each) for request in requests)]
         if not existing or not all(map(self.is_ours, existing)):
             return
         requesters = {each.namespace for each in requests}
         chosen = requesters & {each.namespace for each in adoptions if fnmatchcase(hostname, each.pattern)}
         is_assigned = all(each.id in heirs and heirs[each.id].namespace for each in existing)
-        if is_assigned and not chosen:
+        is_contested = len(requesters) > 1 and any(heirs[each.id].is_released for each in existing if each.id in heirs)
+        if is_assigned and not is_contested and not chosen:
             return
         # The user's choice overrides the registry, which overrides the requests.
-        candidates = chosen or self._find_registered_namespaces(existing) or requesters
-        if len(candidates) == 1:
-            self.unregistered[hostname] = candidates.pop()
+        candidates = chosen or self._find_registered_namespaces(existing, requesters) or requesters
+        if len(candidates) > 1 and is_contested:
+            candidates = {each.namespace for each in requests if self._keeps_answer(each.namespace, requests, existing)}
+        if len(candidates) != 1:
+            return
+        (namespace,) = candidates
+        is_proven = all(self.owners(each) and SHARED_OWNER_ID not in self.owners(each) for each in existing)
+        if chosen or is_proven or self._keeps_answer(namespace, requests, existing):
+            self.takeovers[hostname] = namespace
 
-    def _find_registered_namespaces(self, records: Sequence[RemoteRecord]) -> set[str]:
-        """Return the namespaces that the registry entries of these records name."""
+    def _keeps_answer(self, namespace: str, requests: Sequence[Request], existing: Sequence[RemoteRecord]) -> bool:
+        """Return whether a namespace asks for the targets that these records have."""
+        own = (each for each in requests if each.namespace == namespace and each.existing)
+        kept = {
+            record.id for each in own if self.codec.keeps_targets(each.item, each.existing) for record in each.existing
+        }
+        return all(each.id in kept for each in existing)
+
+    def _find_registered_namespaces(self, records: Sequence[RemoteRecord], requesters: set[str]) -> set[str]:
+        """Return the namespaces that the registry entries of these records name, unless they have left the hostname."""
         namespaces = {namespace for reader in self.readers for each in records for namespace in reader.namespaces(each)}
-        return namespaces - {""}
+        resources = (resource for reader in self.readers for each in records for resource in reader.resources(each))
+        return namespaces & requesters if all(map(self.is_absent, resources)) else namespaces - {""}
 
-    def _review(self, hostname: str, request: Request, heirs: Mapping[str, Heir]) -> None:
+    def _review(self, hostname: str, request: Request, holders: Holders) -> None:
         """Grant a request if it needs that and external-dns has honored it, or note why it is refused."""
-        affected = request.existing
-        if not affected and request.record_set.spec.type in HOST_TYPES and not request.has_peers:
+        item, heirs, affected = request.item, holders.heirs, request.existing
+        is_host = request.record_set.spec.type in HOST_TYPES
+        if not affected and is_host and not request.has_peers:
             # Another type of address would take traffic from the holder.
             affected = [each for each in self.listed.listing.at_name(hostname) if each.type in HOST_TYPES]
-        holders = {heirs[each.id].namespace for each in affected if each.id in heirs} - {""}
-        if holders and request.namespace not in holders:
+        named = [each for each in affected if each.id in heirs and heirs[each.id].namespace]
+        refusing = [each for each in named if (holder := holders.holder_of(each)) and holders.refuses(item, holder)]
+        holder_name = min(heirs[each.id].namespace for each in named) if named and refusing == named else None
+        if is_host:
+            holder_name = self.takeovers.get(hostname, holder_name)
+        if holder_name not in (None, request.namespace):
             self.displaced.add(request.record_set.key)
             obstacle = (
-                f"The name goes to the namespace {min(holders)}, unless you add {_adopt_option(hostname, request)}."
+                f"The name goes to the namespace {holder_name}, unless you add {_adopt_option(hostname, request)}."
             )
         else:
-            obstacle = self._find_obstacle(hostname, request, [each for each in affected if each.id not in heirs])
+            foreign = [each for each in affected if each.id not in heirs and not holders.may_stand_beside(item, each)]
+            obstacle = self._find_obstacle(hostname, request, foreign)
         if obstacle:
             self.obstacles.setdefault(hostname, f"{request.source}: {obstacle}")
-        elif len(holders) > 1 or self._needs_listing(request, heirs):
+        elif refusing or self._needs_listing(request, holders):
             self.granted.append(self._grant(hostname, request))
 
     def _find_obstacle(self, hostname: str, request: Request, not_imported: Sequence[RemoteRecord]) -> str:
@@ -227,20 +304,24 @@ class MigratedZone:
             return "Its request is refused."
         return f"If the records are this object's, add {_adopt_option(hostname, request)}."
 
-    def _needs_listing(self, request: Request, heirs: Mapping[str, Heir]) -> bool:
+    def _needs_listing(self, request: Request, holders: Holders) -> bool:
         """Return whether the open grant would refuse a request, because it delegates or shares its name."""
         spec = request.record_set.spec
         if request.has_peers or spec.type in DELEGATING_TYPES:
             return True
         if spec.type in HOST_TYPES or not request.existing:
             return False
-        # `unregistered` can name the namespace only for addresses and CNAMEs.
-        if not all(heirs[each.id].namespace for each in request.existing):
+        # A takeover can name the namespace only for addresses and CNAMEs.
+        if not all(holders.heirs[each.id].namespace for each in request.existing):
             return True
         # For example, external-dns maintains the MX records of an apex whose address was made by hand.
         names = map(self.hostname_of, {spec.name, *hostnames_of(spec.name, spec.type)})
         hosts = [each for name in names for each in self.listed.listing.at_name(name) if each.type in HOST_TYPES]
-        return any(each.id not in heirs or heirs[each.id].namespace != request.namespace for each in hosts)
+        return not all(self._holder_name(each, holders) == request.namespace for each in hosts)
+
+    def _holder_name(self, record: RemoteRecord, holders: Holders) -> str | None:
+        heir = holders.heirs.get(record.id)
+        return self.takeovers.get(record.name, heir.namespace if heir is not None else None)
 
     def _grant(self, hostname: str, request: Request) -> GrantedName:
         """Grant a RecordSet's type. A host may later change between addresses and a CNAME, unless others have those."""
@@ -274,8 +355,6 @@ def _adopt_option(hostname: str, request: Request) -> str:
 def build_registries(zones: Sequence[MigratedZone]) -> list[Manifest]:
     """Return `importRegistries` for zones that have the same writers."""
     registries = [each for writer in zones[0].writers for each in writer.registries]
-    if names := sorted(item for zone in zones for item in zone.unregistered.items()):
-        registries[0]["unregistered"] = [{"hostname": name, "namespace": namespace} for name, namespace in names]
     if tokens := sorted({token for zone in zones for token in zone.repeat_tokens}):
         registries[0]["repeatTokens"] = tokens
     return registries
@@ -337,7 +416,6 @@ def _read_registries(zones: Sequence[MigratedZone], patterns: Sequence[str]) -> 
     # The entry of a zone's apex has a name beside the apex, and is therefore in the parent zone.
     records = [record for zone in zones for record in zone.records]
     for each in zones[0].registries:
-        affix = Affix(each.txt_prefix, each.txt_suffix, each.txt_wildcard_replacement)
-        reader = Registry(zones[0].codec, records, affix, each.owner_id, patterns)
+        reader = AdoptingRegistry(zones[0].codec, records, each, patterns)
         for zone in zones:
             zone.readers.append(reader)

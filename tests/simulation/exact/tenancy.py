@@ -263,7 +263,18 @@ class Tenancy:
         """The RecordSets whose names are not free yet."""
         return self.published if self.replaces_in_one_step else [*self.published, *self.leaving]
 
+    def _replace_other_family(self, claim: Claim) -> None:
+        """New addresses replace an orphan of their tenant that has the other family, unless a RecordSet asks for it."""
+        key = claim.name, {"A": "AAAA", "AAAA": "A"}.get(claim.type, "")
+        if key not in self.unmanaged or self.unmanaged[key].tenant != claim.author:
+            return
+        before = claim.published or (self.unmanaged[claim.key].records if claim.key in self.unmanaged else None)
+        keeps_targets = before is not None and before.values <= claim.spec.values
+        if not keeps_targets and not any(each.key == key for each in self.claims if each.author == claim.author):
+            del self.unmanaged[key]
+
     def _publish(self, claim: Claim) -> None:
+        self._replace_other_family(claim)
         claim.published = replace(claim.spec, ttl_s=max(claim.spec.ttl_s, self.minimum_ttl_s))
 
     def is_evicted(self, claim: Claim) -> bool:

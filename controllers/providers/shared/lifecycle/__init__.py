@@ -14,9 +14,10 @@ One reconcile runs through these modules:
 | `access` | Resolve the ZoneClass and identity. |
 | `steps` | Choose between syncing, only deleting and waiting. |
 | `zone` | Create, adopt or delete the zone. |
-| `registry_import` | At the first connection, read external-dns's `registry`. `inheritance` says who gets its records. |
+| `registry_import` | At the first connection, read external-dns's `registry`. |
 | `selection` | Choose the names to read. |
-| `record_set` | List the records, then use the next five modules. |
+| `record_set` | List the records, then use the next six modules. |
+| `holders` | Say whose each record is, and which requests may have it. |
 | `plan` | Compute each RecordSet's change. |
 | `ownership` | Check the changes against the zone's ownership records, and keep those up to date. |
 | `gate` | Refuse a tenant's new records at hostnames that someone else holds. |

@@ -10,9 +10,7 @@ from controllers.api.condition import ConditionResult, Reason
 from controllers.providers.shared.lifecycle.batch import History
 from controllers.providers.shared.lifecycle.errors import Rejection
 from controllers.providers.shared.lifecycle.model import Change, Listing
-from controllers.providers.shared.lifecycle.peers import (
-    desired_members_of,
-)
+from controllers.providers.shared.lifecycle.peers import desired_members_of
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from kube.objects import ObjectKey

@@ -1,30 +1,27 @@
-"""The gate that protects existing records, without I/O. See ADR 0027.
+"""The gate that protects existing records from new ones beside them, without I/O. `holders` has the table.
 
-The default grant of `from: All` is for names that nobody uses. Suppose that `www` has a hand-made A record. An AAAA
-record beside it would take all IPv6 clients, and a weighted member most of the traffic, without changing that record.
-So a new item of a namespace that may not adopt is refused wherever someone else already decides the answer.
-A grant that lists the name allows other types and further members there, but addresses still need an adoption.
+Suppose that `www` has a hand-made A record. An AAAA record beside it would take all IPv6 clients, and a weighted member
+most of the traffic, without changing that record. A grant that lists the name allows only other types and further members.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
 from controllers.api.adoption import ADOPTION_REQUIREMENTS
-from controllers.api.condition import Cause, Reason, condition_false
+from controllers.api.condition import Reason, condition_false
 from controllers.api.derived import is_generated_delegation
 from controllers.api.equal_requests import is_answered_by
-from controllers.providers.shared.lifecycle.inheritance import Inheritance
+from controllers.providers.shared.lifecycle.holders import Holders
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
-from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan
 from controllers.providers.shared.lifecycle.peers import is_routed, set_identifier_of
-from controllers.providers.shared.lifecycle.plan import Plan, States
-from controllers.providers.shared.lifecycle.protocol import Codec
-from controllers.providers.shared.lifecycle.registry import HERITAGE, HOST_TYPES
+from controllers.providers.shared.lifecycle.plan import Plan, States, refuse_reserved
+from controllers.providers.shared.lifecycle.registry import HOST_TYPES
 from controllers.providers.shared.lifecycle.state import RecordSetState
 from kube.text import format_list
+from ownership.external_dns import HERITAGE
 from zonemodel.name import APEX, Fqdn, ancestors, is_at_or_below
 from zonemodel.records import RecordType, encode_bodies
 from zonemodel.records.txt import join_strings
@@ -34,11 +31,7 @@ _HOST_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME,
 _CUT_TYPES: Final = frozenset({RecordType.NS, RecordType.DNAME})
 _MAX_LISTED: Final = 3
 _FIX: Final = "Use another name, or ask the Zone's owner for a grant that lists this one."
-
 _ADOPTION_FIX: Final = f"Use another name, or adopt them. {ADOPTION_REQUIREMENTS}"
-
-IsTenants = Callable[[Item, RemoteRecord], bool]
-"""Returns whether a record that no item has was published for an item's tenant, as ownership entries can show."""
 
 
 def is_gated(item: Item, saved: RecordSetState, zone_namespace: str) -> bool:
@@ -52,9 +45,7 @@ def names_above(item: Item) -> list[Fqdn]:
     return [Fqdn(each) for each in ancestors(item.name)[:depth]]
 
 
-def block_intruders(
-    plans: Sequence[Plan], saved: States, codec: Codec, listing: Listing, zone_namespace: str, is_tenants: IsTenants
-) -> list[Plan]:
+def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> list[Plan]:
     """Block the creations at hostnames that someone else holds. The listing must have their `names_above`."""
     held_ids = {record.id for plan in plans for record in plan.held}
     # A name that is live stays live. Its tenant can change its type, whatever has been added beside it since.
@@ -64,44 +55,31 @@ def block_intruders(
         if plan.held and plan.item.source.type in _HOST_TYPES
     }
     leaving = {plan.item.name_and_type: plan.item.source for plan in plans if plan.held and plan.item.deleting}
+    refused = {(plan.item.source.tenant, *plan.item.name_and_type) for plan in plans if plan.foreign and plan.blocked}
 
     def check(plan: Plan) -> Plan:
-        item = plan.item
-        if plan.change is None or item.deleting or (item.source.tenant, item.name) in live:
-            return plan
-        if is_gated(item, saved[item.key], zone_namespace):
-            deciding, fix = _find_deciding(item, listing), _FIX
-        elif _is_new(item, saved[item.key]) and _needs_adoption(item, zone_namespace):
-            deciding, fix = _find_competing(item, codec, listing), _ADOPTION_FIX
-        else:
+        item, tenant = plan.item, plan.item.source.tenant
+        if plan.change is None or plan.held or not _is_new(item, saved[item.key]) or (tenant, item.name) in live:
             return plan
         old = leaving.get(item.name_and_type)
         if old is not None and old.allowed and is_answered_by(item.source, old):
             return plan  # An equal request was live too, and changes no answer.
+        if reserved := holders.find_reserved(item):
+            return plan.block(refuse_reserved(reserved))
+        if is_gated(item, saved[item.key], holders.zone_namespace):
+            deciding, fix = _find_deciding(item, holders.listing), _FIX
+        else:
+            deciding, fix = _find_competing(item, holders), _ADOPTION_FIX
+        if item.adopts_in(holders.zone_namespace) or tenant == holders.zone_namespace:
+            # Even so, the address types of one request are published together or not at all.
+            deciding = [record for record in deciding if (tenant, record.name, record.type) in refused]
         for record in deciding:
-            if record.id not in held_ids and not is_tenants(item, record):
+            if record.id not in held_ids and not holders.may_stand_beside(item, record):
                 message = f"Someone else has {record.type} records at {record.name}. {fix}"
                 return plan.block(condition_false(Reason.PROVIDER_CONFLICT, message))
         return plan
 
     return list(map(check, plans))
-
-
-def block_reserved(plan: Plan, inheritance: Inheritance) -> Plan:
-    """Block a new item at a name that was imported for another namespace, even if a grant lists the name."""
-    is_request = plan.change is not None or plan.adopts or bool(plan.foreign)
-    if not is_request or plan.item.deleting or plan.state.may_own_records:
-        return plan
-    if plan.adopts and inheritance.may_take(plan.item, plan.owned):
-        return plan
-    record = inheritance.find_reservation(plan.item)
-    if record is None:
-        return plan
-    message = (
-        f"{record.type} {record.name} was published for another namespace, or for none. "
-        "Use another name, or ask the Zone's owner to adopt or remove those records."
-    )
-    return replace(plan.block(condition_false(Reason.PROVIDER_CONFLICT, message)), foreign=())
 
 
 def block_registry_entry(plan: Plan) -> Plan:
@@ -167,12 +145,12 @@ def detach_refused(plans: Sequence[Plan], zone_namespace: str) -> list[Plan]:
     """
     leaving = {(plan.item.source.tenant, plan.item.name) for plan in plans if plan.item.deleting}
     # Nobody has asked to delete an orphan. It goes only together with its replacement.
-    orphaned = {plan.item.name for plan in plans if is_orphan(plan)}
+    orphaned = {plan.item.name for plan in plans if plan.is_orphan}
 
     def check(plan: Plan) -> Plan:
         source, name = plan.item.source, plan.item.name
         may_delay = (source.tenant, name) in leaving or name in orphaned or source.may_adopt_in(zone_namespace)
-        return plan if may_delay or not _is_refused(plan) else replace(plan, stands_alone=True)
+        return plan if may_delay or not plan.is_refused else replace(plan, stands_alone=True)
 
     return list(map(check, plans))
 
@@ -181,23 +159,13 @@ def _is_new(item: Item, saved: RecordSetState) -> bool:
     return not item.deleting and not saved.may_own_records and not saved.was_erased
 
 
-def _is_refused(plan: Plan) -> bool:
-    """Return whether a plan is blocked because of what it asks for, and not by a problem of the zone."""
-    if plan.blocked is None or plan.blocked.cause is Cause.TRACKING_BLOCKED:
-        return False
-    return plan.blocked.reason in (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
-
-
-def _needs_adoption(item: Item, zone_namespace: str) -> bool:
-    """Return whether a grant lists the name of an address or CNAME, but the item does not ask to take it over."""
-    return item.source.type in HOST_TYPES and bool(item.source.may_adopt) and not item.takes_over_in(zone_namespace)
-
-
-def _find_competing(item: Item, codec: Codec, listing: Listing) -> list[RemoteRecord]:
-    """Return the addresses and CNAMEs at an item's name, except the members of a routing policy that it joins."""
-    records = [record for record in listing.at_name(item.name) if record.type in HOST_TYPES]
-    if is_routed(codec, item):
-        return [record for record in records if not set_identifier_of(codec, record)]
+def _find_competing(item: Item, holders: Holders) -> list[RemoteRecord]:
+    """Return the addresses and CNAMEs beside an address or CNAME, except the members of a routing policy that it joins."""
+    if item.source.type not in HOST_TYPES:
+        return []
+    records = [record for record in holders.listing.at_name(item.name) if record.type in HOST_TYPES]
+    if records and is_routed(holders.codec, item):
+        return [record for record in records if not set_identifier_of(holders.codec, record)]
     return records
 
 

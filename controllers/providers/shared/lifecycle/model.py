@@ -17,6 +17,7 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.api import AdoptionMatch
 from controllers.providers.shared.status import ProviderFields
 from kube.objects import ObjectKey
+from ownership.view import RecordKey
 from zonemodel.name import Fqdn
 
 
@@ -76,13 +77,12 @@ class Item:
         return self.deleting or self.is_omitted
 
     @property
-    def name_and_type(self) -> tuple[str, str]:
+    def name_and_type(self) -> RecordKey:
         return self.name, self.source.type
 
-    def takes_over_in(self, zone_namespace: str) -> bool:
-        """Return whether the item may have a name whatever records it has. A grant alone is not enough for that."""
-        asks_to_adopt = self.adoption is not None and self.source.may_adopt_in(zone_namespace)
-        return asks_to_adopt or self.source.tenant == zone_namespace
+    def adopts_in(self, zone_namespace: str) -> bool:
+        """Return whether the item asks for an adoption, and may."""
+        return self.adoption is not None and self.source.may_adopt_in(zone_namespace)
 
     @property
     def adopted_ids(self) -> tuple[str, ...]:
@@ -138,7 +138,11 @@ class Listing:
 
     def matching(self, item: Item) -> list[RemoteRecord]:
         """Return the records that have the item's name and type."""
-        return [record for record in self.at_name(item.name) if record.type == item.source.type]
+        return self.with_key(item.name_and_type)
+
+    def with_key(self, key: RecordKey) -> list[RemoteRecord]:
+        name, record_type = key
+        return [record for record in self.at_name(name) if record.type == record_type]
 
     def without(self, ids: Iterable[str]) -> Listing:
         """Return a view whose lookups omit these records."""

@@ -1,7 +1,7 @@
 """Planning of record changes from the desired and listed records, without I/O.
 
-A RecordSet owns a record if its ID is in the RecordSet's state, if it matches a saved intent, or if it is adopted. Other
-records are foreign. They are never changed, and cause a conflict instead.
+A RecordSet owns a record if its ID is in the RecordSet's state, if it matches a saved intent, or if it is adopted.
+`Holders` can give it more. Other records are foreign. They are never changed, and cause a conflict instead.
 """
 
 from __future__ import annotations
@@ -13,10 +13,11 @@ from datetime import timedelta
 from typing import Final
 
 from controllers.api.adoption import ADOPTION_REQUIREMENTS
-from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.condition import Cause, ConditionResult, Reason, condition_false
 from controllers.api.replacement import Replacement, find_replacements, replacement_blocked
 from controllers.providers.shared.dangling import DANGLING, PublishedRecord, find_dangling
-from controllers.providers.shared.lifecycle.inheritance import Inheritance
+from controllers.providers.shared.lifecycle.events import ORPHAN_NAMESPACE
+from controllers.providers.shared.lifecycle.holders import Holders
 from controllers.providers.shared.lifecycle.model import (
     Adoption,
     BatchSize,
@@ -26,15 +27,13 @@ from controllers.providers.shared.lifecycle.model import (
     RemoteRecord,
     RemoteZone,
 )
-from controllers.providers.shared.lifecycle.peers import (
-    find_peer_conflict,
-    is_peer,
-)
+from controllers.providers.shared.lifecycle.peers import find_peer_conflict, is_peer
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.registry import read_entries
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.status import invalid_item_result
 from kube.objects import ObjectKey
+from ownership.view import RecordKey
 from zonemodel.name import Fqdn, relative_to
 from zonemodel.records import RecordType
 
@@ -115,6 +114,11 @@ class Plan:
         return self.is_done and self.item.deleting
 
     @property
+    def is_orphan(self) -> bool:
+        """Whether the plan deletes records that have no RecordSet."""
+        return self.key.namespace == ORPHAN_NAMESPACE
+
+    @property
     def owned_ids(self) -> tuple[str, ...]:
         return tuple(record.id for record in self.owned)
 
@@ -123,9 +127,28 @@ class Plan:
         """The existing records that are the RecordSet's. A blocked plan does not get those that it would adopt."""
         return [record for record in self.owned if self.adopts or record.id in self.state.ids]
 
+    @property
+    def is_refused(self) -> bool:
+        """Whether the plan is blocked because of what it asks for, and not by a problem of the zone."""
+        if self.blocked is None or self.blocked.cause is Cause.TRACKING_BLOCKED:
+            return False
+        return self.blocked.reason in (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
+
+    def keep_records(self) -> Plan:
+        """Return the plan of a deletion that is complete although its records stay."""
+        return Plan(self.item, RecordSetState(), foreign=self.owned)
+
     def block(self, condition: ConditionResult) -> Plan:
         """Return a plan that changes and adopts nothing."""
         return replace(self, change=None, adopts=False, blocked=condition)
+
+
+def refuse_reserved(key: RecordKey) -> ConditionResult:
+    message = (
+        f"{key[1]} {key[0]} was published for another namespace, or for none. "
+        "Use another name, or ask the Zone's owner to list this one in spec.takeovers or to remove those records."
+    )
+    return condition_false(Reason.PROVIDER_CONFLICT, message)
 
 
 def add_ids(state: RecordSetState, ids: Iterable[str]) -> RecordSetState:
@@ -134,21 +157,26 @@ def add_ids(state: RecordSetState, ids: Iterable[str]) -> RecordSetState:
 
 @dataclass(frozen=True, slots=True)
 class Planner:
-    """The planning rules for one listing of a zone. Deletions leave the records in `kept_ids` to other owners."""
+    """The planning rules for one listing of a zone. Deletions leave the records in `kept_ids` to other owners.
+
+    With `paused`, only deletions proceed, and the other items are blocked by it.
+    """
 
     provider: ApiProvider
     zone: RemoteZone
     domain: Fqdn
     listing: Listing
     kept_ids: frozenset[str] = frozenset()
-    inheritance: Inheritance | None = None
+    holders: Holders | None = None
     retains_records: bool = False
+    paused: ConditionResult | None = None
 
     def plan(self, items: Sequence[Item], states: States) -> list[Plan]:
         """Return a plan for each item, in order."""
         items_by_key = {item.key: item for item in items}
         replacement_plans: dict[ObjectKey, Plan] = {}
-        for replacement in self._find_replacements(items):
+        sources = (item.source for item in items)
+        for replacement in find_replacements(sources, self.provider.codec.abilities.types_conflict):
             replacement_plans |= self._plan_replacement(replacement, items_by_key, states)
         plans = []
         in_use = set()
@@ -156,15 +184,15 @@ class Planner:
         glue_ids = self._required_glue(items)
         planner = replace(self, kept_ids=self.kept_ids | glue_ids)
         for item in items:
-            if item.key in replacement_plans:
+            if not item.deleting and item.name_and_type in in_use:
+                plan = replace(self, paused=self.paused or DUPLICATE)._plan_item(item, states[item.key], self.listing)
+            elif item.key in replacement_plans:
                 plan = replacement_plans[item.key]
             elif item.deleting and item.source.disabled:
                 plan = self._plan_disabled(item, states[item.key], glue_ids)
             else:
                 plan = planner._plan_item(item, states[item.key], self.listing)
             if not item.deleting:
-                if item.name_and_type in in_use:
-                    plan = replace(plan.block(DUPLICATE), foreign=())
                 in_use.add(item.name_and_type)
             plans.append(plan)
         return plans
@@ -209,8 +237,9 @@ class Planner:
     def couple_replacements(self, plans: Sequence[Plan]) -> list[Plan]:
         """Make each replacement all or nothing: mark its changes as atomic, or cancel them if a member is blocked."""
         plans_by_key = {plan.key: plan for plan in plans}
-        open_items = (plan.item for plan in plans if not plan.is_deleted and not plan.stands_alone)
-        for replacement in self._find_replacements(open_items):
+        open_items = [plan.item.source for plan in plans if not plan.is_deleted and not plan.stands_alone]
+        leftovers = {plan.key for plan in plans if plan.is_orphan}
+        for replacement in find_replacements(open_items, self.provider.codec.abilities.types_conflict, leftovers):
             members = [plans_by_key[key] for key in replacement.members]
             obstacle = self._replacement_obstacle(members)
             for plan in members:
@@ -222,9 +251,6 @@ class Planner:
                     replaced_by = replacement.new[0] if plan.item.deleting else None
                     plans_by_key[plan.key] = replace(plan, is_atomic=True, replaced_by=replaced_by)
         return list(plans_by_key.values())
-
-    def _find_replacements(self, items: Iterable[Item]) -> list[Replacement]:
-        return find_replacements((item.source for item in items), self.provider.codec.abilities.types_conflict)
 
     def _replacement_obstacle(self, members: Sequence[Plan]) -> ConditionResult | None:
         for plan in members:
@@ -265,13 +291,20 @@ class Planner:
             return replace(
                 plan.block(UNVERIFIED), state=replace(plan.state, intent=saved.intent, was_erased=saved.was_erased)
             )
+        if not item.deleting and (obstacle := self._find_obstacle(item)):
+            return plan.block(obstacle)
+        conflict = None if item.deleting else self._peer_conflict(item, [*owned, *foreign], others)
+        # Other members of a routing policy stay even if they are ours, because their sources may not be applied yet.
+        wanted = others if conflict else foreign
+        if wanted and self.holders is not None and (taken := self.holders.select(plan, wanted)):
+            extended = self._plan_item(item, add_ids(saved, (record.id for record in taken)), listing)
+            if all(map(self.holders.find_entries, taken)):
+                return extended
+            # Without an entry of ours, the records may be another owner's, and are not ours until that is checked.
+            return replace(extended, state=plan.state, adopts=extended.blocked is None)
         if item.deleting:
             return self._plan_deletion(plan, foreign, listing)
-        if not item.source.allowed:
-            return plan.block(NOT_ALLOWED)
-        if item.error:
-            return plan.block(invalid_item_result(item.error).programmed)
-        if conflict := self._peer_conflict(item, [*owned, *foreign], others):
+        if conflict:
             return plan.block(condition_false(Reason.PROVIDER_CONFLICT, conflict))
         if foreign:
             plan = self._plan_conflict(plan, foreign, listing)
@@ -280,6 +313,14 @@ class Planner:
         if item.is_omitted and saved.has_had_records:
             return self._plan_omission(plan, listing)
         return self._plan_records(plan, saved, listing, replaces_records=replaces_records)
+
+    def _find_obstacle(self, item: Item) -> ConditionResult | None:
+        """Return why a live item is not written, whatever records exist."""
+        if self.paused is not None:
+            return self.paused
+        if not item.source.allowed:
+            return NOT_ALLOWED
+        return invalid_item_result(item.error).programmed if item.error else None
 
     def _plan_records(self, plan: Plan, saved: RecordSetState, listing: Listing, *, replaces_records: bool) -> Plan:
         """Plan a valid item whose name and type have no foreign records."""
@@ -327,12 +368,10 @@ class Planner:
         for record in foreign:
             if (reason := self.provider.codec.abilities.unmanageable(record)) is not None:
                 return plan.block(condition_false(Reason.PROVIDER_CONFLICT, reason))
-        if self.inheritance is not None and self.inheritance.may_take(item, foreign):
-            owned = [*plan.owned, *foreign]
-            return replace(plan, owned=owned, change=self.provider.codec.diff(item, owned), adopts=True)
+        if self.holders is not None and (reserved := self.holders.find_reserved(item)):
+            return replace(plan.block(refuse_reserved(reserved)), foreign=foreign)
         if item.adoption is not None and not plan.owned:
             adopting = self._plan_adoption(plan, item.adoption, listing)
-            # Ownership entries can still show that the records are ours, as in a cluster that was rebuilt from Git.
             return adopting if adopting.adopts else replace(adopting, foreign=foreign)
         message = (
             f"{self.provider.title} already has an unmanaged record set for {item.source.type} {item.name}. "
@@ -418,17 +457,12 @@ class Planner:
             # The service has evidently allowed a legacy entry of external-dns beside this type.
             records = [record for record in records if not read_entries(self.provider.codec, record)]
         other_types = {record.type for record in records} - {own_type}
-        conflicting = [each for each in sorted(other_types) if self._types_conflict(own_type, each)]
+        known_types = filter(None, map(RecordType.parse, sorted(other_types)))  # The service decides about the rest.
+        conflicting = [each for each in known_types if self.provider.codec.abilities.types_conflict(own_type, each)]
         if not conflicting:
             return None
         message = f"{own_type} {item.name} cannot coexist with the {', '.join(conflicting)} records at that name."
         return condition_false(Reason.PROVIDER_CONFLICT, message)
-
-    def _types_conflict(self, own_type: RecordType, listed_type: str) -> bool:
-        try:
-            return self.provider.codec.abilities.types_conflict(own_type, RecordType(listed_type))
-        except ValueError:
-            return False  # the service decides about types that only it knows
 
     def _exceeds_limit(self, plans: Iterable[Plan]) -> bool:
         return not total_size(plans).fits(self.zone.limits.maximum)

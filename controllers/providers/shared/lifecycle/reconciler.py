@@ -242,7 +242,9 @@ class Lifecycle:
         store.saved_class = access.settings.saved if access.settings is not None else None
         events = ZoneEvents(self._context.recorder, view.key)
         acquire = partial(self._owners.acquire, main)
-        return Steps(self._provider, main, access, store, memory, events, acquire, self._context.now)
+        return Steps(
+            self._provider, main, access, store, memory, events, acquire, self._context.now, self._context.is_absent
+        )
 
     def _inputs(self, view: ZoneUnitView, access: Access, health_revision: int) -> object:
         """Return a value that changes with anything outside the provider that affects the zone's reconcile."""

@@ -5,7 +5,7 @@ A RecordSet is Programmed only when a listing shows its records, never because a
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
@@ -19,6 +19,7 @@ from controllers.api.condition import (
     condition_unknown,
 )
 from controllers.api.replacement import replacement_blocked
+from controllers.api.zone_unit import UnitZone
 from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
 from controllers.providers.shared.lifecycle.batch import Submission, plans_of, select_batches, submit
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
@@ -28,23 +29,21 @@ from controllers.providers.shared.lifecycle.gate import (
     block_hiding_cuts,
     block_intruders,
     block_registry_entry,
-    block_reserved,
     detach_refused,
     is_new_cut,
 )
-from controllers.providers.shared.lifecycle.inheritance import Inheritance
-from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteRecord, RemoteZone
-from controllers.providers.shared.lifecycle.ownership.orphans import is_orphan, plan_obstructing_imports
+from controllers.providers.shared.lifecycle.holders import Holders
+from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone
+from controllers.providers.shared.lifecycle.ownership.orphans import plan_leftovers
 from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTracker, Tracking
 from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend
 from controllers.providers.shared.lifecycle.registry import Heir
-from controllers.providers.shared.lifecycle.registry_import import RegistryImporter
+from controllers.providers.shared.lifecycle.registry_import import ImportPhase, RegistryImporter
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
 from controllers.runtime.metrics import DRIFT_REPAIRS
 from controllers.runtime.recorder import EventType
-from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
 
 SENDING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The change is about to be sent.")
@@ -78,50 +77,28 @@ class SyncResult:
 
 
 async def plan_and_review(
-    planner: Planner,
-    items: Sequence[Item],
-    saved: States,
-    zone_namespace: str,
-    tracker: OwnershipTracker | None,
-    paused: ConditionResult | None = None,
-    heirs: Mapping[str, Heir] | None = None,
+    planner: Planner, holders: Holders, saved: States, tracker: OwnershipTracker | None
 ) -> list[Plan]:
-    """Plan all items, and block what is unsafe or another owner's. This only reads, so a preview can use it too.
+    """Plan the items of `holders`, and block what is unsafe or someone else's. This only reads, so a preview can use it.
 
-    The result can have further plans, which delete orphans. For `paused`, see `RecordSetSyncer.sync`.
-    `heirs` has the imported records that no item has yet, by ID. It is None unless the zone replaces external-dns.
+    The result can have further plans, which delete orphans.
     """
-    items = planner.provider.codec.abilities.resolve_targets(items, planner.zone.id, planner.listing)
-    items_by_key = {item.key: item for item in items}
-    inheritance = Inheritance(planner.provider.codec, planner.listing, zone_namespace, heirs or {})
-
-    def plan_with(recovered: Mapping[ObjectKey, tuple[str, ...]], kept_ids: frozenset[str]) -> list[Plan]:
-        states = dict(saved)
-        for key, ids in recovered.items():
-            # The right to adopt recovers any entry, but does not take an imported record from its heir.
-            if any(inheritance.is_for_another(items_by_key[key], each) for each in planner.listing.with_ids(ids)):
-                continue
-            states[key] = replace(add_ids(states[key], ids), zone_id=planner.zone.id)
-        plans = replace(planner, kept_ids=kept_ids, inheritance=inheritance).plan(items, states)
-        if heirs is not None:
-            plans = [block_registry_entry(block_reserved(plan, inheritance)) for plan in plans]
-        if paused is None:
-            return plans
-        return [plan if plan.item.deleting else replace(plan.block(paused), foreign=()) for plan in plans]
-
-    def is_tenants(item: Item, record: RemoteRecord) -> bool:
-        if item.source.may_adopt and record.id in inheritance.heirs:
-            return True  # `block_reserved` has refused the item if the record waits for another namespace.
-        return inheritance.is_tenants(item, record) or (tracker is not None and tracker.is_tenants(item, record))
-
-    plans = plan_with({}, frozenset())
+    listing = planner.listing
+    items = planner.provider.codec.abilities.resolve_targets(holders.items, planner.zone.id, listing)
+    # These plans say how much of the snapshot to read. They are final unless it has a say in them.
+    plans = replace(planner, holders=holders).plan(items, saved)
+    if tracker is not None and (review := await tracker.read(plans, saved, holders.heirs)):
+        holders = replace(holders, claims=review.claims)
+        if any(record.id not in plan.state.ids for plan in plans for record in listing.matching(plan.item)):
+            plans = replace(planner, holders=holders).plan(items, saved)
+        if kept_ids := review.find_kept_ids(plans):
+            plans = replace(planner, holders=holders, kept_ids=kept_ids).plan(items, saved)
     if tracker is not None:
-        plans = await tracker.review(plans, plan_with, saved, inheritance.heirs)
-    elif heirs:
-        plans += plan_obstructing_imports(inheritance, plans, planner.domain)
-    plans = block_hiding_cuts(plans, saved, planner.listing)
-    plans = block_intruders(plans, saved, planner.provider.codec, planner.listing, zone_namespace, is_tenants)
-    return planner.block_unsafe(plans)
+        plans = tracker.check(plans)
+    plans = block_intruders(block_hiding_cuts(plans, saved, listing), saved, holders)
+    confirmed = tracker.review_orphans(plans, holders) if tracker is not None else []
+    deletions = {plan.key: plan for plan in (*plan_leftovers(holders, plans), *confirmed)}
+    return planner.block_unsafe([*plans, *deletions.values()])
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,14 +108,13 @@ class RecordSetSyncer:
     Attributes:
         tracking: None if ownership tracking is disabled.
         save_results: Writes results to the status before a request is sent.
-        importer: Needed if the store has imported records.
+        importer: Needed if the store has imported or retained records.
     """
 
     provider: ApiProvider
     backend: Backend
     zone: RemoteZone
-    domain: Fqdn
-    zone_namespace: str
+    spec: UnitZone
     tracking: Tracking | None
     store: StatusStore
     backoff: ChangeBackoff
@@ -172,12 +148,19 @@ class RecordSetSyncer:
     async def _sync_listed(
         self, items: Sequence[Item], listing: Listing, paused: ConditionResult | None, *, is_complete: bool
     ) -> SyncResult:
-        planner = Planner(self.provider, self.zone, self.domain, listing, retains_records=self.retains_records)
+        planner = Planner(
+            self.provider,
+            self.zone,
+            Fqdn(self.spec.domain_name),
+            listing,
+            retains_records=self.retains_records,
+            paused=paused,
+        )
         tracker = self._create_tracker(planner, is_complete=is_complete)
         adjusted = [self._accept_listed_ttl(item, listing) for item in await self.backend.abilities.adjust(items)]
         self.store.observe_ttls(adjusted)
-        heirs = self._find_heirs(listing, is_complete=is_complete)
-        plans = await self._plan(adjusted, planner, tracker, paused, heirs)
+        holders = self._find_holders(adjusted, listing, is_complete=is_complete)
+        plans = await self._plan(planner, holders, tracker)
         self._emit_plan_events(plans)
         self._observe_tracking(tracker)
 
@@ -185,7 +168,7 @@ class RecordSetSyncer:
         results |= await self._check_served(plans, results)
         batches = select_batches(plans, self.zone.limits, self.backoff.history_of)
         selected = plans_of(batches)
-        await self._save_intents(selected, results, listing, heirs or ())
+        await self._save_intents(selected, results, listing)
         submission = await submit(self.backend, self.zone, batches)
         results |= self._record_submission(selected, submission, listing)
         if tracker is not None:
@@ -197,27 +180,25 @@ class RecordSetSyncer:
             failure = ProviderError(str(tracker.transient_error))
         return SyncResult(results, self._waits_s(plans, submission, tracker), failure)
 
-    def _find_heirs(self, listing: Listing, *, is_complete: bool) -> Mapping[str, Heir] | None:
-        """Return the `heirs` for `plan_and_review`, and forget the imported records that no longer wait."""
-        state = self.store.registry_import
-        if state is None or self.importer is None:
-            return None
-        if not state.waiting:
-            return {}
-        owned_ids = {record_id for each in self.store.record_sets.values() for record_id in each.ids}
-        heirs, self.store.registry_import = self.importer.find_waiting(
-            state, listing, owned_ids, is_complete=is_complete
-        )
-        return heirs
+    def _find_holders(self, items: Sequence[Item], listing: Listing, *, is_complete: bool) -> Holders:
+        """Label the listed records, and forget the imported ones that no longer wait."""
+        store, heirs = self.store, dict[str, Heir]()
+        if self.importer is not None and store.registry_import.waiting:
+            owned_ids = {record_id for each in store.record_sets.values() for record_id in each.ids}
+            heirs, store.registry_import = self.importer.find_waiting(
+                store.registry_import, listing, owned_ids, is_complete=is_complete
+            )
+        domain, namespace = Fqdn(self.spec.domain_name), self.spec.ref.namespace
+        return Holders(self.provider.codec, domain, listing, namespace, items, heirs, self.spec.taken_over)
 
     def _needs_complete_listing(self, items: Sequence[Item], listing: Listing) -> bool:
         if any(is_new_cut(item, self.store.record_sets[item.key], listing) for item in items):
             return True
         if any(self._may_have_moved(item, listing) for item in items):
             return True
-        # Whether a CNAME that replaces imported addresses resolves depends on other names.
-        heirs = self._find_heirs(listing, is_complete=False) or {}
-        return bool(Inheritance(self.provider.codec, listing, self.zone_namespace, heirs).find_obstructing(items))
+        # Whether a CNAME that replaces leftovers resolves depends on other names, and their deletion on all owners.
+        holders = self._find_holders(items, listing, is_complete=False)
+        return any(holders.find_leftovers(item) for item in items if not item.deleting and not item.error)
 
     def _accept_listed_ttl(self, item: Item, listing: Listing) -> Item:
         """Accept the TTL that the service made of ours, because another write would only be changed again.
@@ -289,34 +270,27 @@ class RecordSetSyncer:
         self.store.ownership = tracker.get_status(self.store.ownership)
         self.store.owner_ids = tracker.owner_ids
 
-    async def _plan(
-        self,
-        items: Sequence[Item],
-        planner: Planner,
-        tracker: OwnershipTracker | None,
-        paused: ConditionResult | None,
-        heirs: Mapping[str, Heir] | None,
-    ) -> list[Plan]:
+    async def _plan(self, planner: Planner, holders: Holders, tracker: OwnershipTracker | None) -> list[Plan]:
         """Plan all items, block what must not be sent, and publish the ownership entries that must come first."""
-        plans = await plan_and_review(
-            planner, items, self.store.record_sets, self.zone_namespace, tracker, paused, heirs
-        )
+        plans = await plan_and_review(planner, holders, self.store.record_sets, tracker)
+        if self.store.registry_import.phase is ImportPhase.DONE:
+            plans = list(map(block_registry_entry, plans))
         plans = self.backoff.hold_back(plans, planner.listing)
-        plans = planner.couple_replacements(detach_refused(plans, self.zone_namespace))
+        plans = planner.couple_replacements(detach_refused(plans, holders.zone_namespace))
+        if self.retains_records:
+            # Only its replacement can remove a retained record, and that may have been refused.
+            plans = [plan.keep_records() if _deletes_alone(plan) else plan for plan in plans]
         if tracker is None:
             return plans
         # A failure to publish blocks plans, and must then also block the other side of their replacements.
         return planner.couple_replacements(await tracker.publish(plans))
 
-    def _desired_names_and_types(self) -> set[tuple[str, str]]:
-        # Not taken from the plans: a terminating zone plans only deletions, which must spare the other items' records.
-        return {item.name_and_type for item in self.store.items if not item.deleting}
-
     def _emit_plan_events(self, plans: Sequence[Plan]) -> None:
         propagation = self.backend.abilities.propagation
-        desired = self._desired_names_and_types()
+        # Not taken from the plans: a terminating zone plans only deletions, which must spare the other items' records.
+        desired = {item.name_and_type for item in self.store.items if not item.deleting}
         for plan in plans:
-            if is_orphan(plan):
+            if plan.is_orphan:
                 continue
             description = f"the existing {plan.item.source.type} records of {plan.item.name}"
             change_id = self.store.record_sets[plan.key].change_id
@@ -326,7 +300,10 @@ class RecordSetSyncer:
                 self.events.on_record_set(plan.key, ADOPTED, f"Adopted {description}.")
             if plan.is_deleted and plan.foreign and plan.item.name_and_type not in desired:
                 was_ours = any(record.id in self.store.record_sets[plan.key].ids for record in plan.foreign)
-                cause = "another cluster has this owner ID" if was_ours else "dns-api did not create or adopt them"
+                kept_for = (
+                    "recordDeletionPolicy is Retain" if self.retains_records else "another cluster has this owner ID"
+                )
+                cause = kept_for if was_ours else "dns-api did not create or adopt them"
                 self.events.on_record_set(plan.key, RETAINED, f"Retained {description} because {cause}.")
 
     async def _check_served(self, plans: Sequence[Plan], results: Results) -> Results:
@@ -343,14 +320,11 @@ class RecordSetSyncer:
             for key, message in unserved.items()
         }
 
-    async def _save_intents(
-        self, plans: Sequence[Plan], results: Results, listing: Listing, imported_ids: Collection[str]
-    ) -> None:
+    async def _save_intents(self, plans: Sequence[Plan], results: Results, listing: Listing) -> None:
         """Save what is about to be created. If the response is lost, nothing else shows who owns those records."""
         creates = any(plan.change.created for plan in plans if plan.change is not None)
         # An imported record is known by its values, so the status must list it before they change.
-        changes_import = any(record.id in imported_ids for plan in plans for record in plan.owned)
-        if not creates and not changes_import:
+        if not creates and not any(plan.adopts for plan in plans):
             return
         sending = {plan.key: Result(self._sending_condition(plan.item), _sent_state(plan, listing)) for plan in plans}
         await self.save_results(results | sending)
@@ -384,8 +358,8 @@ class RecordSetSyncer:
     def _record_accepted(self, plan: Plan, receipt: Receipt, listing: Listing) -> Result:
         if self.store.was_programmed(plan.item):
             DRIFT_REPAIRS.labels(self.provider.name).inc()
-        if is_orphan(plan):
-            cause = "their removal was confirmed" if plan.stands_alone else "their namespace now asks for another type"
+        if plan.is_orphan:
+            cause = "their removal was confirmed" if plan.stands_alone else "a RecordSet of another type replaces them"
             self.events.on_zone(DELETED_EVENT, f"Deleted the orphaned records {plan.key.name}, because {cause}.")
         if plan.replaced_by is None:
             # If the next listing calls for the same change, the service altered or ignored it. Do not resend it at once.
@@ -396,7 +370,7 @@ class RecordSetSyncer:
         # Only the new side of a replacement backs off, so that correcting or deleting it takes effect at once.
         if plan.replaced_by is not None:
             return Result(replacement_blocked(plan.replaced_by), plan.state)
-        if is_orphan(plan):
+        if plan.is_orphan:
             message = f"Failed to delete the orphaned records {plan.key.name}: {rejection.message}"
             self.events.on_zone(ORPHAN_NOT_DELETED, message, EventType.WARNING)
         self.backoff.record(_change_of(plan), rejection.kind, rejection.condition, listing)
@@ -427,6 +401,10 @@ class RecordSetSyncer:
         if tracker is not None and submission.rejected:
             waits_s.append(intervals.change_poll_s)
         return waits_s
+
+
+def _deletes_alone(plan: Plan) -> bool:
+    return plan.item.deleting and plan.change is not None and not plan.is_atomic and not plan.is_orphan
 
 
 def _change_of(plan: Plan) -> Change:

@@ -1,47 +1,28 @@
 """The TXT registry of external-dns, and the records that it assigns to a cluster. This module does no I/O.
 
-A registry entry is a TXT value `heritage=external-dns,external-dns/owner=…,external-dns/resource=…`. Its name
-includes the record type (`a-www` for the A records of `www`); the legacy format uses the record's own name.
-The entry of a routing policy's member has that member's set identifier. Encrypted entries are not recognized.
+The entry of a routing policy's member has that member's set identifier.
 """
 
 from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence, Set
-from dataclasses import dataclass
-from fnmatch import fnmatchcase
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.zone_sources import HostnameFilter, allows_hostname
 from controllers.providers.shared.lifecycle.model import RemoteRecord
-from controllers.providers.shared.lifecycle.peers import (
-    set_identifier_of,
-)
+from controllers.providers.shared.lifecycle.peers import set_identifier_of
 from controllers.providers.shared.lifecycle.protocol import Codec
 from controllers.providers.shared.ownership import NAMESPACE_PATTERN, ImportRegistry
+from ownership.external_dns import TYPE_TEMPLATE, Affix, parse_txt_name, parse_txt_value
 from ownership.member import MemberType
 from zonemodel.records import RecordType
 
 HOST_TYPES: Final = frozenset({"A", "AAAA", "CNAME"})
-HERITAGE: Final = "heritage=external-dns"
-TYPE_TEMPLATE: Final = "%{record_type}"
-REGISTRY_TYPES: Final = tuple(
-    map(RecordType, ("AAAA", "A", "CNAME", "NS", "MX", "PTR", "SRV", "NAPTR", "TXT", "DNAME", "TLSA"))
-)
 SHARED_OWNER_ID: Final = "default"
 """The ID of every instance that was given none, so its entries can be another cluster's."""
-_HOST_TYPE_TAG: Final = re.compile(r"(?:a|cname)-")
-
-
-@dataclass(frozen=True, slots=True)
-class Affix:
-    """The external-dns settings `--txt-prefix`, `--txt-suffix` and `--txt-wildcard-replacement`."""
-
-    prefix: str = ""
-    suffix: str = ""
-    wildcard: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,15 +40,26 @@ class RegistryEntry:
 
 @dataclass(frozen=True, slots=True)
 class Heir:
-    """The namespace that gets an imported record.
+    """The namespace that gets an imported or retained record.
 
     Attributes:
-        namespace: Empty if the registry names none. The record is then for any namespace that may adopt it.
-        is_proven: The record is certainly this cluster's. Otherwise, only a request for its present targets shows that.
+        namespace: Empty if the registry names none.
+        is_proven: The record is certainly this cluster's.
+        is_abandoned: The source of the record has given it up.
     """
 
     namespace: str
     is_proven: bool
+    is_abandoned: bool = False
+
+    @property
+    def is_released(self) -> bool:
+        return self.is_proven and self.is_abandoned
+
+    @property
+    def is_doubtful(self) -> bool:
+        """Whether other targets show that the record is another cluster's. An abandoned one has no request to compare."""
+        return not self.is_proven and not self.is_abandoned
 
 
 def find_imports(
@@ -75,49 +67,47 @@ def find_imports(
     records: Sequence[RemoteRecord],
     registries: Sequence[ImportRegistry],
     hostnames: HostnameFilter | None = None,
+    takeovers: Mapping[str, str] | None = None,
+    is_absent: Callable[[str], bool] = lambda _: False,
 ) -> dict[str, Heir]:
     """Return the heir of each record that these instances leave, by record ID. `records` are all of one zone.
 
     Clusters can share an owner ID if their domain filters differ, so names outside `hostnames` are left alone.
+    `takeovers` override the namespaces of the entries. `is_absent` returns whether an entry's object is known not to exist.
     Raises PatternError.
     """
-    readers = [
-        Registry(codec, records, Affix(each.txt_prefix, each.txt_suffix, each.txt_wildcard_replacement), each.owner_id)
-        for each in registries
-    ]
+    readers = [Registry(codec, records, each) for each in registries]
     owner_ids = {each.owner_id for each in registries}
-    assigned = {name.hostname: name.namespace for each in registries for name in each.unregistered}
     heirs = {}
     for record in records:
         if read_entries(codec, record) or codec.abilities.unmanageable(record):
             continue
         owners = {owner for reader in readers for owner in reader.owners(record)}
-        if not owners <= owner_ids or not allows_hostname(hostnames, record.name):
+        if not owners or not owners <= owner_ids or not allows_hostname(hostnames, record.name):
             continue
         namespaces = {namespace for reader in readers for namespace in reader.namespaces(record)}
-        is_proven = bool(namespaces) and SHARED_OWNER_ID not in owners
-        if record.type in HOST_TYPES and record.name in assigned:
-            heirs[record.id] = Heir(assigned[record.name], is_proven)
+        is_proven = SHARED_OWNER_ID not in owners
+        if record.type in HOST_TYPES and takeovers and record.name in takeovers:
+            heirs[record.id] = Heir(takeovers[record.name], is_proven)
         elif namespaces:
-            heirs[record.id] = Heir(namespaces.pop() if len(namespaces) == 1 else "", is_proven)
+            is_abandoned = all(is_absent(each) for reader in readers for each in reader.resources(record))
+            heirs[record.id] = Heir(namespaces.pop() if len(namespaces) == 1 else "", is_proven, is_abandoned)
     return heirs
 
 
+def without_releases(heirs: Mapping[str, Heir]) -> dict[str, Heir]:
+    """Return the heirs for an untracked zone. There a rebuilt cluster imports too, and its sources may only be late."""
+    return {key: replace(heir, is_abandoned=False) if heir.is_released else heir for key, heir in heirs.items()}
+
+
 class Registry:
-    """The owners of records, by name, type and set identifier.
+    """The owners of records, by name, type and set identifier, as the instance with these settings reads them."""
 
-    `owner_id` is this cluster's. `adopted` has shell patterns for the names that the user declares to be ours if they
-    have no entry. A name that another owner may have registered under its own prefix must be listed literally.
-    """
-
-    def __init__(
-        self, codec: Codec, records: Iterable[RemoteRecord], affix: Affix, owner_id: str, adopted: Sequence[str] = ()
-    ) -> None:
+    def __init__(self, codec: Codec, records: Iterable[RemoteRecord], settings: ImportRegistry) -> None:
         self.codec = codec
-        self._owner_id = owner_id
-        self._adopted = adopted
+        self._owner_id = settings.owner_id
         self._entries: dict[tuple[str, str | None, str], set[RegistryEntry]] = defaultdict(set)
-        self._maybe_foreign: set[tuple[str, str]] = set()
+        affix = settings.affix
         for record in records:
             for entry in read_entries(codec, record):
                 self._add(record, entry, affix)
@@ -130,10 +120,6 @@ class Registry:
         affixes = {affix} if entry.owner == self._owner_id else {affix, Affix()}
         for name, kind in filter(None, (parse_txt_name(record.name, each) for each in affixes)):
             self._entries[name, kind, set_identifier].add(entry)
-        if entry.owner != self._owner_id:
-            # Its prefix is unknown, so whatever follows a type can be the name of its record.
-            names = (record.name[tag.end() :] for tag in _HOST_TYPE_TAG.finditer(record.name))
-            self._maybe_foreign.update((name, set_identifier) for name in names)
 
     def _drop_legacy_twins(self) -> None:
         """Keep a source for the host `a-sso` from getting `sso`, whose entry has the name of that host's legacy entry.
@@ -147,19 +133,6 @@ class Registry:
                 twins.append(((*misread, set_identifier), {each for each in entries if each.owner == self._owner_id}))
         for key, entries in twins:
             self._entries[key] -= entries
-
-    def is_entry(self, record: RemoteRecord) -> bool:
-        return bool(read_entries(self.codec, record))
-
-    def is_ours(self, record: RemoteRecord) -> bool:
-        """Return whether this cluster alone owns a record."""
-        if owners := self.owners(record):
-            return owners == {self._owner_id}
-        if record.type not in HOST_TYPES:
-            return False
-        if (record.name, set_identifier_of(self.codec, record)) in self._maybe_foreign:
-            return record.name in self._adopted
-        return any(fnmatchcase(record.name, each) for each in self._adopted)
 
     def owners(self, record: RemoteRecord) -> Set[str]:
         """Return the owner IDs in the entries for a record's type or, without any, in its legacy entry."""
@@ -196,46 +169,3 @@ def read_entries(codec: Codec, record: RemoteRecord) -> list[RegistryEntry]:
     values = codec.txt_values(record) if record.type == RecordType.TXT else ()
     parsed = (parse_txt_value(each.decode(errors="replace")) for each in values)
     return [RegistryEntry(each.get("owner", ""), each.get("resource", "")) for each in parsed if each is not None]
-
-
-def parse_txt_value(text: str) -> Mapping[str, str] | None:
-    """Parse the fields of a registry value, or return None for any other TXT value."""
-    parts = text.strip().strip('"').split(",")
-    if HERITAGE not in parts:
-        return None
-    pairs = (part.partition("=") for part in parts if part != HERITAGE)
-    return {key.removeprefix("external-dns/"): value for key, _, value in pairs}
-
-
-def parse_txt_name(txt_name: str, affix: Affix) -> tuple[str, RecordType | None] | None:
-    """Map a registry name to its record's name and type, or return None if the prefix or suffix does not match."""
-    templated = TYPE_TEMPLATE in affix.prefix + affix.suffix
-    for record_type in REGISTRY_TYPES if templated else ():
-        found = _strip_affix(txt_name, affix, record_type.lower())
-        if found is not None:
-            return _restore_wildcard(found, affix), record_type
-    found = _strip_affix(txt_name, affix, "")
-    if found is None:
-        return None
-    first, dot, rest = found.partition(".")
-    kind, dash, label = first.partition("-")
-    for record_type in REGISTRY_TYPES:
-        if dash and kind == record_type.lower() and label and not templated:
-            return _restore_wildcard(f"{label}{dot}{rest}", affix), record_type
-    return _restore_wildcard(found, affix), None
-
-
-def _strip_affix(txt_name: str, affix: Affix, kind: str) -> str | None:
-    prefix, suffix = (each.lower().replace(TYPE_TEMPLATE, kind) for each in (affix.prefix, affix.suffix))
-    if not txt_name.startswith(prefix):
-        return None
-    name = txt_name.removeprefix(prefix)
-    if not suffix:
-        return name or None
-    first, separator, rest = name.partition(f"{suffix}.")
-    return f"{first}.{rest}" if separator and first and "." not in first else None
-
-
-def _restore_wildcard(name: str, affix: Affix) -> str:
-    first, dot, rest = name.partition(".")
-    return f"*{dot}{rest}" if affix.wildcard and first == affix.wildcard.lower() else name

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import hashlib
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final
@@ -14,12 +14,12 @@ from pydantic import ValidationError
 
 from controllers.api.condition import Reason, condition_false
 from controllers.api.pattern import PatternError
-from controllers.api.zone_sources import HostnameFilter
+from controllers.api.zone_unit import UnitZone
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.events import IMPORTED, NOT_IMPORTED, ZoneEvents
 from controllers.providers.shared.lifecycle.model import Listing, RemoteRecord, RemoteZone
 from controllers.providers.shared.lifecycle.protocol import Backend, Codec, Parameters
-from controllers.providers.shared.lifecycle.registry import Heir, find_imports
+from controllers.providers.shared.lifecycle.registry import Heir, find_imports, without_releases
 from controllers.runtime.recorder import EventType
 from kube.text import format_list, pluralize
 from ownership.backends.protocol import Backend as OwnershipBackend
@@ -32,57 +32,58 @@ IMPORTING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Reading the 
 MAX_STATE_BYTES: Final = 384 * 1024
 """Room for about 30,000 records. With the largest spec, the ZoneUnit still fits in etcd."""
 _DIGEST_CHARS: Final = 12
-_GROUP_OVERHEAD_BYTES: Final = len('{"namespace":"","proven":false,"digests":""},')
+_GROUP_OVERHEAD_BYTES: Final = len('{"namespace":"","proven":false,"abandoned":false,"digests":""},')
 _MAX_NAMED_NAMESPACES: Final = 5
 
 
 class ImportPhase(StrEnum):
+    NONE = "None"
     DUE = "Due"
     DONE = "Done"
 
 
 class WaitingRecords(Model):
-    """The imported records of one heir that no RecordSet has yet. Spaces separate their digests."""
+    """The imported or retained records of one heir that no RecordSet has yet. Spaces separate their digests."""
 
     namespace: str
     proven: bool
+    abandoned: bool = False
     digests: str
 
 
 class ImportState(Model):
-    """The persisted state of the import. A Zone that first connected without `importRegistries` has none.
+    """The persisted state of the import. It stays NONE in a Zone that first connected without `importRegistries`.
 
     `repeat` is a digest of the `repeatTokens` that have been used.
     """
 
-    phase: ImportPhase
+    phase: ImportPhase = ImportPhase.NONE
     waiting: tuple[WaitingRecords, ...] = ()
     repeat: str | None = None
 
     @classmethod
-    def parse(cls, stored: object) -> ImportState | None:
+    def parse(cls, stored: object) -> ImportState:
         try:
-            return None if stored is None else cls.model_validate(stored)
+            return cls.model_validate(stored)
         except ValidationError:
-            return None
+            return NO_IMPORT
 
-    @classmethod
-    def from_heirs(cls, heirs: Mapping[str, Heir], repeat: str | None) -> ImportState:
-        """Return the state after the import, with as many of these digests as fit."""
-        return cls(phase=ImportPhase.DONE, waiting=tuple(_group_by_heir(heirs)), repeat=repeat)
+    def with_heirs(self, heirs: Mapping[str, Heir]) -> ImportState:
+        """Return the state with as many of these digests as fit."""
+        return self.model_copy(update={"waiting": tuple(_group_by_heir(heirs))})
 
     def to_heirs(self) -> dict[str, Heir]:
         heirs: dict[str, Heir] = {}
         for each in self.waiting:
-            heirs |= dict.fromkeys(each.digests.split(), Heir(each.namespace, each.proven))
+            heirs |= dict.fromkeys(each.digests.split(), Heir(each.namespace, each.proven, each.abandoned))
         return heirs
 
-    def with_retained(self, zone_id: str, tenants: Mapping[str, str]) -> ImportState:
-        """Let records, by ID, wait for their tenants again. `find_waiting` adds their values when it next sees them."""
-        retained = {_compute_digest(zone_id, each): Heir(tenant, is_proven=True) for each, tenant in tenants.items()}
-        return self.from_heirs(self.to_heirs() | retained, self.repeat)
+    def with_retained(self, zone_id: str, heirs: Mapping[str, Heir]) -> ImportState:
+        """Let records, by ID, wait for their heirs. `find_waiting` adds their values when it next sees them."""
+        return self.with_heirs(self.to_heirs() | {_compute_digest(zone_id, each): heirs[each] for each in heirs})
 
 
+NO_IMPORT: Final = ImportState()
 DUE: Final = ImportState(phase=ImportPhase.DUE)
 
 
@@ -95,11 +96,9 @@ def _digest_tokens(parameters: Parameters) -> str | None:
     return _compute_digest(*tokens) if tokens else None
 
 
-def must_repeat(state: ImportState | None, parameters: Parameters) -> bool:
+def must_repeat(state: ImportState, parameters: Parameters) -> bool:
     """Return whether the ZoneClass asks a Zone that has finished its import for another."""
-    if state is None or state.phase is not ImportPhase.DONE:
-        return False
-    return _digest_tokens(parameters) not in (None, state.repeat)
+    return state.phase is ImportPhase.DONE and _digest_tokens(parameters) not in (None, state.repeat)
 
 
 async def identify_snapshot(backend: OwnershipBackend, owner: OwnerID | None) -> str | None:
@@ -128,7 +127,8 @@ def _group_by_heir(heirs: Mapping[str, Heir]) -> Iterator[WaitingRecords]:
         if count <= 0:
             return
         free_bytes -= count * (_DIGEST_CHARS + 1)
-        yield WaitingRecords(namespace=heir.namespace, proven=heir.is_proven, digests=" ".join(digests[:count]))
+        kept = " ".join(digests[:count])
+        yield WaitingRecords(namespace=heir.namespace, proven=heir.is_proven, abandoned=heir.is_abandoned, digests=kept)
 
 
 @dataclass(slots=True)
@@ -146,7 +146,7 @@ class ImportMemory:
 
 @dataclass(frozen=True, slots=True)
 class RegistryImporter:
-    """The import for one zone, during one reconcile."""
+    """The import for one zone, during one reconcile. `is_absent` is as in `find_imports`."""
 
     codec: Codec
     backend: Backend
@@ -154,17 +154,20 @@ class RegistryImporter:
     parameters: Parameters
     memory: ImportMemory
     events: ZoneEvents
-    hostnames: HostnameFilter | None
+    spec: UnitZone
+    is_absent: Callable[[str], bool]
 
-    async def advance(self, state: ImportState | None) -> ImportState | None:
+    async def advance(self, state: ImportState) -> ImportState:
         """Return the next state, which must be saved before anything is written to the zone. Raises ProviderError."""
         is_repeat = must_repeat(state, self.parameters)
-        if state is not None and state.phase is ImportPhase.DONE and not is_repeat:
+        if state.phase is ImportPhase.DONE and not is_repeat:
             return state
         if not self.parameters.import_registries:
-            return None
-        if state is None:
-            return self._skip("the Zone was connected before its ZoneClass had importRegistries", EventType.WARNING)
+            return NO_IMPORT if state == DUE else state
+        if state.phase is ImportPhase.NONE:
+            return self._skip(
+                state, "the Zone was connected before its ZoneClass had importRegistries", EventType.WARNING
+            )
 
         listing = await self.backend.list_records(self.zone, ())
         if listing.unverified_sets:
@@ -174,10 +177,9 @@ class RegistryImporter:
             self.memory.first_reading = reading
             return DUE
         if not is_repeat and await self._was_imported():
-            return self._skip("the zone already has the ownership records of this owner ID", EventType.NORMAL)
+            return self._skip(state, "the zone already has the ownership records of this owner ID", EventType.NORMAL)
         found = state.to_heirs() | self.memory.first_reading | reading
-        self.memory.first_reading = None
-        imported = ImportState.from_heirs(found, _digest_tokens(self.parameters))
+        imported = self._finish(found)
         self._report(imported.to_heirs().values(), len(found))
         return imported
 
@@ -201,14 +203,19 @@ class RegistryImporter:
             self.memory.absent = absent
         if finished or retained:
             remaining = {each: heir for each, heir in waiting.items() if each not in finished}
-            state = ImportState.from_heirs(remaining, state.repeat)
+            state = state.with_heirs(remaining)
         return {record_id: waiting[digest] for digest, record_id in listed.items() if digest not in finished}, state
 
     def _read(self, records: Sequence[RemoteRecord]) -> dict[str, Heir]:
+        registries, spec = self.parameters.import_registries, self.spec
         try:
-            heirs = find_imports(self.codec, records, self.parameters.import_registries, self.hostnames)
+            heirs = find_imports(
+                self.codec, records, registries, spec.source_hostnames, spec.taken_over, self.is_absent
+            )
         except PatternError as error:  # The Zone has bypassed admission.
             raise ProviderError(f"Correct the pattern in the Zone's spec.sources.hostnames: {error}.") from error
+        if self.parameters.ownership.owner is None:
+            heirs = without_releases(heirs)
         return {self._digest(record): heirs[record.id] for record in records if record.id in heirs}
 
     def _digest(self, record: RemoteRecord) -> str:
@@ -222,18 +229,21 @@ class RegistryImporter:
         is_rolled_back = any(snapshot in each.repeat_tokens for each in self.parameters.import_registries)
         return snapshot is not None and not is_rolled_back
 
-    def _skip(self, cause: str, kind: EventType) -> ImportState:
-        self.memory.first_reading = None
+    def _skip(self, state: ImportState, cause: str, kind: EventType) -> ImportState:
         message = f"Did not import the registry of external-dns, because {cause}. Adopt any records that conflict."
         self.events.on_zone(NOT_IMPORTED, message, kind)
-        return ImportState.from_heirs({}, _digest_tokens(self.parameters))
+        return self._finish(state.to_heirs())
+
+    def _finish(self, heirs: Mapping[str, Heir]) -> ImportState:
+        self.memory.first_reading = None
+        return ImportState(phase=ImportPhase.DONE, repeat=_digest_tokens(self.parameters)).with_heirs(heirs)
 
     def _report(self, heirs: Collection[Heir], found: int) -> None:
         owners = ", ".join(sorted({each.owner_id for each in self.parameters.import_registries}))
         message = f"Imported {pluralize(len(heirs), 'record')} of external-dns owner {owners}."
         if namespaces := sorted({each.namespace for each in heirs if each.namespace}):
             message += f" Namespaces: {format_list(namespaces, _MAX_NAMED_NAMESPACES)}."
-        if unproven := sum(not each.is_proven for each in heirs):
+        if unproven := sum(each.is_doubtful for each in heirs):
             message += (
                 f" Another cluster may own {unproven:,} of them, so only a request for the same targets takes those."
             )

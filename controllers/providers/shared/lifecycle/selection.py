@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from controllers.api.zone_unit import UnitZone
 from controllers.providers.shared.dangling import replacing_cnames
 from controllers.providers.shared.lifecycle.gate import is_gated, names_above
 from controllers.providers.shared.lifecycle.model import Item
@@ -47,8 +48,7 @@ class NameSelector:
     """The rules for one sync of a zone."""
 
     codec: Codec
-    domain: Fqdn
-    zone_namespace: str
+    spec: UnitZone
     store: StatusStore
     baseline: Baseline
     records_per_page: int
@@ -60,14 +60,14 @@ class NameSelector:
         open_items = [item for item in items if self._is_open(item)]
         names: set[str] = {item.name for item in open_items}
         for item in open_items:
-            if is_gated(item, self.store.record_sets[item.key], self.zone_namespace):
+            if is_gated(item, self.store.record_sets[item.key], self.spec.ref.namespace):
                 names.update(names_above(item))
         names = self._add_linked_names(names, items, max_names)
         if len(names) > max_names or not all(map(_PLAIN_NAME.fullmatch, names)):
             return None
         selected = [item for item in items if item.name in names]
         # Whether a CNAME resolves depends on a chain of names, and on the wildcards and delegations above each.
-        if replacing_cnames([item.source for item in selected], self.domain):
+        if replacing_cnames([item.source for item in selected], Fqdn(self.spec.domain_name)):
             return None
         return None if any(map(self._needs_listing, selected)) else names
 

@@ -20,9 +20,11 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMe
 from controllers.providers.shared.lifecycle.ownership.tracker import Tracking
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.record_set import DEFERRED, RecordSetSyncer, SyncResult
+from controllers.providers.shared.lifecycle.registry import Heir
 from controllers.providers.shared.lifecycle.registry_import import (
     DUE,
     IMPORTING,
+    NO_IMPORT,
     ImportMemory,
     RegistryImporter,
     must_repeat,
@@ -33,7 +35,6 @@ from controllers.providers.shared.lifecycle.store import DELETED, Result, Result
 from controllers.providers.shared.lifecycle.zone import CREATING, DELETING, PAUSED, ZoneManager, ZoneOutcome
 from controllers.providers.shared.view import ItemCache
 from ownership.naming import OwnerID
-from zonemodel.name import Fqdn
 
 IDENTITY_NOT_READY: Final = condition_false(
     Reason.PROVIDER_IDENTITY_NOT_READY, "Changes are paused until the ZoneClass's identity is ready."
@@ -106,6 +107,7 @@ class Steps:
     events: ZoneEvents
     acquire: Callable[[str], bool]
     now: Callable[[], float]
+    is_absent: Callable[[str], bool]
     _completed: Results = field(default_factory=dict)
     """The deletions that this reconcile has completed so far."""
 
@@ -141,7 +143,7 @@ class Steps:
     async def _sync_accepted(self, manager: ZoneManager) -> Report:
         store = self.store
         await store.add_finalizers()
-        is_new = store.zone.zone_id is None and store.registry_import is None
+        is_new = store.zone.zone_id is None and store.registry_import == NO_IMPORT
         if is_new and manager.parameters.import_registries:
             store.registry_import = DUE  # It is saved together with the zone's ID, so no crash can skip the import.
         outcome = await self._ensure_zone(manager)
@@ -158,14 +160,9 @@ class Steps:
         return await self._sync_records(manager, outcome, self._open_items())
 
     def _create_importer(self, manager: ZoneManager, zone: RemoteZone) -> RegistryImporter:
+        codec, memory = self.provider.codec, self.memory.imports
         return RegistryImporter(
-            self.provider.codec,
-            manager.backend,
-            zone,
-            manager.parameters,
-            self.memory.imports,
-            self.events,
-            manager.spec.source_hostnames,
+            codec, manager.backend, zone, manager.parameters, memory, self.events, manager.spec, self.is_absent
         )
 
     async def finalize(self) -> Report | None:
@@ -262,8 +259,7 @@ class Steps:
             provider=self.provider,
             backend=manager.backend,
             zone=zone,
-            domain=Fqdn(manager.spec.domain_name),
-            zone_namespace=manager.spec.ref.namespace,
+            spec=manager.spec,
             tracking=self._describe_tracking(manager, zone, is_paused=paused is not None),
             store=self.store,
             backoff=self.memory.backoff,
@@ -290,10 +286,8 @@ class Steps:
             snapshot = self.memory.snapshot = self._create_snapshot_memory(zone, owner)
         return Tracking(
             memory=snapshot,
-            zone_namespace=manager.spec.ref.namespace,
             items=self.store.items,
             former_owners=tuple(each for each in self.store.owner_ids if each != owner),
-            retains_records=manager.parameters.record_deletion_policy is DeletionPolicy.RETAIN,
             only_deletes=is_paused or self.main.deleting,
             unit_uid=self.main.meta.uid,
             removal_token=manager.spec.remove_orphans,
@@ -326,10 +320,7 @@ class Steps:
         if self.memory.backoff.awaits_room() or self._is_removal_confirmed():
             return None
         per_page = partial_listing.records_per_page
-        selector = NameSelector(
-            self.provider.codec, syncer.domain, syncer.zone_namespace, self.store, baseline, per_page
-        )
-        names = selector.select(items)
+        names = NameSelector(self.provider.codec, syncer.spec, self.store, baseline, per_page).select(items)
         if names is None or syncer.tracking is None:
             return names
         if syncer.tracking.needs_complete_listing(names):
@@ -387,21 +378,19 @@ class Steps:
                     f"Retained the {item.source.type} records of {item.name} because recordDeletionPolicy is Retain."
                 )
                 self.events.on_record_set(item.key, RETAINED, message)
-        if settings.parameters.ownership.owner is None:
-            self._remember_retained()
+                self._remember_retained(item, is_tracked=settings.parameters.ownership.owner is not None)
 
-    def _remember_retained(self) -> None:
-        """In a zone that replaces external-dns, let a source get its records back without tracking, as it did there."""
+    def _remember_retained(self, item: Item, *, is_tracked: bool) -> None:
+        """Save who may have an item's retained records, unless the snapshot says so already."""
         store = self.store
-        if store.registry_import is None or store.zone.zone_id is None:
+        # A second cluster with this owner ID may still have the source.
+        heir = Heir(item.source.tenant, is_proven=True, is_abandoned=item.source.released and not self._reports_twin())
+        if store.zone.zone_id is None or (is_tracked and not heir.is_released):
             return
-        tenants: dict[str, str] = {}
-        for item in store.items:
-            if item.key in self._completed:
-                tenants |= dict.fromkeys(store.record_sets[item.key].ids, item.source.tenant)
-                store.record_sets[item.key] = NO_RECORDS
-        if tenants:
-            store.registry_import = store.registry_import.with_retained(store.zone.zone_id, tenants)
+        heirs = dict.fromkeys(store.record_sets[item.key].ids, heir)
+        store.registry_import = store.registry_import.with_retained(store.zone.zone_id, heirs)
+        store.record_sets[item.key] = NO_RECORDS
+        self.memory.baseline = None  # The next listing notes their values, before anyone else edits them.
 
     def _is_retained(self) -> bool:
         if self.main.spec.zone.keep_records or self._reports_twin():

@@ -25,7 +25,7 @@ from controllers.api.ttl import TTL_ADJUSTMENT, TtlAdjustment, read_ttl_adjustme
 from controllers.api.zone_unit import ERASED_STATE, PrivateProviderData, ZoneUnitStatus, is_pruned
 from controllers.providers.shared.lifecycle.access import ZONE_PROPAGATED_REASONS, SavedClass
 from controllers.providers.shared.lifecycle.model import Item, RemoteZone
-from controllers.providers.shared.lifecycle.registry_import import DUE, ImportState
+from controllers.providers.shared.lifecycle.registry_import import DUE, NO_IMPORT, ImportState
 from controllers.providers.shared.lifecycle.state import RecordSetState, StateFormat, Stored, StoredZone, ZoneState
 from controllers.providers.shared.reporter import StatusReporter
 from controllers.providers.shared.status import ItemHealth, ItemResult, ProviderFields, ZoneResult, invalid_item_result
@@ -100,7 +100,7 @@ class StatusStore:
         saved_class: The ZoneClass settings to save with the zone's state.
         ownership: The state of ownership tracking, to write with the next `report`.
         owner_ids: The owner IDs that may have entries for the records. They are kept while tracking is off.
-        registry_import: The state of the import from external-dns, to save with the zone's state.
+        registry_import: The records that were imported from external-dns or retained, to save with the zone's state.
     """
 
     def __init__(
@@ -259,7 +259,7 @@ class StatusStore:
             state[SAVED_CLASS_KEY] = self.saved_class.dump()
         if self.owner_ids:
             state[OWNER_IDS_KEY] = list(self.owner_ids)
-        if self.registry_import is not None:
+        if self.registry_import != NO_IMPORT:
             state[IMPORT_KEY] = self.registry_import.dump()
         return replace(stored, state=state)
 

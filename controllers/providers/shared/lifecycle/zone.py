@@ -20,9 +20,7 @@ from controllers.api.condition import (
 )
 from controllers.api.zone_unit import UnitZone
 from controllers.providers.shared.api import CreationPolicy
-from controllers.providers.shared.lifecycle.abilities import (
-    ZoneAdministration,
-)
+from controllers.providers.shared.lifecycle.abilities import ZoneAdministration
 from controllers.providers.shared.lifecycle.errors import CreationTokenUsedError, ProviderError
 from controllers.providers.shared.lifecycle.events import ADOPTED, DELETED, ZoneEvents
 from controllers.providers.shared.lifecycle.model import RemoteZone

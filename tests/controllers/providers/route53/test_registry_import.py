@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from controllers.providers.route53.codec import Route53Record, parse_record
+from controllers.providers.shared.lifecycle.holders import Holders
 from controllers.providers.shared.lifecycle.model import Listing
 from controllers.providers.shared.lifecycle.plan import Planner
 from controllers.providers.shared.lifecycle.record_set import plan_and_review
@@ -59,9 +60,11 @@ async def test_only_our_member_of_a_shared_name_is_taken(
         records += [*sets(weighted(owner)), entry("a-www", owner, SetIdentifier=owner, Weight=1)]
     item = convert(weighted(member, 5, TWO) | {"tenantNamespace": tenant, "mayAdopt": may_adopt})
     planner = Planner(describe(CODEC), ZONE, Fqdn("example.test"), Listing(records))
-    heirs = find_imports(CODEC, records, REGISTRIES)
+    holders = Holders(
+        CODEC, planner.domain, planner.listing, "platform", [item], find_imports(CODEC, records, REGISTRIES)
+    )
 
-    (plan,) = await plan_and_review(planner, [item], {item.key: NO_RECORDS}, "platform", None, heirs=heirs)
+    (plan,) = await plan_and_review(planner, holders, {item.key: NO_RECORDS}, None)
 
     assert (plan.change is not None) is is_taken
     assert plan.held == (records[:1] if is_taken else [])

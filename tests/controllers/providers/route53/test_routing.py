@@ -13,6 +13,7 @@ from controllers.providers.route53.record_group import desired_sets, find_group_
 from controllers.providers.route53.records import Route53Records
 from controllers.providers.route53.state import Route53Format
 from controllers.providers.shared.lifecycle.gate import block_intruders
+from controllers.providers.shared.lifecycle.holders import Holders
 from controllers.providers.shared.lifecycle.model import Item, Listing
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from tests.controllers.providers.route53.fake.server import FakeAws
@@ -205,7 +206,7 @@ def test_joining_another_writers_policy_needs_a_grant_that_lists_the_name(may_ad
     plans = plan_all(CODEC, [request], {}, theirs)
 
     (plan,) = block_intruders(
-        plans, {request.key: RecordSetState()}, CODEC, Listing(theirs), "platform", lambda *_: False
+        plans, {request.key: RecordSetState()}, Holders(CODEC, Fqdn("example.test"), Listing(theirs), "platform")
     )
 
     assert (plan.change is not None) is bool(may_adopt)

@@ -7,7 +7,7 @@ that another owner shares, waits for its entries. See ADR 0026. The rules betwee
 |---|---|
 | `tracker` | The steps of one sync. |
 | `claims` | Describes items and listed records as ownership members. |
-| `review` | Recovers records, and blocks the plans that would harm another owner or tenant. |
+| `review` | Blocks the plans that would harm another owner. |
 | `entries` | Computes the entries that follow from the plans. |
 | `orphans` | Finds the records that only the snapshot still knows. |
 | `snapshot` | Reads and writes the ownership records, and says when that does not work. |

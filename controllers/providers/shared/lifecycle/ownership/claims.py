@@ -9,25 +9,18 @@ from typing import Final
 
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
 from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMemory
-from controllers.providers.shared.lifecycle.peers import (
-    desired_members_of,
-    is_routed,
-    set_identifier_of,
-    split_by_set_identifier,
-)
+from controllers.providers.shared.lifecycle.peers import desired_members_of, set_identifier_of, split_by_set_identifier
 from controllers.providers.shared.lifecycle.plan import Plan, States
 from controllers.providers.shared.lifecycle.protocol import Codec
+from ownership.entry import Entry
 from ownership.member import Member, proxied_member
-from ownership.naming import OwnerID, tenant_tag
-from ownership.policy import Claimant, Members, RecordSetPolicy, Units
+from ownership.naming import OwnerID
+from ownership.policy import Members, RecordSetPolicy, Units
 from ownership.view import RecordKey, ZoneOwnership
+from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
 OTHER_FAMILY: Final = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}
-
-
-def key_of(item: Item) -> RecordKey:
-    return item.name, item.source.type
 
 
 def merge(units: Units) -> Members:
@@ -50,13 +43,12 @@ class Claims:
     listing: Listing
     items: Sequence[Item]
     saved: States
-    zone_namespace: str
     former_owners: Collection[OwnerID]
 
     @cached_property
     def live_items(self) -> Mapping[RecordKey, Item]:
         """The items that are not terminating."""
-        return {key_of(item): item for item in self.items if not item.deleting}
+        return {item.name_and_type: item for item in self.items if not item.deleting}
 
     def is_in_status(self, item: Item) -> bool:
         """Return whether the status lists records of the item. They remain the item's whatever the snapshot says."""
@@ -66,13 +58,24 @@ class Claims:
         """Return whether the status lists records of the item, or a request that may have created some."""
         return item.key in self.saved and self.saved[item.key].may_own_records
 
-    def claimant(self, item: Item) -> Claimant:
-        return Claimant(
-            tenant_tag(self.view.state.zone, item.source.tenant),
-            may_adopt=item.source.may_adopt_in(self.zone_namespace),
-            adopts=item.takes_over_in(self.zone_namespace),
-            is_routed=bool(item.source.may_adopt) and is_routed(self.codec, item),
-        )
+    def find_entries(self, record: RemoteRecord) -> list[Entry]:
+        """Return this owner's entries for a record, if they list all its values."""
+        if (record_type := RecordType.parse(record.type)) is None:
+            return []
+        key = Fqdn(record.name), record_type
+        return self.policy(key).find_entries(merge(self.units(key, [record])))
+
+    def may_be_shared(self, record: RemoteRecord) -> bool:
+        """Return whether another owner lists a record, or may."""
+        key = Fqdn(record.name), RecordType(record.type)
+        if self.policy(key).owners_of(merge(self.units(key, [record]))) or self.view.find_doubt(key):
+            return True
+        return bool(self.describe_unreadable()) and not self.find_entries(record)
+
+    def describe_unreadable(self) -> str:
+        """Return what is wrong with the snapshots that could list any record, or an empty string."""
+        view = self.view
+        return "; ".join(str(each) for each in view.state.ambiguities if not each.is_repairable_by(view.owner_id))
 
     def policy(self, key: RecordKey) -> RecordSetPolicy:
         """Return the rules for records that the status does not list."""
@@ -82,17 +85,15 @@ class Claims:
         """Return the rules for an item's own records."""
         # An earlier ID may also be that of a second cluster, so only its entries for our own records are ours.
         former_owners = self.former_owners if self.may_have_records(item) else ()
-        return RecordSetPolicy(self.view, key_of(item), self.memory.get_entries(key_of(item)), former_owners)
-
-    def records(self, key: RecordKey) -> list[RemoteRecord]:
-        name, record_type = key
-        return [record for record in self.listing.at_name(name) if record.type == record_type]
+        return RecordSetPolicy(
+            self.view, item.name_and_type, self.memory.get_entries(item.name_and_type), former_owners
+        )
 
     def desired_members(self, item: Item) -> frozenset[Member]:
         """Return the canonical members of the records that an item asks for. Raises FormatError."""
         if item.deleting or item.error:
             return frozenset()
-        if self.codec.abilities.is_proxied(item.desired) or self._is_beside_proxied(key_of(item)):
+        if self.codec.abilities.is_proxied(item.desired) or self._is_beside_proxied(item.name_and_type):
             return frozenset({proxied_member(item.source.type)})
         return frozenset(
             member.identity.in_set(set_identifier)
@@ -134,11 +135,11 @@ class Claims:
         other = self.live_items.get(other_key)
         if other is not None and not other.error and self.codec.abilities.is_proxied(other.desired):
             return True
-        return any(map(self.codec.abilities.is_proxied, self.records(other_key)))
+        return any(map(self.codec.abilities.is_proxied, self.listing.with_key(other_key)))
 
     def unlisted_units(self, plan: Plan, records: Sequence[RemoteRecord]) -> dict[str, Members]:
         """Like `units`, for records beside the plan's own. It omits those that an entry cannot tell from the plan's."""
-        units = self.units(key_of(plan.item), records)
+        units = self.units(plan.item.name_and_type, records)
         # An entry without a value matches every proxied record, including one that was added by hand.
         has_records = any(record.id in plan.state.ids for record in plan.owned)
         has_known_records = has_records or (plan.item.deleting and self.is_in_status(plan.item))

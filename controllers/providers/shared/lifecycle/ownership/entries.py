@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
-from controllers.providers.shared.lifecycle.ownership.claims import Claims, key_of, merge
+from controllers.providers.shared.lifecycle.ownership.claims import Claims, merge
 from controllers.providers.shared.lifecycle.ownership.review import Review
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.registry import Heir
@@ -16,7 +16,7 @@ from ownership.entry import Entry
 from ownership.errors import FormatError
 from ownership.member import Member, proxied_member
 from ownership.naming import tenant_tag
-from ownership.policy import ANY_TENANT, Claimant, mark_retained, mark_withdrawn
+from ownership.policy import mark_retained, mark_withdrawn
 from ownership.view import RecordKey
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
@@ -45,11 +45,11 @@ def build_imported_entries(claims: Claims, heirs: Mapping[str, Heir]) -> dict[Re
         heir, key = heirs[record.id], (Fqdn(record.name), RecordType(record.type))
         if not heir.is_proven:
             continue
-        claimant = Claimant(tenant_tag(claims.view.state.zone, heir.namespace) if heir.namespace else "")
+        tag = tenant_tag(claims.view.state.zone, heir.namespace) if heir.namespace else ""
         with suppress(FormatError):  # A request for the record reports the error.
             policy, members = claims.policy(key), claims.present_members(key, record)
             if not policy.owners_of(members):
-                entries = policy.build_entries(members, claimant).values()
+                entries = policy.build_entries(members, tag).values()
                 found[key] = found.get(key, frozenset()).union(map(mark_retained, entries))
     return found
 
@@ -57,7 +57,7 @@ def build_imported_entries(claims: Claims, heirs: Mapping[str, Heir]) -> dict[Re
 def _keep_unowned(claims: Claims, key: RecordKey, plans: Sequence[Plan]) -> dict[Member, Entry]:
     """Return the entries of records that none of the plans has. They wait for their tenant, or become orphans."""
     held_ids = {record.id for plan in plans for record in plan.held}
-    unowned = [record for record in claims.records(key) if record.id not in held_ids]
+    unowned = [record for record in claims.listing.with_key(key) if record.id not in held_ids]
     if not unowned:
         return {}
     policy, units = claims.policy(key), claims.units(key, unowned)
@@ -65,13 +65,13 @@ def _keep_unowned(claims: Claims, key: RecordKey, plans: Sequence[Plan]) -> dict
         identified = claims.unlisted_units(plan, unowned)
         units = {record_id: members for record_id, members in units.items() if record_id in identified}
     # A record set that has other values too can never be recovered. Its entries must not hold up another owner.
-    own_ids = policy.find_own(units, ANY_TENANT)
+    own_ids = policy.find_own(units)
     kept = merge({each: members for each, members in units.items() if each in own_ids or not policy.owners_of(members)})
     return {entry.member: entry for entry in policy.own if entry.member in kept}
 
 
 def _keep_held(claims: Claims, plan: Plan) -> dict[Member, Entry]:
-    key = key_of(plan.item)
+    key = plan.item.name_and_type
     existing = merge(claims.units(key, plan.held))
     return {entry.member: entry for entry in claims.memory.get_entries(key) if entry.member in existing}
 
@@ -79,8 +79,9 @@ def _keep_held(claims: Claims, plan: Plan) -> dict[Member, Entry]:
 def _follow_item(review: Review, plan: Plan) -> dict[Member, Entry]:
     claims, item = review.claims, plan.item
     policy, desired = claims.policy_of(item), claims.desired_members(item)
+    tag = tenant_tag(claims.view.state.zone, item.source.tenant)
     if plan.is_done:
-        return policy.build_entries(desired, claims.claimant(item))
+        return policy.build_entries(desired, tag)
 
     held = plan.held
     entries = _keep_held(claims, plan)
@@ -90,10 +91,10 @@ def _follow_item(review: Review, plan: Plan) -> dict[Member, Entry]:
         entries |= {entry.member: entry for entry in policy.own if entry.member in desired}
     if not has_lost_to_others and not held:
         # A listing can miss records. A later one must still be able to recover them.
-        entries |= {entry.member: entry for entry in claims.policy(key_of(item)).own}
-    existing = merge(claims.units(key_of(item), held))
+        entries |= {entry.member: entry for entry in claims.policy(item.name_and_type).own}
+    existing = merge(claims.units(item.name_and_type, held))
     # The service may refuse to turn the proxy off, and the origin must then stay hidden.
     is_hidden = proxied_member(item.source.type) in existing
     written = desired if plan.change is not None and not is_hidden else desired & existing
-    entries |= policy.build_entries(written, claims.claimant(item))
+    entries |= policy.build_entries(written, tag)
     return entries

@@ -7,25 +7,18 @@ from dataclasses import dataclass, replace
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.ownership import MAX_LISTED_ORPHANS, OwnershipStatus
-from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
-from controllers.providers.shared.lifecycle.ownership.claims import Claims, key_of, merge
+from controllers.providers.shared.lifecycle.holders import Holder, Holders
+from controllers.providers.shared.lifecycle.model import Item
+from controllers.providers.shared.lifecycle.ownership.claims import Claims, merge
 from controllers.providers.shared.lifecycle.ownership.entries import build_imported_entries, compute_entries
 from controllers.providers.shared.lifecycle.ownership.orphans import (
     Orphan,
     compute_removal_token,
-    find_obstructing,
     find_orphans,
-    is_orphan,
+    plan_deletion,
     select_removable,
 )
-from controllers.providers.shared.lifecycle.ownership.review import (
-    CHECKING_OWNERS,
-    Replan,
-    Review,
-    block_reserved_name,
-    depends_on_ownership,
-    leave_to_twin,
-)
+from controllers.providers.shared.lifecycle.ownership.review import CHECKING_OWNERS, Review, depends_on_ownership
 from controllers.providers.shared.lifecycle.ownership.snapshot import (
     PERMANENT_ERRORS,
     REVISION_DELAY_S,
@@ -42,7 +35,7 @@ from kube import system
 from ownership.backends.protocol import Backend, StateLookup
 from ownership.errors import FormatError, OwnershipError
 from ownership.naming import OwnerID, tenant_tag
-from ownership.policy import Claimant, check_zone_deletion, mark_retained
+from ownership.policy import check_zone_deletion, mark_released, mark_retained
 from ownership.view import RecordKey, read_ownership
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
@@ -53,20 +46,16 @@ class Tracking:
     """How a zone tracks ownership.
 
     Attributes:
-        zone_namespace: The namespace that may adopt any record.
         items: All items of the zone, even those that get no plan in this sync.
         former_owners: Earlier owner IDs that may still have entries for the records in the status.
-        retains_records: Deleting a RecordSet leaves its records.
         only_deletes: The zone is terminating or paused, so its other items have no real plans, and a later sync may not come.
         unit_uid: The UID of the ZoneUnit.
         removal_token: The user's confirmation that orphans may be deleted.
     """
 
     memory: SnapshotMemory
-    zone_namespace: str
     items: Sequence[Item]
     former_owners: tuple[OwnerID, ...] = ()
-    retains_records: bool = False
     only_deletes: bool = False
     unit_uid: str = ""
     removal_token: str | None = None
@@ -77,7 +66,7 @@ class Tracking:
         memory = self.memory
         if memory.view is None or memory.absent or not memory.orphan_names.isdisjoint(names):
             return True
-        declared = set(map(key_of, self.items))
+        declared = {item.name_and_type for item in self.items}
         return any(key[0] in names and key not in declared for key in memory.list_keys())
 
     def count_lookups(self, backend: Backend, names: Collection[str]) -> int:
@@ -101,7 +90,7 @@ async def check_other_owners(backend: Backend, owner: OwnerID) -> ConditionResul
 
 
 class OwnershipTracker:
-    """One owner's view of the ownership records during one sync. Call `review`, `publish` and, after sending, `follow`.
+    """One owner's view of the ownership records during one sync. Call its methods in their order, `follow` after sending.
 
     Attributes:
         transient_error: A failure that blocks changes, and that a retry may overcome.
@@ -119,12 +108,13 @@ class OwnershipTracker:
             codec=planner.provider.codec,
             listing=planner.listing,
             is_complete=is_complete,
-            declared=set(map(key_of, tracking.items)),
+            declared={item.name_and_type for item in tracking.items},
             namespaces={tenant_tag(planner.domain, each): each for each in {i.source.tenant for i in tracking.items}},
             now=tracking.now,
             retry_s=planner.provider.intervals.rejection_retry_s,
         )
         self._review: Review | None = None
+        self._read_failure = CHECKING_OWNERS
         self._orphans: list[Orphan] | None = None
         self._needs_listing = False
         self._permanent_error: OwnershipError | None = None
@@ -133,17 +123,14 @@ class OwnershipTracker:
 
     # Review
 
-    async def review(
-        self, plans: Sequence[Plan], replan: Replan, saved: States, heirs: Mapping[str, Heir]
-    ) -> list[Plan]:
-        """Recover records, block what would harm another owner or tenant, and add the deletions of orphans. This only reads."""
-        plans = [block_reserved_name(plan, self._planner.domain) for plan in plans]
+    async def read(self, plans: Sequence[Plan], saved: States, heirs: Mapping[str, Heir]) -> Review | None:
+        """Read as much of the ownership records as these plans need. Return None if that fails."""
         names = {plan.item.name for plan in plans if depends_on_ownership(plan)}
         try:
             view = await self._syncer.read(_required_freshness(plans), names)
         except OwnershipError as error:
-            condition = self._record_error(error)
-            return [plan.block(condition) if depends_on_ownership(plan) else plan for plan in plans]
+            self._read_failure = self._record_error(error)
+            return None
         claims = Claims(
             view=view,
             memory=self._memory,
@@ -151,70 +138,65 @@ class OwnershipTracker:
             listing=self._planner.listing,
             items=self._tracking.items,
             saved=saved,
-            zone_namespace=self._tracking.zone_namespace,
             former_owners=self._tracking.former_owners,
         )
         if heirs and not view.state.has_manifest(view.owner_id):
             # The first revision ends the import for every later cluster, so it must have all that was imported.
             for key, entries in build_imported_entries(claims, heirs).items():
                 self._memory.set_entries(key, self._memory.get_entries(key) or entries)
-        self._review = Review(claims)
-        plans = self._review.check(plans, replan)
-        if self._memory.has_twin(self._tracking.now()):
-            plans = leave_to_twin(claims, plans)
-        if self._is_stopped or self._tracking.only_deletes:
-            return plans
-        if self._tracking.retains_records:
-            self._mark_retained(claims, plans)
-        return [*plans, *self._plan_orphans(claims, plans)] if self._is_complete else plans
+        self._review = Review(claims, self._memory.has_twin(self._tracking.now()))
+        return None if self._is_stopped else self._review
 
-    def is_tenants(self, item: Item, record: RemoteRecord) -> bool:
-        """Return whether this owner's entries assign a record to an item's tenant. Call this after `review`."""
-        record_type = RecordType.parse(record.type)
-        if self._review is None or record_type is None:
-            return False
-        claims, key = self._review.claims, (Fqdn(record.name), record_type)
-        return bool(claims.policy(key).find_own(claims.units(key, [record]), claims.claimant(item)))
+    def check(self, plans: Sequence[Plan]) -> list[Plan]:
+        """Block what would harm another owner."""
+        if self._review is None:
+            return [plan.block(self._read_failure) if depends_on_ownership(plan) else plan for plan in plans]
+        return list(map(self._review.check, plans))
+
+    def review_orphans(self, plans: Sequence[Plan], holders: Holders) -> list[Plan]:
+        """Mark and list the records that nothing declares. Return the deletions of those whose removal is confirmed."""
+        if holders.claims is None or self._tracking.only_deletes:
+            return []
+        self._mark_retained(holders)
+        return self._plan_orphans(holders.claims, holders, plans) if self._is_complete else []
 
     @property
     def _is_stopped(self) -> bool:
         return self._review is None or bool(describe_competing_histories(self._syncer.view))
 
-    def _mark_retained(self, claims: Claims, plans: Sequence[Plan]) -> None:
-        """Mark the entries that nothing declares, so that they stay exempt from removal under another policy."""
-        claimants: dict[RecordKey, list[Claimant]] = {}
-        for item in (*claims.live_items.values(), *(plan.item for plan in plans)):
-            claimants.setdefault(key_of(item), []).append(claims.claimant(item))
-        for key in self._memory.list_keys():
+    def _mark_retained(self, holders: Holders) -> None:
+        """Mark the entries that nothing declares, so that a rebuilt cluster or another policy treats them alike."""
+        for record in holders.listing.with_ids(key for key, heir in holders.heirs.items() if heir.is_released):
+            key, released = (Fqdn(record.name), RecordType(record.type)), holders.find_entries(record)
+            marked = (mark_released(each) if each in released else each for each in self._memory.get_entries(key))
+            self._memory.set_entries(key, frozenset(marked))
+        for key in self._memory.list_keys() if self._planner.retains_records else ():
             entries = self._memory.get_entries(key)
-            if not any(claimant.is_entitled_to(entry) for claimant in claimants.get(key, ()) for entry in entries):
+            if not holders.is_declared(key, Holder.from_entries(entries)):
                 self._memory.set_entries(key, frozenset(map(mark_retained, entries)))
 
-    def _plan_orphans(self, claims: Claims, plans: Sequence[Plan]) -> list[Plan]:
-        """Find the orphans, and return the deletions of those that are in the way or whose removal is confirmed."""
-        self._drop_absent(claims, plans)
-        orphans = find_orphans(claims, plans)
-        removed = {orphan.key: orphan for orphan in find_obstructing(claims, orphans, plans)}
+    def _plan_orphans(self, claims: Claims, holders: Holders, plans: Sequence[Plan]) -> list[Plan]:
+        self._drop_absent(plans)
+        orphans = find_orphans(claims, holders, plans)
         removable = select_removable(orphans)
         is_confirmed = self._tracking.removal_token == compute_removal_token(removable, self._tracking.unit_uid)
-        confirmed = {orphan.key: orphan for orphan in removable if is_confirmed}
-        removed |= confirmed
         self._orphans = orphans
         self._memory.orphan_names = {orphan.key[0] for orphan in orphans}
         deletions = []
-        for key, orphan in removed.items():
-            if orphan.is_shared:
-                self._memory.set_entries(key, self._memory.get_entries(key) - orphan.entries)
+        for orphan in removable if is_confirmed else ():
+            if any(map(claims.may_be_shared, orphan.records)):
+                self._memory.set_entries(orphan.key, self._memory.get_entries(orphan.key) - orphan.entries)
                 self._needs_listing = True
             else:
-                deletion = orphan.plan_deletion(claims.codec, self._planner.domain)
-                deletions.append(replace(deletion, stands_alone=key in confirmed))
+                deletions.append(
+                    replace(plan_deletion(orphan.records, claims.codec, holders.domain), stands_alone=True)
+                )
         return deletions
 
-    def _drop_absent(self, claims: Claims, plans: Sequence[Plan]) -> None:
+    def _drop_absent(self, plans: Sequence[Plan]) -> None:
         """Drop the entries that have neither an item nor records. One listing can be wrong, so that takes two."""
         assert self._review is not None
-        planned = {key_of(plan.item) for plan in plans}
+        planned = {plan.item.name_and_type for plan in plans}
         absent = set()
         for key in self._memory.list_keys():
             if key in planned or key in self._planner.listing.unverified_sets:
@@ -225,7 +207,7 @@ class OwnershipTracker:
             if key in self._memory.absent:
                 self._memory.set_entries(key, entries)
                 # The entries may have reserved a hostname that another tenant is waiting for.
-                self._needs_listing |= bool(self._review.awaits_others)
+                self._needs_listing |= any(plan.is_refused for plan in plans)
             else:
                 absent.add(key)
         self._memory.absent = absent
@@ -251,7 +233,7 @@ class OwnershipTracker:
                 urgent[key] = entries
             else:
                 following[key] = entries
-        if any(plan.change is not None and key_of(plan.item) in following for plan in plans):
+        if any(plan.change is not None and plan.item.name_and_type in following for plan in plans):
             self._syncer.expect_edit()
         for key, entries in following.items():
             self._memory.set_entries(key, entries)
@@ -264,7 +246,7 @@ class OwnershipTracker:
         for key in _find_type_changes(review.claims, plans) - shared:
             failures.pop(key, None)
         # Another owner may have acted on the entries that these replace.
-        checking = {key_of(plan.item) for plan in plans if plan.blocked is CHECKING_OWNERS}
+        checking = {plan.item.name_and_type for plan in plans if plan.blocked is CHECKING_OWNERS}
         self._needs_listing |= bool((shared | checking) - failures.keys())
         return [self._after_publishing(review.name_other_owners(plan), failures, joining) for plan in plans]
 
@@ -272,8 +254,8 @@ class OwnershipTracker:
         """Return the plans of each record set whose records and items this sync has seen in full."""
         groups: dict[RecordKey, list[Plan]] = {}
         for plan in plans:
-            if not is_orphan(plan):
-                groups.setdefault(key_of(plan.item), []).append(plan)
+            if not plan.is_orphan:
+                groups.setdefault(plan.item.name_and_type, []).append(plan)
         seen = {}
         for key, group in groups.items():
             lacks_live_item = key in claims.live_items and all(plan.item.deleting for plan in group)
@@ -284,7 +266,7 @@ class OwnershipTracker:
     def _must_precede(self, claims: Claims, plans: Sequence[Plan], entries: Entries) -> bool:
         """Return whether a record set's entries must be written now, instead of following its records."""
         item = plans[-1].item
-        published = self._memory.get_published(key_of(item))
+        published = self._memory.get_published(item.name_and_type)
         if entries == published:
             return False
         if _may_be_shared(claims, plans, entries):
@@ -303,7 +285,7 @@ class OwnershipTracker:
     def _note_unproven(self, plans: Sequence[Plan], urgent: Mapping[RecordKey, Entries]) -> None:
         """Remember the entries that are written ahead of a creation, until the RecordSet has its records."""
         memory = self._memory
-        with_records = {key_of(plan.item) for plan in plans if plan.held}
+        with_records = {plan.item.name_and_type for plan in plans if plan.held}
         memory.unproven = {
             entry
             for entry in memory.unproven
@@ -316,7 +298,7 @@ class OwnershipTracker:
     def _after_publishing(
         self, plan: Plan, failures: Mapping[RecordKey, OwnershipError], joining: Collection[RecordKey]
     ) -> Plan:
-        key = key_of(plan.item)
+        key = plan.item.name_and_type
         error = failures.get(key)
         is_joining = key in joining and plan.is_done and not plan.item.deleting
         if error is None and is_joining:
@@ -335,8 +317,8 @@ class OwnershipTracker:
             return
         claims = self._review.claims
         for plan in accepted:
-            key = key_of(plan.item)
-            if is_orphan(plan):
+            key = plan.item.name_and_type
+            if plan.is_orphan:
                 self._memory.absent.add(key)
             if plan.item.deleting and key not in claims.live_items:
                 deleted = merge(claims.units(key, plan.owned))
@@ -354,7 +336,7 @@ class OwnershipTracker:
     async def _release_former_owners(self, claims: Claims) -> None:
         if not self._former_owners:
             return
-        keys = {key_of(item) for item in self._tracking.items if claims.may_have_records(item)}
+        keys = {item.name_and_type for item in self._tracking.items if claims.may_have_records(item)}
         self._former_owners = tuple(
             [former for former in self._former_owners if not await self._syncer.release_former(former, keys)]
         )
@@ -416,7 +398,7 @@ def _required_freshness(plans: Sequence[Plan]) -> Freshness:
 def _find_type_changes(claims: Claims, plans: Sequence[Plan]) -> set[RecordKey]:
     """Return the new record sets that replace live ones. To a tenant these are edits, so no snapshot may stop them."""
     live_names = {plan.item.name for plan in plans if plan.replaced_by is not None and claims.is_in_status(plan.item)}
-    return {key_of(plan.item) for plan in plans if plan.is_atomic and plan.item.name in live_names}
+    return {plan.item.name_and_type for plan in plans if plan.is_atomic and plan.item.name in live_names}
 
 
 def _may_be_shared(claims: Claims, plans: Sequence[Plan], entries: Entries) -> bool:
@@ -426,5 +408,5 @@ def _may_be_shared(claims: Claims, plans: Sequence[Plan], entries: Entries) -> b
     if has_other_owners and any(plan.adopts for plan in plans):
         return True
     item = plans[-1].item
-    members = {entry.member for entry in entries | claims.memory.get_published(key_of(item))}
+    members = {entry.member for entry in entries | claims.memory.get_published(item.name_and_type)}
     return bool(claims.policy_of(item).owners_of(members))

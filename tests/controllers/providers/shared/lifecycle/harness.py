@@ -82,6 +82,7 @@ class Cluster:
         converted: Replaces the ZoneClass as the result of its conversion to the storage version.
         conflicting_units: The ZoneUnits of other Zones with the same domain.
         other_parts: Further parts of the zone, which must need no writes.
+        absent: The source objects that are known not to exist.
         events: The object name and reason of each Event.
         writes: The ZoneUnit after each patch.
     """
@@ -93,6 +94,7 @@ class Cluster:
         self.identities = {"pen": identity()}
         self.conflicting_units: list[ZoneUnit] = []
         self.other_parts: list[ZoneUnit] = []
+        self.absent: set[str] = set()
         self.now = 0.0
         self.events: list[tuple[str, str]] = []
         self.writes: list[ZoneUnit] = []
@@ -135,6 +137,7 @@ class Cluster:
             wall_clock=lambda: NOW,
             now=lambda: self.now,
             health=ProviderHealth(self.checks.monitor),
+            is_absent=lambda resource: resource in self.absent,
         )
         client = cast("Any", SimpleNamespace(patch_json=self._patch))
         self._lifecycle = Lifecycle(self.provider, context, partial(send_patches, client))

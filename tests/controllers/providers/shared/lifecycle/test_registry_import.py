@@ -88,7 +88,8 @@ def rebuild(cluster: Cluster) -> None:
     cluster.restart()
 
 
-ASSIGNED = {"unregistered": [{"hostname": WWW.name, "namespace": "blog"}]}
+ASSIGNED: dict[str, Any] = {"takeovers": {WWW.name: "blog"}}
+GONE: dict[str, Any] = {"is_absent": lambda resource: resource == "ingress/shop/web"}
 
 
 @pytest.mark.parametrize(
@@ -108,16 +109,23 @@ ASSIGNED = {"unregistered": [{"hostname": WWW.name, "namespace": "blog"}]}
         ([registered(), registered("a-a-www")], {}, None),  # Both are the entries of the host a-www.
         ([registered(), registered("a-a-www", resource="ingress/blog/web")], {}, Heir("shop", True)),
         ([], {}, None),
-        ([], ASSIGNED, Heir("blog", False)),
+        ([], ASSIGNED, None),
+        ([registered()], ASSIGNED | GONE, Heir("blog", True)),
+        ([registered()], GONE, Heir("shop", True, is_abandoned=True)),
+        ([registered(), registered(resource="ingress/shop/second")], GONE, Heir("shop", True)),
+        ([registered(owner="default")], {"ownerID": "default", **GONE}, Heir("shop", False, is_abandoned=True)),
         ([registered(resource="")], ASSIGNED, Heir("blog", True)),
         ([registered(owner="other")], ASSIGNED, None),
         ([registered("www"), registered("txt-www")], {}, Heir("shop", True)),
     ],
 )
 def test_entries_decide_the_heir(entries: list[Record], settings: dict[str, Any], heir: Heir | None) -> None:
-    registry = ImportRegistry.model_validate({"ownerID": "prod", **settings})
+    options = {name: value for name, value in settings.items() if name in (ASSIGNED | GONE)}
+    registry = ImportRegistry.model_validate(
+        {"ownerID": "prod"} | {name: settings[name] for name in settings.keys() - options}
+    )
     mail = Record("mail", "1 mail.test", type="MX")
-    assert find_imports(CODEC, [WWW, mail, *entries], [registry]) == ({WWW.id: heir} if heir else {})
+    assert find_imports(CODEC, [WWW, mail, *entries], [registry], **options) == ({WWW.id: heir} if heir else {})
 
 
 @in_both_modes
@@ -310,13 +318,6 @@ def test_listing_that_the_backend_doubts_decides_nothing(is_imported: bool, monk
         doubting.setattr(cluster.service, "list_records", list_nothing)
         run_for(cluster, 2000 if is_imported else 20)
     assert request(cluster, a(**SHOP)) == "Programmed"
-
-
-@in_both_modes
-def test_heir_adds_another_type_beside_its_waiting_record(mode: Mode) -> None:
-    cluster = imported(mode)
-    assert request(cluster, item("www", type="AAAA", aaaa={"addresses": ["2001:db8::1"]}, **SHOP)) == "Programmed"
-    assert answers(cluster) == [ADDRESS, "2001:db8::1"]
 
 
 def test_result_is_saved_before_the_first_snapshot() -> None:

@@ -34,6 +34,7 @@ from controllers.providers.shared.lifecycle.peers import (
 )
 from controllers.providers.shared.lifecycle.protocol import Backend
 from controllers.providers.shared.lifecycle.record_set import RecordSetSyncer
+from controllers.providers.shared.lifecycle.registry_import import NO_IMPORT
 from controllers.providers.shared.lifecycle.rrset import RRset, RRsetCodec, applied_receipt, merge_edits
 from controllers.providers.shared.lifecycle.state import NO_RECORDS, RecordSetState, ZoneState
 from controllers.providers.shared.lifecycle.store import Result, Results
@@ -171,13 +172,13 @@ def next_request(inputs: Inputs, replies: tuple[object, ...]) -> Request:
         unproven={*kept.unproven},
         absent={*kept.absent},
     )
-    tracking = Tracking(memory, "platform", items, now=lambda: 0.0)
+    tracking = Tracking(memory, items, now=lambda: 0.0)
     store = SimpleNamespace(
         zone=ZoneState(),
         items=items,
         record_sets={item.key: inputs.state for item in items},
         ownership=None,
-        registry_import=None,
+        registry_import=NO_IMPORT,
         ttl_adjustments={},
         observe_ttls=lambda _: None,
         was_programmed=lambda _: inputs.was_programmed,
@@ -189,8 +190,7 @@ def next_request(inputs: Inputs, replies: tuple[object, ...]) -> Request:
         _PROVIDER,
         replay,
         ZONE,
-        DOMAIN,
-        "platform",
+        cast(Any, SimpleNamespace(domain_name=DOMAIN, ref=SimpleNamespace(namespace="platform"), taken_over={})),
         tracking,
         cast(Any, store),
         backoff,
