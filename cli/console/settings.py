@@ -100,13 +100,20 @@ async def share(request: Request) -> Page | Redirect:
     client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
     if request.is_post:
         with collect_errors(errors):
-            proposal = await sharing.propose_sharing(
-                client, zone, allowed=request.field(sharing.FIELD) == "on", force=False
-            )
             done = Redirect(f"{zone_path(zone)}/sharing", "Saved.")
+            if sharing.TAKEOVER_FIELD in request.form:
+                values, remove = [request.field(sharing.TAKEOVER_FIELD)], "remove" in request.form
+                proposal = await sharing.propose_takeovers(client, zone, values, remove=remove, force=False)
+                return await review_change(request, proposal, Dialog(done, zone, always_asks=not remove))
+            is_allowed = request.field(sharing.FIELD) == "on"
+            proposal = await sharing.propose_sharing(client, zone, allowed=is_allowed, force=False)
             return await review_change(request, proposal, Dialog(done, zone, always_asks=False))
     current = {sharing.FIELD: "on" if sharing.allows_all_namespaces(zone) else "off"}
-    shown = {"form": request.form if errors else current, "state": sharing.describe_sharing(zone)}
+    shown = {
+        "form": {**current, **request.form} if errors else current,
+        "state": sharing.describe_sharing(zone),
+        "takeovers": sharing.describe_takeovers(zone),
+    }
     return Page("sharing", 422 if errors else 200, zone=zone, errors=errors, **shown)
 
 

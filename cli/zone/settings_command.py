@@ -63,7 +63,7 @@ from operations.zones.settings import (
     read_inherited_settings,
     read_shared_domains,
 )
-from operations.zones.sharing import allows_all_namespaces, describe_sharing, propose_sharing
+from operations.zones.sharing import allows_all_namespaces, describe_sharing, propose_sharing, propose_takeovers
 
 _POINTERS: Final = "Automatic PTR"
 
@@ -294,6 +294,13 @@ def set_command(
             show_default=False,
         ),
     ] = None,
+    take_over: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="NAMESPACE/NAME",
+            help="Let a namespace replace the provider's existing records for a hostname. Repeatable. Undo with --remove.",
+        ),
+    ] = None,
     source: SecondaryFlags,
     flags: WriteFlags,
 ) -> None:
@@ -308,12 +315,13 @@ def set_command(
     """
     changes_delegation = delegate is not None or delegation_ttl is not None
     changes_source = bool(source.primary or source.tsig_keys)
-    changes_class = bool(settings.edits or add or remove)
+    changes_class = bool(settings.edits) or ((add or remove) and not take_over)
     # Each group has its own plan and its own wait, so one command changes one group.
     exclusive = {
         "--delegate, --delegation-ttl": changes_delegation,
         "--reverse-from": bool(reverse_from),
         "--allow-all-namespaces": allow_all_namespaces is not None,
+        "--take-over": bool(take_over),
         "--primary, --tsig-keys": changes_source,
     }
     given = [options for options, is_given in exclusive.items() if is_given]
@@ -331,6 +339,8 @@ def set_command(
                 client, zone, await build_reverse_patch(client, zone, reverse_from), force=is_forced
             )
             return step.showing(_POINTERS, describe_forward_zones).propose()
+        if take_over:
+            return await propose_takeovers(client, zone, take_over, remove=remove, force=is_forced)
         if allow_all_namespaces is not None:
             return await propose_sharing(client, zone, allowed=allow_all_namespaces, force=is_forced)
         return await propose_delegation(client, zone, enabled=delegate, ttl=delegation_ttl, force=is_forced)

@@ -28,12 +28,12 @@ from operations.read.waiting import wait_for
 
 FIELD_MANAGER: Final = "dns-api-evict"
 _WRITE_ATTEMPTS: Final = 5
-_NAMESPACE: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
+NAMESPACE: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 
 
 def parse_eviction(zone: StoredZone, namespace: str, name: str | None, record_type: str | None) -> Eviction:
     """Build an entry from user input. Without a name or type, it covers all. Raises InputError."""
-    if not _NAMESPACE.fullmatch(namespace):
+    if not NAMESPACE.fullmatch(namespace):
         raise InputError("namespace", f"{namespace!r} is not the name of a namespace")
     if namespace == zone.meta.namespace:
         raise InputError("namespace", f"{namespace} is the Zone's own namespace; delete its records instead")

@@ -1,21 +1,27 @@
-"""The grant that lets every namespace publish in a zone, for the CLI and the web console."""
+"""The grant that lets every namespace publish in a zone, and the takeovers of hostnames, for the CLI and the web console."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 from controllers.api.grants import matches_name
-from controllers.api.zone import ANY_NAME, HOSTNAMES
+from controllers.api.zone import ANY_NAME, HOSTNAMES, Takeover
 from kube.client import Client
+from kube.text import format_list
 from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
-from operations.read.store import require_writable
+from operations.read.store import relative_name, require_writable
+from operations.read.values import InputError
+from operations.zones.eviction import NAMESPACE
 from zonemodel.name import OwnerName, owner_fqdn, relative_to
 
 FIELD: Final = "allow-all-namespaces"
 """The name of the flag and of the form field."""
+TAKEOVER_FIELD: Final = "take-over"
+_MAX_LISTED: Final = 10
 
 
 def allows_all_namespaces(zone: StoredZone) -> bool:
@@ -42,6 +48,43 @@ async def propose_sharing(client: Client, zone: StoredZone, *, allowed: bool, fo
         ]
     patch = {} if allows_all_namespaces(zone) == allowed else {"allowedRecordSets": grants or None}
     return (await PatchZone.build(client, zone, patch, force=force)).propose(notes)
+
+
+def describe_takeovers(zone: StoredZone) -> list[str]:
+    """Return the entries of `spec.takeovers` as NAMESPACE/NAME."""
+    return [f"{each.namespace}/{each.name}" for each in zone.spec.takeovers or ()]
+
+
+async def propose_takeovers(
+    client: Client, zone: StoredZone, values: Sequence[str], *, remove: bool, force: bool
+) -> Proposal:
+    """Propose to add or remove takeovers, given as NAMESPACE/NAME. Raises InputError, CommandError or KubeError."""
+    current = list(zone.spec.takeovers or ())
+    entries, notes = list(current), []
+    for entry in (_parse_takeover(zone, each) for each in values):
+        hostname = owner_fqdn(OwnerName(entry.name), zone.domain)
+        if remove and entry not in current:
+            listed = format_list(describe_takeovers(zone), _MAX_LISTED) or "none"
+            raise InputError(
+                TAKEOVER_FIELD, f"the Zone does not give {hostname} to {entry.namespace}; it lists {listed}"
+            )
+        entries = [each for each in entries if each.name != entry.name]
+        if not remove:
+            entries.append(entry)
+            notes.append(
+                f"When namespace {entry.namespace} requests {hostname}, its targets replace the A, AAAA and CNAME records "
+                "that the provider has there."
+            )
+    patch = {} if set(entries) == set(current) else {"takeovers": [each.dump() for each in entries] or None}
+    step = await PatchZone.build(client, zone, patch, force=force)
+    return step.showing("Takeovers", lambda each: ", ".join(describe_takeovers(each)) or "none").propose(notes)
+
+
+def _parse_takeover(zone: StoredZone, text: str) -> Takeover:
+    namespace, _, name = text.strip().partition("/")
+    if not name or not NAMESPACE.fullmatch(namespace):
+        raise InputError(TAKEOVER_FIELD, f"expected NAMESPACE/NAME, such as shop/www, got {text!r}")
+    return Takeover(name=relative_name(name, zone), namespace=namespace)
 
 
 def inherit_sharing(parent: StoredZone, child: StoredZone) -> Manifest:

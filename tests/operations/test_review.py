@@ -141,6 +141,7 @@ OPERATIONS = {
     "dnssec": Operation("configure", "dnssec enable z", "/dnssec", {"dnssec": "on"}),
     "delegate": Operation("configure", "zone set z --delegate", "/delegation", {"delegation": "on"}),
     "share": Operation("configure", "zone set z --allow-all-namespaces", "/sharing", {"allow-all-namespaces": "on"}),
+    "take over": Operation("configure", "zone set z --take-over shop/www", "/sharing", {"take-over": "shop/www"}),
     "sources": Operation("configure", "zone sources z --select all", "/sources", {"select": "all"}),
     "include": Operation("configure", "zone include z none"),
 }
