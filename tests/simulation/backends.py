@@ -231,10 +231,13 @@ IMPORTING: Final = {"importRegistries": [{"ownerID": PREVIOUS_OWNER}]}
 
 
 def register(backend: SharedZoneDriver, domain: str, label: str, namespace: str) -> str:
-    """Write external-dns's entry for the A records of a name out of band, and return its text."""
+    """Write external-dns's entry for the A records of a name out of band, and return its text.
+
+    No source lists the kind of its object, so the records are not released.
+    """
     name = f"a-{label}.{domain}"
     text = (
-        f"heritage=external-dns,external-dns/owner={PREVIOUS_OWNER},external-dns/resource=ingress/{namespace}/{label}"
+        f"heritage=external-dns,external-dns/owner={PREVIOUS_OWNER},external-dns/resource=httpproxy/{namespace}/{label}"
     )
     add_text(backend, domain, name, text)
     return text

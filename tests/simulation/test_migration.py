@@ -485,6 +485,43 @@ def test_proxied_record_is_not_adopted_by_a_source_that_would_expose_it() -> Non
         assert zone.outcomes("--adopt", "*") == {"www": "identical"}
 
 
+def test_applications_return_to_their_names_under_upsert_only() -> None:
+    flags = ("--txt-owner-id=default", "--policy=upsert-only")
+    with migrating() as zone:
+        for label in ("web", "back", "theirs"):
+            zone.add(label, OLD, "default")
+        zone.apply(ingress("web", OLD))
+        zone.switch(flags=flags)
+        zone.cluster.delete(ingress("web", OLD))
+        zone.cluster.world.sleep(25)
+        zone.apply(ingress("web", NEW, OTHER_TEAM), ingress("back", NEW), ingress("theirs", NEW, OTHER_TEAM))
+        assert [zone.addresses(each) for each in ("web", "back", "theirs")] == [{NEW}, {NEW}, {OLD}]
+        assert zone.values(f"a-web.{DOMAIN}", "TXT")
+
+
+@pytest.mark.parametrize("provider", ["route53", "cloudflare"])
+def test_registry_entry_goes_with_its_hostname_or_member(provider: str) -> None:
+    members = [ingress(each, OLD, hostname=f"w.{DOMAIN}", set_identifier=each, aws_weight="1") for each in "xy"]
+    with migrating(provider) as zone:
+        for label in ("app", "moved"):
+            zone.add(label, OLD, "blue")
+        zone.apply(ingress("app", OLD), ingress("moved", OLD))
+        if provider == "route53":
+            for member, owner in (("x", "blue"), ("y", "blue"), ("z", "green")):
+                zone.add("w", OLD, owner, SetIdentifier=member, Weight="1")
+            zone.apply(*members)
+        zone.switch(flags=("--policy=sync",))
+        zone.apply(ingress("moved", NEW, OTHER_TEAM))
+        zone.cluster.delete(ingress("app", OLD), ingress("moved", OLD), *members[:1] * (provider == "route53"))
+        zone.cluster.world.sleep(QUIET_S)
+
+        assert (zone.addresses("app"), zone.values(f"a-app.{DOMAIN}", "TXT")) == (set(), set())
+        assert (zone.addresses("moved"), len(zone.values(f"a-moved.{DOMAIN}", "TXT"))) == ({NEW}, 1)
+        if provider == "route53":
+            stored = (each.to_response() for each in zone.backend._zone(DOMAIN).sorted())
+            assert [each["SetIdentifier"] for each in stored if each["Name"] == f"a-w.{DOMAIN}."] == ["y", "z"]
+
+
 def test_private_zone_is_migrated() -> None:
     with migrating() as zone:
         zone.backend._zone(DOMAIN).private = True

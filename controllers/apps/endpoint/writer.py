@@ -312,7 +312,7 @@ class RecordSetWriter:
         has_successor = any(each.key not in own for each in waiting_for(record_sets[0], inputs.context))
         must_go_together = has_successor or has_duplicate_owner(inputs.zone_for(record_sets[0]))
         held = [each for each in record_sets if not has_conflict(each)]
-        is_released = _releases_records(record_sets[0], inputs)
+        is_released = _releases_records(record_sets[0], inputs, has_successor=has_successor)
         value = RELEASED if is_released else "true"
         unannounced = [each for each in held if each.meta.annotations.get(LEAVING_ANNOTATION) != value]
         if unannounced and (is_released or (must_go_together and len(held) > 1)):
@@ -358,10 +358,16 @@ class RecordSetWriter:
             _log.info("orphaned RecordSet deleted", record_set=str(existing.key))
 
 
-def _releases_records(existing: RecordSet, inputs: EndpointInputs) -> bool:
-    """Return whether the provider will retain a RecordSet's records, although no source asks for its hostname."""
+def _releases_records(existing: RecordSet, inputs: EndpointInputs, *, has_successor: bool) -> bool:
+    """Return whether no source asks for a RecordSet's hostname, and its provider needs to know that."""
     zone = inputs.zone_for(existing)
-    if zone is None or zone.deleting or inputs.parameters_of(zone).get("recordDeletionPolicy") != "Retain":
+    if zone is None or zone.deleting:
+        return False
+    parameters, version = inputs.parameters_of(zone), inputs.provider_version(zone.spec.provider)
+    # A provider that sees no replacements could not tell when the hostname's registry entries may go.
+    sees_replacements = version is not None and version.zone_unit.atomic_replacement
+    cleans_registry = bool(parameters.get("importRegistries")) and not sees_replacements and not has_successor
+    if parameters.get("recordDeletionPolicy") != "Retain" and not cleans_registry:
         return False
     return not inputs.is_requested(absolute_name(existing.spec.name, zone))
 

@@ -174,4 +174,5 @@ def describe_provider(
         connect=connect,
         intervals=config.intervals,
         record_adoption_field="spec.adoption.enabled",
+        replaces_atomically=False,
     )

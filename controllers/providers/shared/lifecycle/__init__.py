@@ -23,5 +23,6 @@ One reconcile runs through these modules:
 | `gate` | Refuse a tenant's new records at hostnames that someone else holds. |
 | `backoff` | Hold back changes that were recently rejected. |
 | `batch` | Send the changes, and isolate those that are rejected. |
+| `registry_cleanup` | Delete the registry entries of imported hostnames that are gone. |
 | `store` | Write the results to the ZoneUnit's status. |
 """

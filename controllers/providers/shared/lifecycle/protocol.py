@@ -172,6 +172,7 @@ class ApiProvider:
         caches_zone: Read the zone itself once per resync instead of in every reconcile.
         requests_per_s: The rate limit for an account, of which drift checks get a share. None if there is no limit.
         checks_type_conflicts: Report conflicting types from the listing, instead of leaving that to the service.
+        replaces_atomically: The Provider sets `zoneUnit.atomicReplacement`, so a deletion arrives with its replacement.
         routing: The model of `options.routing`. The lifecycle implements `healthCheck` and `backup`, and the codec the rest.
     """
 
@@ -192,4 +193,5 @@ class ApiProvider:
     caches_zone: bool = False
     requests_per_s: float | None = None
     checks_type_conflicts: bool = True
+    replaces_atomically: bool = True
     routing: type[Routing] = Routing

@@ -39,6 +39,7 @@ from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTr
 from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend
 from controllers.providers.shared.lifecycle.registry import Heir
+from controllers.providers.shared.lifecycle.registry_cleanup import RegistryCleanup
 from controllers.providers.shared.lifecycle.registry_import import ImportPhase, RegistryImporter
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
@@ -171,6 +172,9 @@ class RecordSetSyncer:
         await self._save_intents(selected, results, listing)
         submission = await submit(self.backend, self.zone, batches)
         results |= self._record_submission(selected, submission, listing)
+        if self.importer is not None and (registries := self.importer.parameters.import_registries):
+            cleanup = RegistryCleanup(planner, self.backend, registries, self.store.items, self.events)
+            await cleanup.run(plans, submission.accepted, is_complete=is_complete)
         if tracker is not None:
             await tracker.follow([plan for plan in selected if plan.key in submission.accepted])
             self._observe_tracking(tracker)

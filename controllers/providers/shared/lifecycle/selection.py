@@ -18,7 +18,7 @@ from zonemodel.name import Fqdn
 
 FEW_NAMES: Final = 3
 """So many names are read one by one even if the zone fits a page, which can hold thousands of records."""
-_PLAIN_NAME: Final = re.compile(r"[a-z0-9_*.-]+")
+PLAIN_NAME: Final = re.compile(r"[a-z0-9_*.-]+")
 """Services escape other characters in their own ways, and a search for the wrong spelling would find nothing."""
 
 
@@ -63,7 +63,7 @@ class NameSelector:
             if is_gated(item, self.store.record_sets[item.key], self.spec.ref.namespace):
                 names.update(names_above(item))
         names = self._add_linked_names(names, items, max_names)
-        if len(names) > max_names or not all(map(_PLAIN_NAME.fullmatch, names)):
+        if len(names) > max_names or not all(map(PLAIN_NAME.fullmatch, names)):
             return None
         selected = [item for item in items if item.name in names]
         # Whether a CNAME resolves depends on a chain of names, and on the wildcards and delegations above each.

@@ -100,8 +100,9 @@ def _set_by_hand(run: Run, name: str, spec: Spec | None) -> None:
 
 def _register(run: Run, name: str, namespace: str) -> None:
     main = run.main
-    text = register(run.cluster.backends[main.provider], main.domain, name, namespace)
-    main.tenancy.unmanaged[f"a-{name}", "TXT"] = Unmanaged(RRset(TTL, frozenset({text})))
+    register(run.cluster.backends[main.provider], main.domain, name, namespace)
+    # The entry goes as soon as the provider sees its hostname without records, which can be between two steps.
+    run.seen.ignored.add((f"a-{name}", "TXT"))
 
 
 def _expect_foreign(run: Run, name: str, spec: Spec) -> None:

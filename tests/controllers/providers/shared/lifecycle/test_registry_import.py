@@ -140,7 +140,7 @@ def test_record_waits_for_its_namespace_which_then_controls_it(mode: Mode, wante
     assert len(cluster.service.batches) <= 1
 
     cluster.apply(replace(wanted, source=wanted.source.model_copy(update={"deletion_requested": True})))
-    assert cluster.service.records == [registered()]
+    assert cluster.service.records == []
     assert cluster.events.count(("zone", IMPORTED)) == 1
 
 

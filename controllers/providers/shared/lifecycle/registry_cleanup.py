@@ -1,0 +1,147 @@
+"""The deletion of external-dns's registry entries once their imported hostname is gone. See ADR 0029.
+
+Suppose that `www` moves to a cluster that still runs external-dns. With the old entry in place, that cluster would create
+the record but never update it, and a rollback here would delete it.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from controllers.providers.shared.lifecycle.batch import History, select_batches, submit
+from controllers.providers.shared.lifecycle.errors import ProviderError
+from controllers.providers.shared.lifecycle.events import ENTRY_NOT_DELETED, ZoneEvents
+from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
+from controllers.providers.shared.lifecycle.ownership.orphans import plan_deletion
+from controllers.providers.shared.lifecycle.peers import is_routed, set_identifier_of, split_by_set_identifier
+from controllers.providers.shared.lifecycle.plan import Plan, Planner
+from controllers.providers.shared.lifecycle.protocol import Backend
+from controllers.providers.shared.lifecycle.registry import HOST_TYPES, read_entries
+from controllers.providers.shared.lifecycle.selection import PLAIN_NAME
+from controllers.providers.shared.ownership import ImportRegistry
+from controllers.runtime.recorder import EventType
+from kube.objects import ObjectKey
+from ownership.external_dns import format_txt_name, parse_txt_name
+from zonemodel.name import is_at_or_below, validate_absolute_name
+
+
+@dataclass(frozen=True, slots=True)
+class _Subject:
+    """The records that share their fate. Addresses and CNAMEs do, because a host can change between them."""
+
+    name: str
+    types: frozenset[str]
+    set_identifier: str
+
+    @classmethod
+    def of(cls, name: str, record_type: str, set_identifier: str = "") -> _Subject:
+        return cls(name, HOST_TYPES if record_type in HOST_TYPES else frozenset({record_type}), set_identifier)
+
+
+@dataclass(frozen=True, slots=True)
+class RegistryCleanup:
+    """The last step of one sync. `items` are all items of the zone."""
+
+    planner: Planner
+    backend: Backend
+    registries: Sequence[ImportRegistry]
+    items: Sequence[Item]
+    events: ZoneEvents
+
+    async def run(self, plans: Sequence[Plan], accepted: Collection[ObjectKey], *, is_complete: bool) -> None:
+        """Delete the entries of what these plans have removed. A failure only causes an Event."""
+        wanted = {each for subject in self._find_gone(plans, accepted) for each in self._list_entry_names(subject)}
+        if not wanted:
+            return
+        planner, zone = self.planner, self.planner.zone
+        try:
+            listing = planner.listing if is_complete else await self._list({name for name, _ in wanted})
+        except ProviderError as error:
+            self._warn(error)
+            return
+        found = {each.id: each for name, subject in wanted for each in self._find_entries(listing, name, subject)}
+        deletions = [plan_deletion([each], planner.provider.codec, planner.domain) for _, each in sorted(found.items())]
+        batches = select_batches(deletions, replace(zone.limits, batches_per_sync=len(deletions)), lambda _: History())
+        submission = await submit(self.backend, zone, batches)
+        if failure := submission.failure or next(iter(submission.rejected.values()), None):
+            self._warn(failure)
+
+    def _find_gone(self, plans: Sequence[Plan], accepted: Collection[ObjectKey]) -> Iterator[_Subject]:
+        codec, listing = self.planner.provider.codec, self.planner.listing
+        subjects, deleted_ids = set(), set[str]()
+        for plan in filter(self._removes_for_good, plans):
+            if plan.change is not None and plan.key in accepted:
+                deleted_ids.update(plan.change.deleted_ids)
+            elif plan.is_deleted:  # The sync that confirms a deletion tries again, also after a crash.
+                subjects.add(_Subject.of(*plan.item.name_and_type))
+        subjects.update(
+            _Subject.of(each.name, each.type, set_identifier_of(codec, each)) for each in listing.with_ids(deleted_ids)
+        )
+        remaining = listing.without(deleted_ids)
+        requests = defaultdict(list)
+        for item in self.items if subjects else ():
+            if not item.deleting:
+                requests[item.name].append(item)
+        for subject in subjects:
+            has_records = any(self._belongs_to(subject, record) for record in remaining.at_name(subject.name))
+            if not has_records and not any(self._asks_for(subject, item) for item in requests[subject.name]):
+                yield subject
+
+    def _removes_for_good(self, plan: Plan) -> bool:
+        source = plan.item.source
+        # Without atomic replacement, the old half of a type change looks like any other deletion.
+        may_be_replaced = not self.planner.provider.replaces_atomically and not source.released
+        return not (plan.item.is_omitted or source.disabled or may_be_replaced)
+
+    def _belongs_to(self, subject: _Subject, record: RemoteRecord) -> bool:
+        return (
+            record.type in subject.types
+            and set_identifier_of(self.planner.provider.codec, record) == subject.set_identifier
+        )
+
+    def _asks_for(self, subject: _Subject, item: Item) -> bool:
+        if item.source.type not in subject.types:
+            return False
+        codec = self.planner.provider.codec
+        is_other_member = is_routed(codec, item) and subject.set_identifier not in {
+            "",
+            *split_by_set_identifier(codec, item),
+        }
+        return not is_other_member
+
+    def _list_entry_names(self, subject: _Subject) -> Iterator[tuple[str, _Subject]]:
+        legacy = [None] if subject.types == HOST_TYPES else []
+        for registry in self.registries:
+            for kind in (*subject.types, *legacy):
+                name = format_txt_name(subject.name, kind, registry.affix)
+                # The legacy entry of the host `a-sso` has the name of the entry for `sso`.
+                is_unambiguous = parse_txt_name(name, registry.affix) == (subject.name, kind)
+                can_exist = PLAIN_NAME.fullmatch(name) and not validate_absolute_name(name.replace("*", "x"))
+                if is_unambiguous and can_exist and is_at_or_below(name, self.planner.domain):
+                    yield name, subject
+
+    async def _list(self, names: Collection[str]) -> Listing:
+        partial_listing = self.backend.abilities.partial_listing
+        assert partial_listing is not None, "the sync has listed only some names"
+        return await partial_listing.list_names(self.planner.zone, names, ())
+
+    def _find_entries(self, listing: Listing, name: str, subject: _Subject) -> Iterator[RemoteRecord]:
+        """Yield the records at a name that hold nothing but entries of the imported owners for the subject."""
+        codec, records = self.planner.provider.codec, listing.at_name(name)
+        if name != subject.name and any(each.type in HOST_TYPES for each in records):
+            return  # It may be the legacy entry of a host with that name.
+        owner_ids = {each.owner_id for each in self.registries}
+        for record in records:
+            own = [each for each in read_entries(codec, record) if each.owner in owner_ids]
+            is_only_ours = bool(own) and len(own) == len(list(codec.txt_values(record)))
+            if is_only_ours and set_identifier_of(codec, record) == subject.set_identifier:
+                yield record
+
+    def _warn(self, error: ProviderError) -> None:
+        message = (
+            f"Failed to delete external-dns's registry entries for a deleted hostname: {error.message} "
+            "Delete them before another cluster publishes that hostname."
+        )
+        self.events.on_zone(ENTRY_NOT_DELETED, message, EventType.WARNING)

@@ -1,0 +1,109 @@
+"""Tests for deleting the registry entries of imported hostnames that are gone."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controllers.providers.shared.lifecycle.abilities import PartialListing
+from controllers.providers.shared.lifecycle.events import ENTRY_NOT_DELETED
+from controllers.providers.shared.lifecycle.model import Item, Listing
+from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, INVALID, OTHER_ADDRESS, Record, a, cname
+from tests.controllers.providers.shared.lifecycle.harness import Cluster, zone_class
+from tests.controllers.providers.shared.lifecycle.test_gate import aaaa
+from tests.controllers.providers.shared.lifecycle.test_ownership import OTHER_TEAM, SHOP, run_for
+from tests.controllers.providers.shared.lifecycle.test_registry_import import WWW, imported, registered
+
+GONE = a(deleting=True, **SHOP)
+
+
+def switched(*records: Record) -> Cluster:
+    cluster = imported({}, WWW, registered())
+    cluster.apply(a(**SHOP))
+    cluster.service.records += records
+    return cluster
+
+
+def texts(cluster: Cluster) -> list[Record]:
+    return [each for each in cluster.service.records if each.type == "TXT"]
+
+
+@pytest.mark.parametrize("searches", [False, True])
+def test_entries_go_in_the_sync_that_deletes_their_hostname(searches: bool) -> None:
+    async def list_names(_zone: object, names: Collection[str], _expected: object) -> Listing:
+        return Listing([each for each in cluster.service.records if each.name in names])
+
+    others = [registered("a-shop"), registered("mx-www"), registered("aaaa-www", owner="other")]
+    cluster = switched(registered("cname-www"), registered("www"), *others)
+    if searches:
+        cluster.service.more_abilities["partial_listing"] = PartialListing(list_names, records_per_page=100)
+    cluster.service.calls.clear()
+    cluster.declare(GONE)
+    cluster.reconcile()
+    assert (cluster.service.records, "list_records" in cluster.service.calls) == (others, not searches)
+
+
+@pytest.mark.parametrize(
+    "items",
+    [
+        [GONE, cname("alias", name="www", **SHOP)],
+        [GONE, aaaa(**SHOP)],
+        [GONE, a("next", OTHER_ADDRESS, name="www", **OTHER_TEAM)],
+        [a("www", OTHER_ADDRESS, **SHOP)],
+        [a(deleting=True, declared={"disabled": True}, **SHOP)],
+    ],
+    ids=["CNAME", "other family", "hand-over", "edit", "disabled"],
+)
+def test_entry_stays_while_the_hostname_does(items: list[Item]) -> None:
+    cluster = switched()
+    cluster.apply(*items)
+    assert texts(cluster) == [registered()]
+
+
+def test_entry_stays_with_a_retained_or_rejected_deletion() -> None:
+    cluster = switched()
+    cluster.service.rejections = {"www": INVALID}
+    cluster.apply(GONE)
+    cluster.zone_class = zone_class(recordDeletionPolicy="Retain", importRegistries=[{"ownerID": "prod"}])
+    cluster.apply(GONE)
+    assert (cluster.is_deleted(), cluster.service.records) == (True, [WWW, registered()])
+
+
+@pytest.mark.parametrize("host", ["www", "a-www"])
+def test_entry_stays_if_it_may_describe_a_remaining_record(host: str) -> None:
+    cluster = switched(Record("v6", "2001:db8::1", f"{host}.{DOMAIN}", "AAAA"))
+    cluster.apply(GONE)
+    assert texts(cluster) == [registered()]
+
+
+def test_host_does_not_delete_the_entry_whose_name_it_has() -> None:
+    cluster = switched()
+    cluster.apply(a(**SHOP), a("a-www", deleting=True, **OTHER_TEAM))
+    assert texts(cluster) == [registered()]
+
+
+@pytest.mark.parametrize(("declared", "left"), [({}, [registered()]), ({"released": True}, [])])
+def test_provider_that_replaces_in_two_steps_waits_for_a_release(declared: dict[str, Any], left: list[Record]) -> None:
+    cluster = switched()
+    cluster.provider = replace(cluster.provider, replaces_atomically=False)
+    cluster.restart()
+    cluster.apply(a(deleting=True, declared=declared, **SHOP))
+    assert cluster.service.records == left
+
+
+@pytest.mark.parametrize("recovers", [False, True])
+def test_failure_blocks_nothing_and_is_retried_once(recovers: bool) -> None:
+    cluster = switched()
+    cluster.service.rejections = {f"TXT a-www.{DOMAIN}": INVALID}
+    cluster.declare(GONE)
+    cluster.reconcile()
+    if recovers:
+        cluster.service.rejections = {}
+        cluster.restart()
+    run_for(cluster, 60)
+    assert (cluster.is_deleted(), cluster.zone_condition.reason) == (True, "Programmed")
+    assert texts(cluster) == ([] if recovers else [registered()])
+    assert ("zone", ENTRY_NOT_DELETED) in cluster.events
