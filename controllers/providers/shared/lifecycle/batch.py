@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
+from itertools import zip_longest
 from typing import Final
 
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection, as_rejection
@@ -91,13 +92,21 @@ def select_batches(
             first_attempts.append(group)
 
     first_attempts.sort(key=lambda group: not group.is_live)
-    batches = _pack(first_attempts, limits.target)[: limits.batches_per_sync]
+    batches = _pack(_take_turns(first_attempts), limits.target)[: limits.batches_per_sync]
     # A batch for each saves bisecting a shared one again.
     batches += [(group,) for group in rejected[:MAX_RETRIES_PER_SYNC]]
     # One sync may not get to try each of these alone. In a new order, the next one tries others.
     suspected.sort(key=lambda _: system.uniform(0.0, 1.0))
     batches += _pack(suspected, limits.target)[: limits.batches_per_sync]
     return batches + _separate_interrupted(interrupted, limits)
+
+
+def _take_turns(groups: Iterable[Group]) -> list[Group]:
+    """Interleave the tenants, so that the first batch has a change of each however many another one has."""
+    by_tenant = defaultdict(list)
+    for group in groups:
+        by_tenant[group.plans[-1].item.source.tenant].append(group)
+    return [group for turn in zip_longest(*by_tenant.values()) for group in turn if group is not None]
 
 
 def _separate_interrupted(groups_by_count: dict[int, list[Group]], limits: BatchLimits) -> list[Batch]:

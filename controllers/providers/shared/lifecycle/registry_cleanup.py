@@ -80,7 +80,7 @@ class RegistryCleanup:
             _Subject.of(each.name, each.type, set_identifier_of(codec, each)) for each in listing.with_ids(deleted_ids)
         )
         remaining = listing.without(deleted_ids)
-        requests = defaultdict(list)
+        requests: dict[str, list[Item]] = defaultdict(list)
         for item in self.items if subjects else ():
             if not item.deleting:
                 requests[item.name].append(item)

@@ -305,3 +305,14 @@ def test_edit_goes_first_after_a_shared_request_had_an_unknown_outcome() -> None
     limits = BatchLimits(BatchSize(1000), BatchSize(1000), "")
     plans = [*creations("team", 40), *as_edits([creation("www")])]
     assert names(select_batches(plans, limits, lambda _: History(interruptions=1)))[0] == ["www"]
+
+
+def test_tenants_take_turns_in_the_first_batch() -> None:
+    late = replace(creation("late"), item=a("late", record_set_namespace="shop"))
+    plans = [creation("new"), *(deletion(f"old-{number}") for number in range(5)), late]
+    limits = BatchLimits(BatchSize(3), BatchSize(3), "3 records")
+    assert [plan.key.name for plan in plans_of(select_batches(plans, limits, lambda _: History()))] == [
+        "old-0",
+        "late",
+        "old-1",
+    ]

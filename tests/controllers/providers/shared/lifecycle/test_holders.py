@@ -246,3 +246,8 @@ def test_address_is_not_published_beside_the_conflict_of_its_sibling(fields: dic
     cluster.service.records.append(Record("foreign", "192.0.2.99"))
     cluster.apply(a(**fields), aaaa(**fields))
     assert (values(cluster), cluster.condition("v6").reason) == (["192.0.2.99"], CONFLICT)
+
+
+def test_orphaned_challenge_reserves_no_hostname() -> None:
+    challenge = item("token", name="_acme-challenge.www", type="TXT", txt={"values": ["token"]}, **SHOP)
+    assert rebuild(tracked(challenge), a(**OTHER_TEAM)).condition().reason == PROGRAMMED
