@@ -168,6 +168,8 @@ endpoint:
   recordSetNamespace: ""
   # Namespaces whose Services can supply the address of any Istio Gateway, such as istio-system. Tenants must not be able to write there.
   istioNamespaces: []
+  # Hostnames that the sources of one namespace can publish. One with more than ten targets counts several times. Lowering it deletes nothing.
+  maxHostnamesPerNamespace: 5000
   serviceSource:
     enabled: true
   externalNameSource:

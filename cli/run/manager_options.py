@@ -11,6 +11,7 @@ from typing import Annotated, Any, Final, TypeVar
 
 import typer
 
+from controllers.apps.endpoint.limit import MAX_HOSTNAMES_PER_NAMESPACE
 from controllers.apps.registry import DEFAULT_SOURCES, SOURCES, AppsConfig
 from controllers.apps.shared.deletion_delay import DELETION_DELAY_S
 from controllers.apps.shared.hostnames import split_list
@@ -171,6 +172,8 @@ def _app_options(default_sources: frozenset[str]) -> Iterator[inspect.Parameter]
     yield _option("endpoint_recordset_namespace", "", text)
     text = "Seconds to keep the records of a removed hostname, so that another source can take it over."
     yield _option("endpoint_deletion_delay", DELETION_DELAY_S, text)
+    text = "Maximum number of hostnames that the sources of one namespace can publish. Lowering it deletes nothing."
+    yield _option("endpoint_max_hostnames", MAX_HOSTNAMES_PER_NAMESPACE, text)
     yield from (
         _option(f"{source.name}_source_enabled", source.name in default_sources, source.help) for source in SOURCES
     )
@@ -185,6 +188,7 @@ def _build_apps_config(values: Mapping[str, Any]) -> AppsConfig:
         sources=sources,
         istio_namespaces=frozenset(name for each in values["istio_namespace"] or () for name in split_list(each)),
         deletion_delay_s=values["endpoint_deletion_delay"],
+        max_hostnames=values["endpoint_max_hostnames"],
     )
 
 

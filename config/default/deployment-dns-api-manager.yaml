@@ -101,6 +101,7 @@ spec:
         - --tlsroute-source-enabled=false
         - --traefik-source-enabled=false
         - --udproute-source-enabled=false
+        - --endpoint-max-hostnames=5000
         env:
         - name: POD_NAME
           valueFrom:

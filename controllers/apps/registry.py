@@ -9,6 +9,7 @@ from typing import Final
 from controllers.api.endpoint import EndpointRecordSet
 from controllers.apps.endpoint import controller as endpoint
 from controllers.apps.endpoint.conversion_client import CONVERSION_TIMEOUT_S
+from controllers.apps.endpoint.limit import MAX_HOSTNAMES_PER_NAMESPACE
 from controllers.apps.include import controller as include
 from controllers.apps.reverse import controller as reverse
 from controllers.apps.shared.context import AppContext, AttachedApp, SourceContext
@@ -46,7 +47,7 @@ class AppsConfig:
     RecordSets are created in `record_set_namespace`, or in their EndpointRecordSet's namespace if it is None.
     Existing EndpointRecordSets are published even if no source for their kind is enabled. The grace periods set how
     long records are kept after a route is rejected or an object loses all its addresses. The Services in
-    `istio_namespaces` can supply the addresses of Istio Gateways in any namespace.
+    `istio_namespaces` can supply the addresses of Istio Gateways in any namespace. `max_hostnames` is for each namespace.
     """
 
     record_set_namespace: str | None = None
@@ -56,6 +57,7 @@ class AppsConfig:
     acceptance_grace_s: float = ACCEPTANCE_GRACE_S
     no_targets_grace_s: float = NO_TARGETS_GRACE_S
     deletion_delay_s: float = DELETION_DELAY_S
+    max_hostnames: int = MAX_HOSTNAMES_PER_NAMESPACE
 
 
 def attach_apps(config: AppsConfig, context: AppContext) -> Iterator[AttachedApp]:
@@ -63,7 +65,11 @@ def attach_apps(config: AppsConfig, context: AppContext) -> Iterator[AttachedApp
     context = replace(context, disabled_managers=_disabled_managers(config.sources))
     delay = DeletionDelay(config.deletion_delay_s)
     app, informers = endpoint.attach(
-        context, delay, namespace=config.record_set_namespace, timeout_s=config.conversion_timeout_s
+        context,
+        delay,
+        namespace=config.record_set_namespace,
+        timeout_s=config.conversion_timeout_s,
+        max_hostnames=config.max_hostnames,
     )
     yield app
     yield include.attach(context, config.record_set_namespace)

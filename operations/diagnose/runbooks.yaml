@@ -326,8 +326,8 @@ TargetConflict:
   meaning: Another source in the namespace publishes the hostname, and their targets cannot be merged.
   action: Give the sources the same target, use at most 100 IP addresses, or remove the hostname from one of them.
 TooManyHostnames:
-  meaning: The endpoint exceeds the hostname limit for one object.
-  action: Split the hostnames across several Services or routes.
+  meaning: The endpoint exceeds the limit of 500 hostnames for one object, or its namespace has reached its own limit. Published hostnames are not affected.
+  action: Split the hostnames across several Services or routes. For a namespace, remove some or raise the chart's `endpoint.maxHostnamesPerNamespace`.
 Tracked:
   meaning: Ownership tracking works in the zone.
   action: None.

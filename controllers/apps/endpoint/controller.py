@@ -61,6 +61,7 @@ from controllers.apps.endpoint.inputs import (
     waiting_for,
     weighted_hostnames,
 )
+from controllers.apps.endpoint.limit import MAX_HOSTNAMES_PER_NAMESPACE, HostnameLimit
 from controllers.apps.endpoint.plan import (
     GeneratedRecordSet,
     HostnamePlan,
@@ -87,8 +88,17 @@ from controllers.apps.endpoint.weights import add_other_members
 from controllers.apps.endpoint.writer import AddressRetirer, RecordSetWriter
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.deletion_delay import DeletionDelay
+from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES
 from controllers.generated.unreported import UnreportedChanges
-from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Controller, Requeue, Watches, old_and_new
+from controllers.runtime.controller import (
+    BATCH_DELAY_S,
+    FOLLOW_UPS,
+    Controller,
+    Requeue,
+    Watches,
+    old_and_new,
+    same_cost,
+)
 from controllers.runtime.recorder import EventType
 from controllers.runtime.unprogrammed import UnprogrammedGauges
 from kube.errors import NotFound
@@ -102,7 +112,9 @@ MAX_CONCURRENT_HOSTNAMES: Final = 4
 BACKLOG_RETRY_S: Final = 2.0
 DENIED_RETRY_S: Final = 60.0
 REJECTED_RETRY_S: Final = 60.0
-REJECTION_REASONS: Final = frozenset({EndpointReason.RECORD_SET_REJECTED, EndpointReason.RECORD_SET_NOT_OWNED})
+REJECTION_REASONS: Final = frozenset(
+    {EndpointReason.RECORD_SET_REJECTED, EndpointReason.RECORD_SET_NOT_OWNED, EndpointReason.TOO_MANY_HOSTNAMES}
+)
 """Failures that can clear without a watch event, and so are retried on a timer."""
 FAILED_RETRY_S: Final = 600.0
 HOSTNAME_KIND: Final = "Hostname"
@@ -112,7 +124,12 @@ ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION, CONFIRM_C
 
 
 def attach(
-    context: AppContext, delay: DeletionDelay, *, namespace: str | None = None, timeout_s: float = CONVERSION_TIMEOUT_S
+    context: AppContext,
+    delay: DeletionDelay,
+    *,
+    namespace: str | None = None,
+    timeout_s: float = CONVERSION_TIMEOUT_S,
+    max_hostnames: int = MAX_HOSTNAMES_PER_NAMESPACE,
 ) -> tuple[AttachedApp, EndpointInformers]:
     """Create the endpoint app and its informers.
 
@@ -122,7 +139,7 @@ def attach(
 
     @contextmanager
     def lead() -> Iterator[Sequence[Controller[Any]]]:
-        app = EndpointController(context, informers, delay, namespace, timeout_s)
+        app = EndpointController(context, informers, delay, namespace, timeout_s, max_hostnames)
         try:
             yield (app.controller,)
         finally:
@@ -142,6 +159,7 @@ class EndpointController:
         delay: DeletionDelay,
         namespace: str | None,
         timeout_s: float,
+        max_hostnames: int = MAX_HOSTNAMES_PER_NAMESPACE,
     ) -> None:
         self._context = context
         self._informers = informers
@@ -150,6 +168,7 @@ class EndpointController:
         self._conversions = EndpointConversionClient(
             context.client, context.clock, timeout_s=timeout_s, local=context.local_conversions
         )
+        self._limit = HostnameLimit(context, informers, max_hostnames)
         retirement = AddressRetirer(context)
         self._writer = RecordSetWriter(context.client, retirement, context.admit)
         self.controller: Controller[ObjectKey] = Controller(
@@ -158,6 +177,7 @@ class EndpointController:
             workers=WORKERS,
             batch_delay_s=BATCH_DELAY_S,
             follow_ups=FOLLOW_UPS,
+            initial_cost=same_cost,
             on_blocked=context.blocked_endpoints.publish,
         )
         self._gauges = UnprogrammedGauges(lambda: context.wall_clock().timestamp())
@@ -175,6 +195,17 @@ class EndpointController:
         watches.watch(context.record_sets, self._map_record_set, controller)
         watches.watch(context.namespaces, self._map_namespace, controller)
         watches.watch(context.withdrawals, retirement.observe_withdrawal, controller)
+        self._enqueue_unfinished()
+
+    def _enqueue_unfinished(self) -> None:
+        """Put the endpoints that changed or went while no controller ran ahead of the initial pass."""
+        endpoints = self._informers.endpoints
+        for key, each in endpoints.items():
+            if each.deleting or each.status.observed_generation != each.meta.generation:
+                self.controller.queue.add(key)
+        for owner in filter(None, (owner_key(each) for _, each in self._context.record_sets.items())):
+            if endpoints.get(owner) is None:
+                self.controller.queue.add(owner)
 
     def close(self) -> None:
         """Unsubscribe from the informers."""
@@ -190,6 +221,8 @@ class EndpointController:
         endpoint = inputs.live_endpoint
         if endpoint is not None and self._awaits_other_sources(endpoint, inputs):
             return Requeue(BACKLOG_RETRY_S)
+        if endpoint is None:
+            self._limit.forget(key)
         plans, delays_s = await self._plan(endpoint, inputs) if endpoint is not None else ({}, [])
         frozen = find_frozen(inputs, plans)
         deletable = without_frozen(inputs, frozen)
@@ -277,8 +310,13 @@ class EndpointController:
                 previous += (each for each in old.desired if each.existing is not None or is_answering)
             return [replace(first, previous=tuple(previous)), *others]
 
+        excess = set(self._limit.find_excess(endpoint))
+        admitted = [each for each in endpoint.spec.hostnames if each not in excess]
         # Conversion requests wait in one queue, which a few endpoints with many hostnames must not fill.
-        generated = await map_concurrently(plan_all_zones, endpoint.spec.hostnames, MAX_CONCURRENT_HOSTNAMES)
+        generated = await map_concurrently(plan_all_zones, admitted, MAX_CONCURRENT_HOSTNAMES)
+        # The status names only some of the excess, so that it stays small too.
+        refusal = EndpointFailure(EndpointReason.TOO_MANY_HOSTNAMES, self._limit.message)
+        generated += [[HostnamePlan(each, None, failure=refusal)] for each in sorted(excess)[:MAX_SKIPPED_HOSTNAMES]]
         return {each[0].hostname: each for each in generated}, delays_s
 
     def _retry_after_s(self, request: HostnameRequest, converted: EndpointFailure) -> float:

@@ -50,7 +50,10 @@ _TAKEOVER_FIX: Final = (
 )
 _FIXES: Final[dict[str, str]] = {
     EndpointReason.INVALID_HOSTNAME: "Correct the hostname or its target.",
-    EndpointReason.TOO_MANY_HOSTNAMES: "Split the hostnames across several objects.",
+    EndpointReason.TOO_MANY_HOSTNAMES: (
+        "Remove hostnames, or split those of one object across several. "
+        "The operator can raise the limit of a namespace with endpoint.maxHostnamesPerNamespace."
+    ),
     EndpointReason.ROUTE_NOT_ACCEPTED: "Check the route's status, and that the Gateway's controller is running.",
     EndpointReason.NO_MATCHING_LISTENER: "Correct the route, or ask the Gateway's owner for a listener that allows it.",
     EndpointReason.UNSUPPORTED_ANNOTATION: "Correct or remove that setting.",

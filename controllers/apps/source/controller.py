@@ -19,7 +19,7 @@ from controllers.apps.shared.context import AttachedApp, SourceContext
 from controllers.apps.source.plan import KEEP, AllAnnotations, DesiredEndpoint, Published, freeze_unreadable
 from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner, recorded_source, source_kind
 from controllers.apps.source.zones import earlier_settings
-from controllers.runtime.controller import BATCH_DELAY_S, Blocked, Controller, Requeue, Watches, old_and_new
+from controllers.runtime.controller import BATCH_DELAY_S, Blocked, Controller, Requeue, Watches, old_and_new, same_cost
 from kube.errors import NotFound
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
@@ -120,6 +120,7 @@ class SourceController(Generic[T]):
             self.reconcile,
             workers=WORKERS,
             batch_delay_s=BATCH_DELAY_S,
+            initial_cost=same_cost,
             on_blocked=self._report_blocked,
         )
         self._backlog = SourceBacklog((source.objects, *source.related))
@@ -135,6 +136,25 @@ class SourceController(Generic[T]):
         ]
         self._unsubscribes.append(lambda: context.app.backlogs.remove(self._backlog))
         self._unsubscribes.append(context.app.blocked_endpoints.subscribe(self._report_blocked_endpoint))
+        self._enqueue_changed()
+
+    def _enqueue_changed(self) -> None:
+        """Put the objects that probably changed while no controller ran ahead of the initial pass."""
+        objects, ref = self._source.objects, self._source.ref
+        last_write = max((_version_of(each.meta) for _, each in self._endpoints.items()), default=0)
+        edited, new = [], []
+        for key, obj in objects.items():
+            endpoint = self._endpoints.get(endpoint_key(ref, key))
+            if endpoint is not None and _version_of(obj.meta) > _version_of(endpoint.meta):
+                edited.append(obj.meta)
+            elif endpoint is None and _version_of(obj.meta) > last_write:  # An older one probably has no hostname.
+                new.append(obj.meta)
+        # An edit that does not concern DNS leaves its object newer for good, so the latest go first.
+        for meta in (*sorted(edited, key=_version_of, reverse=True), *new):
+            self.controller.queue.add(meta.key)
+        for owner in filter(None, (find_owner(ref, each.meta) for _, each in self._endpoints.items())):
+            if objects.get(owner) is None:
+                self.controller.queue.add(owner)
 
     def close(self) -> None:
         """Unsubscribe from the informers."""
@@ -239,6 +259,11 @@ class SourceController(Generic[T]):
         reports = [_reportable(each) for each in old_and_new(change)]
         if len(states) == 1 or states[0] != states[1] or reports[0] != reports[1]:
             yield from (owner for each in metas if (owner := find_owner(self._source.ref, each)) is not None)
+
+
+def _version_of(meta: ObjectMeta) -> int:
+    """Return the position of an object's last write. The API does not promise that order, so it is only a hint."""
+    return int(meta.resource_version) if meta.resource_version.isdecimal() else 0
 
 
 def _reportable(endpoint: EndpointRecordSet) -> tuple[object, ...]:

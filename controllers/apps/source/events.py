@@ -44,6 +44,7 @@ class HostnameEvents:
 
     def __init__(self, context: AppContext) -> None:
         self._context = context
+        self._term_start = context.wall_clock().replace(microsecond=0)
         self._sent: dict[ObjectKey, tuple[ObjectReference, _Sent]] = {}
 
     def record(self, owner: ObjectReference, endpoint: EndpointRecordSet) -> float:
@@ -107,7 +108,7 @@ class HostnameEvents:
 
     def _announce(self, regarding: ObjectReference, event: _StateEvent, live: States, *, ends_problem: bool) -> None:
         # A new leader must not announce every hostname in the cluster again.
-        is_news = any(self._age_s(each) < ORDINARY_CHANGE_S for each in live.values())
+        is_news = any(self._age_s(each) < min(ORDINARY_CHANGE_S, self._term_age_s()) for each in live.values())
         if ends_problem:
             self._context.recorder.event(regarding, EventType.NORMAL, event.reason, event.message)
         elif is_news:
@@ -119,6 +120,10 @@ class HostnameEvents:
         if publication.state is not HostnameState.WAITING and publication.reason != EndpointReason.SOURCE_UNKNOWN:
             return 0.0
         return ORDINARY_CHANGE_S - self._age_s(publication)
+
+    def _term_age_s(self) -> float:
+        # Timestamps are whole seconds, and the first second of the term counts.
+        return (self._context.wall_clock() - self._term_start).total_seconds() + 1
 
     def _age_s(self, publication: Publication) -> float:
         since = parse_time(publication.since)

@@ -37,6 +37,7 @@
 - --{{ trimSuffix "Source" $key | lower }}-source-enabled={{ $source.enabled }}
 {{- end }}
 {{- end }}
+- --endpoint-max-hostnames={{ int .Values.endpoint.maxHostnamesPerNamespace }}
 {{- range .Values.endpoint.istioNamespaces }}
 - --istio-namespace={{ . }}
 {{- end }}

@@ -7,7 +7,7 @@ which of those names are granted, and the second run predicts what the manager d
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, contextmanager
 from dataclasses import dataclass, field, replace
@@ -113,7 +113,7 @@ class Trial:
             else:
                 advice = f"to accept that, add --waive {gap.name}"
                 errors.append(instance.describe(f"{gap.subject} is not supported: {gap.consequence}; {advice}"))
-        values = release.build_values()
+        values = replace(release, apps=_with_room_to_grow(apps, generated)).build_values()
         replaced = list(find_replaced(installed, values, self.namespace))
         if replaced:
             problem = f"the values would replace those of the installation: {format_list(replaced, MAX_LISTED)}"
@@ -276,6 +276,12 @@ async def _find_repeat_tokens(zone: MigratedZone, owner: OwnerID | None, *, has_
     snapshot = await identify_snapshot(zone.listed.ownership, owner)
     tokens = [snapshot] if snapshot else []
     return [*tokens, f"trial-{format_now()}"] if has_stayed else tokens
+
+
+def _with_room_to_grow(apps: AppsConfig, generated: SourcePrediction) -> AppsConfig:
+    """Raise the limit on hostnames, which external-dns does not have, if a namespace is anywhere near it."""
+    record_sets = Counter(key.namespace for key in generated.record_sets)
+    return replace(apps, max_hostnames=max(apps.max_hostnames, 2 * max(record_sets.values(), default=0)))
 
 
 def _choose_name(instance: Instance) -> str:

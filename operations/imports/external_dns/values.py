@@ -185,6 +185,8 @@ def _source_values(apps: AppsConfig) -> Manifest:
         if is_enabled != source.enabled:
             _, key, _ = source_switch(source.name).chart_value.split(".")
             values[key] = {"enabled": is_enabled}
+    if apps.max_hostnames != AppsConfig().max_hostnames:
+        values["maxHostnamesPerNamespace"] = apps.max_hostnames
     if apps.istio_namespaces:
         values["istioNamespaces"] = sorted(apps.istio_namespaces)
     return values
