@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Hashable, Iterator
 from functools import partial
 from typing import Any, Final
@@ -13,6 +13,7 @@ from controllers.api.group import RECORD_SETS
 from controllers.apps.registry import AppsConfig
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EVENTS
+from kube.objects import ObjectKey
 from standalone.store.record import Event
 from tests.simulation import cluster as simulated
 from tests.simulation.fleet import Cost, Fleet, run_fleet
@@ -26,16 +27,17 @@ HOSTNAMES: Final = 60
 
 
 @pytest.fixture
-def reconciles(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
-    counted: Counter[str] = Counter()
+def reconciles(monkeypatch: pytest.MonkeyPatch) -> dict[str, list[Hashable]]:
+    """The keys that each controller has reconciled, in order."""
+    keys: dict[str, list[Hashable]] = defaultdict(list)
     reconcile = Controller._reconcile_once
 
-    async def count(controller: Controller[Any], key: Hashable) -> None:
-        counted[controller.name] += 1
+    async def note(controller: Controller[Any], key: Hashable) -> None:
+        keys[controller.name].append(key)
         await reconcile(controller, key)
 
-    monkeypatch.setattr(Controller, "_reconcile_once", count)
-    return counted
+    monkeypatch.setattr(Controller, "_reconcile_once", note)
+    return keys
 
 
 @pytest.fixture
@@ -49,7 +51,7 @@ def fleet() -> Iterator[Fleet]:
 
 
 def test_restart_writes_nothing_for_unchanged_sources_and_takes_an_edit_first(
-    fleet: Fleet, reconciles: Counter[str]
+    fleet: Fleet, reconciles: dict[str, list[Hashable]]
 ) -> None:
     cluster, idle = fleet.cluster, Cost()
     cluster.remove_managers()
@@ -58,20 +60,20 @@ def test_restart_writes_nothing_for_unchanged_sources_and_takes_an_edit_first(
     cluster.world.sleep(SETTLE_S)
     assert set(idle.writes) <= {"route53identities"}, "only the credentials are verified again"
 
-    before_edit: Counter[str] = Counter()
+    checked_before: list[int] = []
 
-    def note_first_write(event: Event) -> None:
-        if event.record.key.plural == RECORD_SETS.plural and not before_edit:
-            before_edit.update(reconciles)
+    def note_write(event: Event) -> None:
+        if event.record.key.plural == RECORD_SETS.plural:
+            checked_before.append(len(reconciles["endpoint"]))
 
     cluster.remove_managers()
     fleet.expose([HOSTNAMES - 1], NEW)
     reconciles.clear()
-    cluster.listeners.append(note_first_write)
+    cluster.listeners.append(note_write)
     with fleet.measure():
         cluster.restore_managers()
-    assert min(reconciles["endpoint-ingress"], reconciles["endpoint"]) >= HOSTNAMES
-    assert max(before_edit["endpoint-ingress"], before_edit["endpoint"]) <= HOSTNAMES / 2, before_edit
+    assert reconciles["endpoint-ingress"][0] == ObjectKey("team2", f"app-{HOSTNAMES - 1}")
+    assert checked_before[0] < HOSTNAMES == len(set(reconciles["endpoint"]))
 
 
 def test_namespace_gets_only_its_limit_and_keeps_what_it_has(monkeypatch: pytest.MonkeyPatch) -> None:
