@@ -29,6 +29,7 @@ from tests.simulation.cluster import Cluster, Object, run_cluster
 from tests.simulation.promises import QUIET_S
 from tests.simulation.site import OTHER_TEAM, PLATFORM, SHOP, Change, View, create_namespaces
 from tests.simulation.test_lifecycle import features
+from tests.simulation.test_tracked_zone import publications
 from tests.support.objects import new_namespace
 
 pytestmark = pytest.mark.slow
@@ -251,6 +252,18 @@ def test_only_our_member_of_a_weighted_name_is_migrated() -> None:
         assert zone.addresses("api") == {NEW, THEIRS}
         zone.cluster.delete(ours)
         zone.cluster.world.poll_until(lambda: zone.addresses("api") == {THEIRS}, lambda: "only the other member")
+
+
+def test_refusal_gives_the_grant_for_a_new_weighted_name_of_another_cluster() -> None:
+    with migrating() as zone:
+        zone.switch()
+        zone.add("api.eu", THEIRS, "green", SetIdentifier="green", Weight=50)
+        zone.apply(ingress("api.eu", OLD, set_identifier="blue", aws_weight="50"))
+        (refusal,) = publications(zone.cluster)
+        (stored,) = zone.cluster.list(ZONES)
+        grants = [*stored["spec"]["allowedRecordSets"], yaml.safe_load(refusal["fix"].partition(": ")[2])]
+        zone.cluster.patch(stored, {"spec": {"allowedRecordSets": grants}})
+        zone.cluster.world.poll_until(lambda: zone.addresses("api.eu") == {OLD, THEIRS}, lambda: "both members")
 
 
 def test_namespaces_that_share_a_weighted_name_keep_their_members() -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
+from controllers.api.adoption import describe_listing_grant
 from controllers.api.condition import (
     RECONCILING,
     STALLED,
@@ -288,7 +289,14 @@ def _record_set_state(
         zone = inputs.zone_for(existing)
         in_same_zone = (each for each in own if inputs.zone_for(each) is zone)
         return _explain_condition(_refused_or_frozen(in_same_zone, inputs), accepted)
-    return _with_ownership_cause(_unpublished_state(existing, inputs), existing.status.cause)
+    state = _unpublished_state(existing, inputs)
+    if state.reason == Reason.PROVIDER_CONFLICT and weighted_members(desired.spec.options):
+        fix = (
+            "To share the name with another cluster, ask the Zone's owner to add to spec.allowedRecordSets: "
+            f"{describe_listing_grant(inputs.key.namespace, desired.spec.name)}"
+        )
+        state = state.model_copy(update={"fix": fix})
+    return _with_ownership_cause(state, existing.status.cause)
 
 
 def _unpublished_state(existing: RecordSet, inputs: EndpointInputs) -> Publication:
