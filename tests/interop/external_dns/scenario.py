@@ -17,7 +17,6 @@ import boto3
 import pytest
 import yaml
 from moto.route53.models import Route53Backend
-from moto.route53.responses import Route53 as Route53Response
 from moto.server import ThreadedMotoServer
 
 from controllers.api.switches import source_switch
@@ -27,8 +26,6 @@ from standalone.up.config import SYSTEM_NAMESPACE
 from tests.cluster.installation import SETTINGS, Installation
 from tests.cluster.product import ClusterProduct
 from tests.controllers.providers.route53 import harness as route53
-from tests.controllers.providers.route53.fake import xml
-from tests.controllers.providers.route53.fake.server import EXTERNAL_DNS_ACTIONS
 from tests.interop.external_dns.workloads import (
     CHANGED,
     DIFFERENT,
@@ -207,26 +204,6 @@ def run_moto() -> Iterator[dict[str, list[set[str]]]]:
         for name, value in (route53.runtime_credentials() | aws).items():
             patch.setenv(name, value)
         yield names
-
-
-def restrict_moto(patch: pytest.MonkeyPatch) -> list[str]:
-    """Give dns-api and external-dns only the Route 53 actions of external-dns's tutorial. Returns the denied requests.
-
-    The test's own boto3 clients keep all permissions.
-    """
-    denied: list[str] = []
-    original = Route53Response.call_action
-
-    def authorize(response: Route53Response) -> Any:
-        agent, action = response.headers.get("User-Agent", ""), response._get_action()
-        is_test = agent.startswith("Boto3") and "dns-api" not in agent
-        if is_test or action in EXTERNAL_DNS_ACTIONS:
-            return original(response)
-        denied.append(action)
-        return 403, {}, xml.write("ErrorResponse", {"Error": {"Code": "AccessDenied", "Message": action}})
-
-    patch.setattr(Route53Response, "call_action", authorize)
-    return denied
 
 
 @pytest.fixture(scope="module")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
@@ -14,7 +14,7 @@ import pytest
 from moto.core.responses import BaseResponse
 from moto.route53.models import Route53Backend
 
-from tests.cli.command import with_overrides
+from tests.cli.command import Cli, with_overrides
 from tests.cluster.installation import ValuesInstallation
 from tests.cluster.product import ClusterProduct
 from tests.interop.external_dns.scenario import (
@@ -132,11 +132,11 @@ def external_dns(cluster: Cluster, owner: str) -> ManagedProcess:
     return ManagedProcess(command, cluster.product.data_dir / f"{owner}.log")
 
 
-def manager(cluster: Cluster) -> ManagedProcess:
+def manager(cluster: Cluster, *flags: str) -> ManagedProcess:
     """Install the chart with the trial's values, and return its manager."""
     installation = ValuesInstallation(cluster.product.plane)
     installation.install_values(cluster.product.data_dir / "values.yaml")
-    faster = ["--route53-change-check-seconds=0.5", "--route53-requests-per-second=50"]
+    faster = ["--route53-change-check-seconds=0.5", "--route53-requests-per-second=50", *flags]
     command = [*cluster.product.entry, *with_overrides(installation.manager_args("manager", None), faster)]
     return ManagedProcess(command, cluster.product.log, {"POD_NAME": "manager", "POD_NAMESPACE": NAMESPACE})
 
@@ -233,7 +233,7 @@ def test_trial_predicts_the_switch_and_the_rollback_changes_nothing(cluster: Clu
         assert ours.logged_errors() == ""
 
         before = len(observer.snapshots) - 1
-        roll_back(cluster, ours)
+        roll_back(cluster, ours, {})
         blue.start()
         cluster.set_status(service("v4", "192.0.2.221"))
         wait_until_equal(lambda: "192.0.2.221" in observer.current[hosts("v4"), "A", ""], True)
@@ -241,11 +241,13 @@ def test_trial_predicts_the_switch_and_the_rollback_changes_nothing(cluster: Clu
         assert changed == {(hosts("v4"), "A", ""), *outcomes["would change"]}
 
 
-def roll_back(cluster: Cluster, running: ManagedProcess) -> None:
-    """Remove what `helm uninstall` does, and then the objects that it keeps."""
+def roll_back(cluster: Cluster, running: ManagedProcess, environment: Mapping[str, str]) -> str:
+    """Remove what `helm uninstall` does, and then the objects that it keeps. Returns the output of `dns-api uninstall`."""
     running.stop()
     admission = "validatingwebhookconfigurations,validatingadmissionpolicies,validatingadmissionpolicybindings"
     cluster.kubectl.ok("delete", admission, "--all")
     cluster.kubectl.ok("delete", "deployments", "--all", "-n", NAMESPACE)
-    cluster.shell("dns-api uninstall")
+    result = Cli({"KUBECONFIG": str(cluster.product.kubeconfig), **environment}).run("uninstall")
+    assert result.code == 0, result.stderr
     cluster.kubectl.ok("delete", "zones", "--all", "-n", NAMESPACE)
+    return result.stdout
