@@ -356,17 +356,21 @@ def test_site_moves_to_another_namespace_with_its_apex_and_wildcard() -> None:
 
 def test_open_grant_allows_new_names_of_the_managed_types_but_nothing_of_others() -> None:
     with migrating(source="dnsendpoint") as zone:
-        zone.add("manual", THEIRS)
+        for label in ("manual", "*.wild"):
+            zone.add(label, THEIRS)
         zone.add("www", OLD, "blue")
-        zone.apply(ingress("www", OLD))
+        zone.apply(ingress("www", OLD), ingress("own", OLD, OTHER_TEAM))
         flags = ("--source=crd", *(f"--managed-record-types={each}" for each in (*TYPES, "NS")))
         assert "lets every namespace publish A, CNAME, TXT at any unused name" in zone.run(flags=flags).stderr
         zone.switch(flags=flags)
         allowed = [("*.pr-1", "A", NEW), ("verify", "TXT", "token"), ("s1._domainkey", "CNAME", "key.mail.test")]
+        allowed.append(("_acme-challenge.own", "TXT", "token"))
         refused = [
             ("manual", "A", NEW),
             ("manual", "TXT", "token"),
             ("_acme-challenge.www", "TXT", "token"),
+            ("_acme-challenge.manual", "TXT", "token"),
+            ("_acme-challenge.wild", "CNAME", "solver.rival.test"),
             ("_dnsweaver.www", "TXT", "token"),
             ("a-forged", "TXT", entry("blue", "forged").strip('"')),
             ("mail", "MX", "10 mx.rival.test"),

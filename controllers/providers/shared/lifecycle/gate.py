@@ -22,7 +22,8 @@ from controllers.providers.shared.lifecycle.registry import HOST_TYPES
 from controllers.providers.shared.lifecycle.state import RecordSetState
 from kube.text import format_list
 from ownership.external_dns import HERITAGE
-from zonemodel.name import APEX, Fqdn, ancestors, is_at_or_below
+from zonemodel.hostname import hostnames_of
+from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn
 from zonemodel.records import RecordType, encode_bodies
 from zonemodel.records.txt import join_strings
 
@@ -45,8 +46,17 @@ def names_above(item: Item) -> list[Fqdn]:
     return [Fqdn(each) for each in ancestors(item.name)[:depth]]
 
 
+def hostnames_controlled(item: Item, domain: Fqdn) -> list[Fqdn]:
+    """Return the other hostnames whose certificates or clients an item controls, as a challenge or a service binding."""
+    hostnames = hostnames_of(item.source.name, item.source.type)
+    return [owner_fqdn(OwnerName(each), domain) for each in hostnames if each != item.source.name]
+
+
 def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> list[Plan]:
-    """Block the creations at hostnames that someone else holds. The listing must have their `names_above`."""
+    """Block the creations at hostnames that someone else holds.
+
+    The listing must have their `names_above` and `hostnames_controlled`.
+    """
     held_ids = {record.id for plan in plans for record in plan.held}
     # A name that is live stays live. Its tenant can change its type, whatever has been added beside it since.
     live = {
@@ -67,7 +77,7 @@ def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> l
         if reserved := holders.find_reserved(item):
             return plan.block(refuse_reserved(reserved))
         if is_gated(item, saved[item.key], holders.zone_namespace):
-            deciding, fix = _find_deciding(item, holders.listing), _FIX
+            deciding, fix = _find_deciding(item, holders.domain, holders.listing), _FIX
         else:
             deciding, fix = _find_competing(item, holders), _ADOPTION_FIX
         if item.adopts_in(holders.zone_namespace) or tenant == holders.zone_namespace:
@@ -169,11 +179,15 @@ def _find_competing(item: Item, holders: Holders) -> list[RemoteRecord]:
     return records
 
 
-def _find_deciding(item: Item, listing: Listing) -> list[RemoteRecord]:
+def _find_deciding(item: Item, domain: Fqdn, listing: Listing) -> list[RemoteRecord]:
     """Return the records that decide where the clients of an item's hostname go."""
     # The NS records at the apex are the zone's own.
     own_types = _HOST_TYPES if item.source.name == APEX else _HOST_TYPES | {RecordType.NS}
     at_name = [record for record in listing.at_name(item.name) if record.type in own_types]
-    return at_name + [
-        record for name in names_above(item) for record in listing.at_name(name) if record.type in _CUT_TYPES
+    controlled = (record for name in hostnames_controlled(item, domain) for record in listing.at_name(name))
+    above = (record for name in names_above(item) for record in listing.at_name(name))
+    return [
+        *at_name,
+        *(record for record in controlled if record.type in _HOST_TYPES),
+        *(record for record in above if record.type in _CUT_TYPES),
     ]

@@ -9,7 +9,7 @@ from typing import Final
 
 from controllers.api.zone_unit import UnitZone
 from controllers.providers.shared.dangling import replacing_cnames
-from controllers.providers.shared.lifecycle.gate import is_gated, names_above
+from controllers.providers.shared.lifecycle.gate import hostnames_controlled, is_gated, names_above
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.protocol import Codec
 from controllers.providers.shared.lifecycle.store import StatusStore
@@ -61,7 +61,7 @@ class NameSelector:
         names: set[str] = {item.name for item in open_items}
         for item in open_items:
             if is_gated(item, self.store.record_sets[item.key], self.spec.ref.namespace):
-                names.update(names_above(item))
+                names.update(names_above(item), hostnames_controlled(item, Fqdn(self.spec.domain_name)))
         names = self._add_linked_names(names, items, max_names)
         if len(names) > max_names or not all(map(PLAIN_NAME.fullmatch, names)):
             return None
