@@ -25,7 +25,7 @@ from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Listing, RemoteRecord
 from controllers.providers.shared.lifecycle.peers import is_peer, set_identifier_of
 from controllers.providers.shared.lifecycle.protocol import Codec
-from controllers.providers.shared.lifecycle.registry import Registry
+from controllers.providers.shared.lifecycle.registry import Registry, read_entries
 from controllers.providers.shared.ownership import ImportRegistry
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
@@ -40,6 +40,7 @@ from ownership.external_dns import HERITAGE, format_txt_name
 from ownership.naming import OwnerID
 from ownership.state import read_state
 from zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn
+from zonemodel.records import RecordType
 
 _MAX_LABEL_CHARS: Final = 63
 _REGISTRIES: Final = TypeAdapter(list[ImportRegistry])
@@ -96,7 +97,18 @@ class _MigratedZone:
         """Raises OwnershipError."""
         readers = [Registry(codec, listed.listing.records, each) for each in self.registries]
         records = [*self._find_requested(codec, listed.listing), *await self._find_retained(codec, listed)]
-        missing = (record for record in records if not any(each.owners(record) for each in readers))
+        entries = {
+            (each.name, set_identifier_of(codec, each)) for each in listed.listing.records if read_entries(codec, each)
+        }
+
+        def is_registered(record: RemoteRecord) -> bool:
+            if record.type != RecordType.AAAA:
+                return any(each.owners(record) for each in readers)
+            # The import also accepts the entry of a CNAME for an AAAA alias, but external-dns does not.
+            names = (format_txt_name(record.name, record.type, each.affix) for each in self.registries)
+            return any((name, set_identifier_of(codec, record)) in entries for name in names)
+
+        missing = (record for record in records if not is_registered(record))
         return [self.describe(each.name, each.type, set_identifier_of(codec, each)) for each in missing]
 
     def _find_requested(self, codec: Codec, listing: Listing) -> Iterator[RemoteRecord]:
