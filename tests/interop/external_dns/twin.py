@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import os
 import subprocess
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -251,11 +251,9 @@ def compare(twins: Twins, changes: Changes) -> None:
         for step in changes.after_switch():
             twins.carry_out(step, twins.theirs)
             twins.wait_until_settled()
+            wait_until_equal(lambda: find_stale_entries(twins), set())
         assert running.logged_errors() == ""
-        # We only ever delete entries, and leave none whose hostname is gone.
-        remaining = twins.read(twins.ours, registry=True)
-        assert remaining <= registry
-        wait_until_equal(lambda: find_stale_entries(twins), set())
+        assert twins.read(twins.ours, registry=True) <= registry
         report = roll_back(twins.cluster, running, twins.environment)
     check_rollback(twins, changes, report)
 
@@ -269,10 +267,15 @@ def generate_values(twins: Twins) -> None:
     (twins.cluster.product.data_dir / "values.yaml").write_text(trial.stdout)
 
 
-def find_stale_entries(twins: Twins) -> set[str]:
-    hostnames = {name.replace("*", "any") for name, _ in twins.read(twins.ours)}
-    entries = twins.read(twins.ours, registry=True)
-    return {name for name, _ in entries if name.partition(".registry.")[2] not in hostnames}
+def find_stale_entries(twins: Twins) -> set[tuple[str, bool, str]]:
+    """Return the hostnames and members that only our zones have entries for. A host's entries outlast a type change."""
+
+    def subjects(zones: ZoneIds) -> Iterator[tuple[str, bool, str]]:
+        for name, text in twins.read(zones, registry=True):
+            kind, _, hostname = name.partition(".registry.")
+            yield hostname, kind == "txt", text.partition("SetIdentifier=")[2]
+
+    return set(subjects(twins.ours)) - set(subjects(twins.theirs))
 
 
 def check_rollback(twins: Twins, changes: Changes, report: str) -> None:
