@@ -5,10 +5,12 @@ A Provider that sets `zoneUnit.atomicReplacement` receives both at once, and app
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable
+from collections.abc import Callable, Collection, Container, Iterable
 from dataclasses import dataclass
+from itertools import product
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.equal_requests import is_answered_by
 from controllers.api.zone_unit import UnitRecordSet
 from kube.objects import ObjectKey
 from zonemodel.records import RecordType
@@ -63,6 +65,32 @@ def find_replacements(
                 old_keys.add(old.key)
                 new_keys.add(item.key)
     return [Replacement(tuple(sorted(old)), tuple(sorted(new))) for old, new in by_name.values()]
+
+
+def find_handed_over(
+    items: Collection[UnitRecordSet], zone_namespace: str, conflicts: Callable[[RecordType, RecordType], bool]
+) -> set[ObjectKey]:
+    """Return the terminating items whose records go to their replacements, although the provider retains records.
+
+    Suppose that the Ingress of `shop` loses its address. `blog` is refused if it asks for the hostname afterwards, so it
+    must not get it by having asked before.
+    """
+    by_key = {item.key: item for item in items}
+    handed_over: set[ObjectKey] = set()
+    for replacement in find_replacements(items, conflicts):
+        pairs = product(replacement.new, replacement.old)
+        if any(_may_succeed(by_key[new], by_key[old], zone_namespace) for new, old in pairs):
+            handed_over.update(replacement.old)
+    return handed_over
+
+
+def _may_succeed(new: UnitRecordSet, old: UnitRecordSet, zone_namespace: str) -> bool:
+    # The Zone's owner hands names over this way, and so do the derived records that are stored in its namespace.
+    if zone_namespace in (new.record_set_namespace, old.record_set_namespace):
+        return True
+    has_lost_name = old.released or not old.allowed
+    # An equal request was live too, and changes no answer.
+    return has_lost_name or new.tenant == old.tenant or is_answered_by(new, old)
 
 
 def replacement_blocked(blocker: ObjectKey) -> ConditionResult:

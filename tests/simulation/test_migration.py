@@ -354,6 +354,18 @@ def test_site_moves_to_another_namespace_with_its_apex_and_wildcard() -> None:
         assert [zone.values(each, "A") for each in names] == [{NEW}] * 3
 
 
+def test_reinstalled_applications_get_their_retained_names() -> None:
+    with migrating() as zone:
+        for label in ("web", "back"):
+            zone.add(label, OLD, "default")
+        zone.apply(old := ingress("web", OLD))
+        zone.switch(flags=("--txt-owner-id=default", "--policy=upsert-only"))
+        zone.cluster.delete(old)
+        zone.cluster.world.sleep(QUIET_S)
+        zone.apply(ingress("web", NEW, OTHER_TEAM), ingress("back", NEW))
+        assert [zone.addresses("web"), zone.addresses("back")] == [{NEW}, {NEW}]
+
+
 def test_open_grant_allows_new_names_of_the_managed_types_but_nothing_of_others() -> None:
     with migrating(source="dnsendpoint") as zone:
         for label in ("manual", "*.wild"):

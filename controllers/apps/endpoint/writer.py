@@ -59,6 +59,7 @@ from kube.client import Client
 from kube.errors import AlreadyExists, Forbidden, Invalid, KubeError, NotFound
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference
+from zonemodel.records import RecordType
 from zonemodel.records.address import format_address
 
 _log = structlog.get_logger(__name__)
@@ -281,7 +282,9 @@ class RecordSetWriter:
         await run_concurrently(map(apply_all, outdated))
         rejected: list[GeneratedRecordSet] = []
         await run_concurrently(self._apply_previous(each, rejected) for each in previous if not each.up_to_date)
-        await run_concurrently(self._delete_together(each, inputs) for each in _by_name(find_orphans(inputs, after)))
+        await run_concurrently(
+            self._delete_together(each, inputs, after) for each in _by_name(find_orphans(inputs, after))
+        )
         return after, bool(rejected)
 
     async def annotate(self, changes: Iterable[tuple[RecordSet, Annotations]]) -> bool:
@@ -301,7 +304,7 @@ class RecordSetWriter:
         await run_concurrently(patch(existing.meta, annotations) for existing, annotations in changes)
         return bool(rejected)
 
-    async def _delete_together(self, record_sets: Sequence[RecordSet], inputs: EndpointInputs) -> None:
+    async def _delete_together(self, record_sets: Sequence[RecordSet], inputs: EndpointInputs, plans: Plans) -> None:
         """Delete RecordSets that have the same name in one Zone.
 
         If another request waits for the name, or a second cluster may still need it, announce all deletions first. The
@@ -312,10 +315,12 @@ class RecordSetWriter:
         has_successor = any(each.key not in own for each in waiting_for(record_sets[0], inputs.context))
         must_go_together = has_successor or has_duplicate_owner(inputs.zone_for(record_sets[0]))
         held = [each for each in record_sets if not has_conflict(each)]
-        is_released = _releases_records(record_sets[0], inputs, has_successor=has_successor)
+        is_released = all(_releases_records(each, inputs, plans, has_successor=has_successor) for each in record_sets)
         value = RELEASED if is_released else "true"
         unannounced = [each for each in held if each.meta.annotations.get(LEAVING_ANNOTATION) != value]
-        if unannounced and (is_released or (must_go_together and len(held) > 1)):
+        # The source may have returned without an address since a release was announced.
+        is_outdated = any(LEAVING_ANNOTATION in each.meta.annotations for each in unannounced)
+        if unannounced and (is_released or is_outdated or (must_go_together and len(held) > 1)):
             await run_concurrently(self._announce_deletion(each, value) for each in unannounced)
         else:
             await run_concurrently(map(self._delete, record_sets))
@@ -358,8 +363,8 @@ class RecordSetWriter:
             _log.info("orphaned RecordSet deleted", record_set=str(existing.key))
 
 
-def _releases_records(existing: RecordSet, inputs: EndpointInputs, *, has_successor: bool) -> bool:
-    """Return whether no source asks for a RecordSet's hostname, and its provider needs to know that."""
+def _releases_records(existing: RecordSet, inputs: EndpointInputs, plans: Plans, *, has_successor: bool) -> bool:
+    """Return whether the sources have given up a RecordSet's records, and its provider needs to know that."""
     zone = inputs.zone_for(existing)
     if zone is None or zone.deleting:
         return False
@@ -367,9 +372,25 @@ def _releases_records(existing: RecordSet, inputs: EndpointInputs, *, has_succes
     # A provider that sees no replacements could not tell when the hostname's registry entries may go.
     sees_replacements = version is not None and version.zone_unit.atomic_replacement
     cleans_registry = bool(parameters.get("importRegistries")) and not sees_replacements and not has_successor
-    if parameters.get("recordDeletionPolicy") != "Retain" and not cleans_registry:
+    retains_records = parameters.get("recordDeletionPolicy") == "Retain"
+    if not retains_records and not cleans_registry:
         return False
-    return not inputs.is_requested(absolute_name(existing.spec.name, zone))
+    hostname = absolute_name(existing.spec.name, zone)
+    if retains_records and _is_dropped_family(existing, plans.get(hostname, ()), inputs):
+        return True
+    return not inputs.is_requested(hostname)
+
+
+def _is_dropped_family(existing: RecordSet, plans: Sequence[HostnamePlan], inputs: EndpointInputs) -> bool:
+    """Return whether a source keeps its hostname through the other address family.
+
+    When that source leaves, no RecordSet remains that could release the family that it has dropped.
+    """
+    for kept in filter(None, (each.existing for plan in plans for each in plan.desired)):
+        is_other_family = {existing.spec.type, kept.spec.type} == {RecordType.A, RecordType.AAAA}
+        if is_other_family and record_key(kept) == record_key(existing) and inputs.context.is_published(kept):
+            return True
+    return False
 
 
 def _by_name(record_sets: Iterable[RecordSet]) -> list[list[RecordSet]]:

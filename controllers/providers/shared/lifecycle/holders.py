@@ -137,6 +137,8 @@ class Holders:
             holder = self.holder_of(record) if record.id in identified or record.id in self.heirs else None
             if holder is None or not self._takes(item, holder) or self.codec.abilities.unmanageable(record):
                 return []
+            if holder.is_released and self.find_reserved(item):
+                return []  # Another type of the hostname is still its tenant's.
             if holder.is_doubtful:
                 doubtful.append(record)
         return records if not doubtful or self.codec.keeps_targets(item, doubtful) else []

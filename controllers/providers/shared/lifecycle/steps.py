@@ -8,7 +8,7 @@ from typing import Final
 
 from controllers.api.condition import PROGRAMMED, ConditionResult, Reason, condition_false
 from controllers.api.group import RECONCILE_REQUEST
-from controllers.api.replacement import find_replacements
+from controllers.api.replacement import find_handed_over
 from controllers.api.zone_unit import ZoneUnit, with_disabled
 from controllers.providers.shared.api import DeletionPolicy
 from controllers.providers.shared.lifecycle.access import Access, Credentials
@@ -364,9 +364,7 @@ class Steps:
             return
         # A replacement updates a name rather than removing it. In a terminating zone, none will be applied.
         sources = [] if self.main.deleting else [item.source for item in self.store.items]
-        replaced = {
-            key for each in find_replacements(sources, self.provider.codec.abilities.types_conflict) for key in each.old
-        }
+        replaced = find_handed_over(sources, self.main.meta.namespace, self.provider.codec.abilities.types_conflict)
         for item in self.store.items:
             if not item.deleting or item.key in replaced:
                 continue

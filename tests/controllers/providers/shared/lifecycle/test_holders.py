@@ -135,6 +135,37 @@ def test_only_a_released_record_goes_to_any_tenant(mode: Mode, wanted: Item, is_
 
 
 @in_both_modes
+@pytest.mark.parametrize("wanted", [*rivals(), a("new", OTHER_ADDRESS, name="www")])
+@pytest.mark.parametrize("deletion", [{"deleting": True}, RELEASED, {"deleting": True, "allowed": False}])
+def test_request_that_has_waited_gets_no_more_than_a_later_one(
+    mode: Mode, wanted: Item, deletion: dict[str, Any]
+) -> None:
+    cluster = published(a(**SHOP), ownership=mode, **RETAIN)
+    cluster.apply(a(**deletion, **SHOP), wanted)
+    request(cluster, wanted)
+    is_replacement = wanted.source.type != "AAAA"
+    is_privileged = "allowed" in deletion or wanted.source.tenant != "rival"
+    is_taken = deletion == RELEASED or (is_replacement and is_privileged)
+    assert values(cluster) == (list(wanted.desired) if is_taken else [ADDRESS])
+
+
+@in_both_modes
+@pytest.mark.parametrize("successor", [a("new", name="www", **OTHER_TEAM), cname("new", name="www", **SHOP)])
+def test_equal_request_and_own_tenant_replace_a_retained_record(mode: Mode, successor: Item) -> None:
+    cluster = published(a(**SHOP), ownership=mode, **RETAIN)
+    cluster.apply(a(deleting=True, **SHOP), successor)
+    assert (request(cluster, successor), values(cluster)) == (PROGRAMMED, list(successor.desired))
+
+
+@in_both_modes
+@pytest.mark.parametrize("wanted", rivals())
+def test_released_type_stays_with_the_rest_of_its_hostname(mode: Mode, wanted: Item) -> None:
+    cluster = published(a(**SHOP), aaaa(**SHOP), ownership=mode, **RETAIN)
+    cluster.apply(a(**RELEASED, **SHOP), aaaa(deletion_requested=True, **SHOP))
+    assert (request(cluster, wanted), values(cluster)) == (CONFLICT, [ADDRESS, IPV6])
+
+
+@in_both_modes
 def test_released_record_that_someone_has_edited_is_theirs(mode: Mode) -> None:
     cluster = retained(mode, RELEASED)
     cluster.service.records[0] = replace(cluster.service.records[0], value="192.0.2.99")
