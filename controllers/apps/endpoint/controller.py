@@ -331,7 +331,9 @@ class EndpointController:
 
     async def _patch_status(self, endpoint: EndpointRecordSet, status: EndpointRecordSetStatus) -> None:
         # A status update causes no reconcile. So a write that the cache has yet to show must be corrected now.
-        last_written = self._uncached_statuses.get(endpoint.key, status)
+        # So must one that it has shown since this reconcile read the endpoint.
+        cached = self._informers.endpoints.get(endpoint.key) or endpoint
+        last_written = self._uncached_statuses.get(endpoint.key, cached.status)
         if status == endpoint.status and status == last_written:
             return
         self._uncached_statuses[endpoint.key] = status

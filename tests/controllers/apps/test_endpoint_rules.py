@@ -210,6 +210,19 @@ def test_terminating_zone_requeues_endpoints_that_no_longer_list_its_hostnames(
     assert ObjectKey(NAMESPACE, "gone") in set(controller._map_zone(Change(zone.key, zone, caches.zone(**DELETING))))
 
 
+async def test_status_that_changed_during_a_reconcile_is_corrected(
+    caches: Caches, controller: EndpointController
+) -> None:
+    read = caches.endpoint()
+    await controller._patch_status(read, read.status)
+    caches.client.patch_merge.assert_not_called()
+
+    # The watch delivers the write of the previous reconcile, which requeues nothing.
+    store(caches.informers.endpoints, "one", {"spec": read.spec.dump(), "status": {"observedGeneration": 1}})
+    await controller._patch_status(read, read.status)
+    caches.client.patch_merge.assert_called_once()
+
+
 async def test_go_finalizer_stays_while_record_sets_remain(caches: Caches, controller: EndpointController) -> None:
     caches.endpoint(finalizers=[GO_ENDPOINT_FINALIZER], **DELETING)
     caches.record_set(**DELETING)
@@ -368,5 +381,5 @@ async def test_deletion_of_both_families_is_announced_beside_a_twin(
         caches.record_set("a"),
         caches.record_set("aaaa", {"type": "AAAA", "a": None, "aaaa": {"addresses": ["2001:db8::1"]}}),
     ]
-    await writer.RecordSetWriter(caches.client, MagicMock())._delete_together(both, caches.inputs())
+    await writer.RecordSetWriter(caches.client, MagicMock())._delete_together(both, caches.inputs(), {})
     assert (caches.client.patch_merge.await_count, caches.client.delete.await_count) == (announced, deleted)
