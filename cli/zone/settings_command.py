@@ -327,6 +327,8 @@ def set_command(
     given = [options for options, is_given in exclusive.items() if is_given]
     if len(given) + changes_class > 1:
         raise typer.BadParameter("cannot be combined with other settings", param_hint=given[0])
+    if add and remove:
+        raise typer.BadParameter("cannot be combined with --add", param_hint="--remove")
     if changes_source:
         change_source(names, source, flags, force=force)
         return
@@ -378,8 +380,6 @@ async def _report_patches(flags: WriteFlags, client: Client, plan: Plan) -> None
 def _list_mode(edits: Edits, *, add: bool, remove: bool) -> ListMode:
     if not edits:
         raise typer.BadParameter("give at least one setting, such as --name-server; `dns-api zone show` lists them")
-    if add and remove:
-        raise typer.BadParameter("cannot be combined with --add", param_hint="--remove")
     if not add and not remove:
         return ListMode.REPLACE
     if not any(SETTINGS[name].is_list for name in edits):

@@ -5,15 +5,20 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from controllers.api.grants import matches_name
+from controllers.api.grants import grant_limits, matches_name
+from controllers.api.group import NAMESPACES
 from controllers.api.zone import ANY_NAME, HOSTNAMES, Takeover
+from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
 from kube.client import Client
+from kube.errors import Forbidden, NotFound
+from kube.objects import ObjectMeta
 from kube.text import format_list
 from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
+from operations.read.apex import is_hosted
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
-from operations.read.store import relative_name, require_writable
+from operations.read.store import list_units, relative_name, require_writable
 from operations.read.values import InputError
 from operations.zones.eviction import NAMESPACE
 from zonemodel.name import OwnerName, owner_fqdn, relative_to
@@ -61,23 +66,51 @@ async def propose_takeovers(
     """Propose to add or remove takeovers, given as NAMESPACE/NAME. Raises InputError, CommandError or KubeError."""
     current = list(zone.spec.takeovers or ())
     entries, notes = list(current), []
-    for entry in (_parse_takeover(zone, each) for each in values):
+    given = list(dict.fromkeys(_parse_takeover(zone, each) for each in values))
+    units = [] if remove else [parse_zone_unit(each) for each in await list_units(client, zone.key)]
+    for entry in given:
         hostname = owner_fqdn(OwnerName(entry.name), zone.domain)
         if remove and entry not in current:
             listed = format_list(describe_takeovers(zone), _MAX_LISTED) or "none"
             raise InputError(
                 TAKEOVER_FIELD, f"the Zone does not give {hostname} to {entry.namespace}; it lists {listed}"
             )
+        if any(each.name == entry.name and each != entry for each in given):
+            raise InputError(TAKEOVER_FIELD, f"{hostname} can go to only one namespace")
         entries = [each for each in entries if each.name != entry.name]
         if not remove:
             entries.append(entry)
             notes.append(
                 f"When namespace {entry.namespace} requests {hostname}, its targets replace the A, AAAA and CNAME records "
-                "that the provider has there."
+                "that the provider has there. Their values are not saved."
             )
+            if obstacle := await _find_obstacle(client, zone, entry, units):
+                notes.append(f"The takeover of {hostname} has no effect now, because {obstacle}.")
     patch = {} if set(entries) == set(current) else {"takeovers": [each.dump() for each in entries] or None}
     step = await PatchZone.build(client, zone, patch, force=force)
     return step.showing("Takeovers", lambda each: ", ".join(describe_takeovers(each)) or "none").propose(notes)
+
+
+async def _find_obstacle(client: Client, zone: StoredZone, entry: Takeover, units: Sequence[ZoneUnit]) -> str | None:
+    """Return why a namespace cannot get the hostname of a takeover, as far as the user may read that."""
+    if is_hosted(zone):
+        return "a hosted zone has no records besides its RecordSets"
+    for unit in units:
+        with_records = {each.key for each in unit.status.record_sets if each.has_records}
+        for item in unit.spec.record_sets:
+            is_rival = item.name == entry.name and item.type in HOSTNAMES.types and item.tenant != entry.namespace
+            if is_rival and item.key in with_records:
+                return f"namespace {item.tenant} publishes that hostname; see `dns-api zone evict`"
+    try:
+        labels = ObjectMeta.parse(await client.get(NAMESPACES, name=entry.namespace)).labels
+    except NotFound:
+        return f"namespace {entry.namespace} does not exist"
+    except Forbidden:
+        return None
+    is_granted = any(grant_limits(zone, labels, entry.name, each) for each in HOSTNAMES.types)
+    if is_granted or entry.namespace == zone.meta.namespace:
+        return None
+    return f"no grant in spec.allowedRecordSets gives that name to {entry.namespace}"
 
 
 def _parse_takeover(zone: StoredZone, text: str) -> Takeover:

@@ -168,6 +168,12 @@ def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
         ("hosted", "domains: [{name: a.test}, {name: b.test, catalog: true, sources: {}}]", "[1].sources: must not"),
         ("hosted", "domains: [{name: a.test, reverse: {}}]", "domains[0].reverse: must not be set"),
         ("hosted", "domains: [{name: a.test, include: {name: a.test}}]", "is the name of this Zone"),
+        ("route53", "domains: [{name: a.test, takeovers: [{name: www.a.test, namespace: b}]}]", "must be relative"),
+        (
+            "route53",
+            "domains: [{name: a.test, takeovers: [{name: www, namespace: b}, {name: www, namespace: c}]}]",
+            "takeovers[1].name: www is listed twice",
+        ),
         ("route53", "ownerID: ''", "zones[0].ownerID: is required"),
         ("cloudflare", "ownerID: null", "no other cluster uses in these zones, or set it to off"),
         ("route53", "ownerID: on", "/zones/0/ownerID"),

@@ -12,7 +12,7 @@ from typing import Final
 import pytest
 
 from controllers.api.adoption import ADOPTION_REQUIREMENTS
-from controllers.api.endpoint_group import ADOPTION_ANNOTATION, ENDPOINT_RECORD_SETS
+from controllers.api.endpoint_group import ADOPTION_ANNOTATION, ENDPOINT_RECORD_SETS, LEAVING_ANNOTATION, RELEASED
 from controllers.api.group import NAMESPACES, RECORD_SETS
 from ownership.entry import build_entry, encode_marker
 from ownership.member import Member, MemberType
@@ -54,7 +54,7 @@ def listing(pattern: str) -> Object:
 
 def retain_records(site: Site) -> None:
     parameters = {"recordDeletionPolicy": "Retain"}
-    if site.public.provider != "rfc2136":
+    if site.public.provider in ("route53", "cloudflare"):
         parameters["zoneDeletionPolicy"] = "Retain"
     site.cluster.patch(site.public.zone_class(), {"spec": {"parameters": parameters}})
     site.cluster.world.sleep(SETTLE_S)
@@ -197,6 +197,44 @@ def test_retained_hostname_is_released_only_if_its_source_gives_it_up(
         assert records_at(site, "www") == ({f"A {NEW}"} if is_released else aliases)
 
 
+def set_addresses(site: Site, label: str, *addresses: str) -> None:
+    status = {"loadBalancer": {"ingress": [{"ip": each} for each in addresses]}}
+    site.cluster.apply(ingress(label) | {"status": status}, subresource="status")
+
+
+def test_release_covers_a_dropped_family_and_ends_if_the_source_returns() -> None:
+    with run_tracked_zone("webhook", admission=False) as (site, _):
+        cluster, labels = site.cluster, ("gone", "expired", "back")
+        retain_records(site)
+        for label in labels:
+            expose(site, label, OLD)
+            set_addresses(site, label, OLD, IPV6)
+        wait_for_records(site, "back", f"A {OLD}", f"AAAA {IPV6}")
+        cluster.world.sleep(SETTLE_S)
+        set_addresses(site, "gone", OLD)
+        set_addresses(site, "expired", OLD)
+        expose(site, "expired", NEW, OTHER_TEAM)
+        cluster.world.sleep(SETTLE_S)
+
+        # The manager stops between the announcement and the deletion, and the Ingress returns without an address.
+        cluster.remove_managers()
+        endpoints = (each for each in cluster.list(ENDPOINT_RECORD_SETS) if each["metadata"]["name"].startswith("back"))
+        cluster.delete(ingress("gone"), ingress("back"), *endpoints)
+        for each in cluster.list(RECORD_SETS):
+            if each["spec"]["name"] == "back":
+                cluster.patch(each, {"metadata": {"annotations": {LEAVING_ANNOTATION: RELEASED}}})
+        cluster.apply(ingress("back") | {"spec": {"rules": [{"host": f"back.{site.domain}"}]}})
+        set_addresses(site, "expired")
+        cluster.restore_managers()
+        cluster.world.sleep(5 * SETTLE_S)
+
+        expose(site, "gone", NEW, OTHER_TEAM)
+        expose(site, "back", NEW, OTHER_TEAM)
+        cluster.world.sleep(SETTLE_S)
+        kept = {f"A {OLD}", f"AAAA {IPV6}"}
+        assert [records_at(site, each) for each in labels] == [{f"A {NEW}"}, kept, kept]
+
+
 def test_hand_written_record_set_and_later_holder_release_nothing() -> None:
     with run_tracked_zone("cloudflare") as (site, zone):
         cluster = site.cluster
@@ -274,6 +312,13 @@ def test_takeover_precedes_an_older_request_and_leaves_other_owners_alone() -> N
         takeovers = [{"name": each, "namespace": SHOP} for each in ("www", "green")]
         site.cluster.patch(site.public.zone(), {"spec": {"takeovers": takeovers}})
         wait_for_records(site, "www", f"A {NEW}")
+        site.cluster.world.sleep(SETTLE_S)
+        command = ("zone", "set", site.domain, "-n", PLATFORM, "--dry-run")
+        useless = (f"--take-over={each}" for each in (f"{OTHER_TEAM}/www", f"{SHOP}/@", "misspelt/api", f"{SHOP}/free"))
+        notes = site.cluster.cli.ok(*command, *useless)
+        assert notes.count("has no effect") == 3
+        assert all(each in notes for each in (f"{SHOP} publishes", "no grant", "misspelt does not exist"))
+        assert "only one namespace" in site.cluster.cli.run(*command, "--take-over=a/x", "--take-over=b/x").stderr
         for request in (NEW, IPV6, PLAIN_BALANCER):
             expose(site, "green", request)
             site.cluster.world.sleep(SETTLE_S)

@@ -55,7 +55,7 @@ from zonemodel.field import (
     validate_unique,
 )
 from zonemodel.hostname import hostnames_of, is_challenge
-from zonemodel.name import Fqdn, OwnerName, validate_name_length, validate_owner_name
+from zonemodel.name import Fqdn, OwnerName, relative_to, validate_name_length, validate_owner_name
 from zonemodel.records import (
     EXPECTED_OWNER,
     EXPECTED_TYPE,
@@ -462,7 +462,7 @@ def _validate_evictions(evictions: Field, zone_namespace: str | None) -> Iterato
             yield from validate_type(record_type)
 
 
-def validate_takeovers(takeovers: Field) -> Iterator[FieldError]:
+def validate_takeovers(takeovers: Field, domain: str | None) -> Iterator[FieldError]:
     if not takeovers.present or takeovers.value == []:
         return
     errors = list(require_list(takeovers, "a list of objects with name and namespace", MAX_TAKEOVERS))
@@ -474,6 +474,8 @@ def validate_takeovers(takeovers: Field) -> Iterator[FieldError]:
         name, namespace = entry.child("name"), entry.child("namespace")
         yield from require_string(name, EXPECTED_OWNER)
         yield from validate_owner_field(name)
+        if name.text and domain and (relative := relative_to(Fqdn(name.text), Fqdn(domain))):
+            yield name.error(f'a name relative to the zone (use "{relative}")')
         if name.text and name.text in seen:
             yield name.error("a name that no other entry has (a hostname can go to only one namespace)")
         seen.add(name.text)
@@ -508,7 +510,7 @@ def validate_zone(new: Manifest, old: Manifest | None, resolution: Resolution) -
     errors += validate_include(spec.child("include"), Field("", new).at("metadata.name").text)
     errors += validate_reverse(spec)
     errors += _validate_evictions(spec.child("evictions"), Field("", new).at("metadata.namespace").text)
-    errors += validate_takeovers(spec.child("takeovers"))
+    errors += validate_takeovers(spec.child("takeovers"), spec.child("domainName").text)
     errors += validate_zone_kind(spec, None if old is None else Field("spec", old.get("spec")), contract)
     return errors or rules.failures
 

@@ -259,7 +259,7 @@ annotations:
 {{- end }}
 {{- end }}
 
-{{/* Check a domain's catalog, reverse and include. Takes (list PATH PROVIDER ENTRY DOMAIN). */}}
+{{/* Check a domain's catalog, takeovers, reverse and include. Takes (list PATH PROVIDER ENTRY DOMAIN). */}}
 {{- define "dns-api.check-domain-kind" -}}
 {{- $path := first . }}
 {{- $domain := last . }}
@@ -272,6 +272,16 @@ annotations:
 {{- fail (printf "%s.%s: must not be set, because a catalog zone has no RecordSets" $path .) }}
 {{- end }}
 {{- end }}
+{{- end }}
+{{- $taken := dict }}
+{{- range $index, $each := $domain.takeovers }}
+{{- if hasSuffix (printf ".%s" $domain.name) (printf ".%s" (trimSuffix "." $each.name)) }}
+{{- fail (printf "%s.takeovers[%d].name: must be relative to %s, such as www, or @ for the apex" $path $index $domain.name) }}
+{{- end }}
+{{- if hasKey $taken $each.name }}
+{{- fail (printf "%s.takeovers[%d].name: %s is listed twice; a hostname can go to only one namespace" $path $index $each.name) }}
+{{- end }}
+{{- $_ := set $taken $each.name true }}
 {{- end }}
 {{- if and (hasKey $domain "reverse") (not (regexMatch "(^|[.])(in-addr|ip6)[.]arpa$" $domain.name)) }}
 {{- fail (printf "%s.reverse: must not be set, because %s is not below in-addr.arpa or ip6.arpa" $path $domain.name) }}

@@ -68,6 +68,7 @@ async def test_zone_is_opened_to_all_namespaces_and_closed(url: str, up: Up, cli
         assert await grants() == [{"namespaces": {"from": "All"}}]
         await session.send(path, {"allow-all-namespaces": "off"})
         assert await grants() is None
+        assert "has no effect now, because a hosted zone" in (await session.send(path, {"take-over": "shop/www"}))[1]
 
 
 async def test_settings_change_only_the_edited_fields(url: str, up: Up, cli: Cli, served_zone: str) -> None:

@@ -239,3 +239,21 @@ def test_all_errors_are_reported_in_validation_order() -> None:
 def test_eviction_must_be_able_to_match(entry: dict[str, str], field: str | None) -> None:
     expected = {f"spec.evictions[0].{field}"} if field else set()
     assert {error.field for error in validate({"spec.evictions": [entry]})} == expected
+
+
+@pytest.mark.parametrize(
+    ("entry", "field"),
+    [
+        ({"name": "@", "namespace": "shop"}, None),
+        ({"name": "*.shop", "namespace": "shop"}, None),
+        ({"name": "www", "namespace": "blog"}, "name"),
+        ({"name": zone()["spec"]["domainName"], "namespace": "shop"}, "name"),
+        ({"name": f"api.{zone()['spec']['domainName']}", "namespace": "shop"}, "name"),
+        ({"namespace": "shop"}, "name"),
+        ({"name": "api"}, "namespace"),
+    ],
+)
+def test_takeover_must_be_able_to_match(entry: dict[str, str], field: str | None) -> None:
+    expected = {f"spec.takeovers[1].{field}"} if field else set()
+    takeovers = [{"name": "www", "namespace": "shop"}, entry]
+    assert {error.field for error in validate({"spec.takeovers": takeovers})} == expected
