@@ -266,6 +266,43 @@ def inherit_beside_someone_else(run: Run, dice: Dice) -> None:
         _check(run)
 
 
+@step(contested=2)
+def take_over_hand_made_record(run: Run, dice: Dice) -> None:
+    name = "taken"
+    _add_foreign(run, name, "A", "192.0.2.20")
+    _check_answers(run)
+    source = _add(run, _draw_source(run, dice, SHOP, name, has_routes=False))
+    _check(run)
+    del run.main.tenancy.unmanaged[name, "A"]
+    for takeovers in ([{"name": name, "namespace": SHOP}], None):
+        run.set_zone(run.main, takeovers=takeovers)
+        _check(run)
+    remove_source(run, source)
+    _check(run)
+
+
+@step(contested=2)
+def reinstall_in_another_namespace(run: Run, dice: Dice) -> None:
+    """Under Retain, the records outlast their source, and the next request of any namespace replaces them."""
+    main, name = run.main, "kept"
+    parameters = (run.cluster.get(manifests.view_of(run.cluster, main).zone_class()) or {})["spec"]["parameters"]
+    policies = {"recordDeletionPolicy", *parameters.keys() & {"zoneDeletionPolicy"}}
+    run.set_class(main, parameters=dict.fromkeys(sorted(policies), "Retain"))
+    old = _add(run, Source(SHOP, "ingress", name, ADDRESSES[0], TTL))
+    _check(run)
+    main.at_provider[name, "A"] = main.content[name, "A"]
+    remove_source(run, old)
+    run.world.sleep(dice.pick("pause", (10.0, 100.0)))
+    _check(run)
+    main.at_provider.clear()
+    new = _add(run, _draw_source(run, dice, OTHER_TEAM, name, has_routes=False))
+    _check(run)
+    run.set_class(main, parameters={each: parameters.get(each) for each in sorted(policies)})
+    _check(run)
+    remove_source(run, new)
+    _check(run)
+
+
 # The shared Gateway
 
 
