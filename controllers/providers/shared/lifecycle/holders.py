@@ -16,10 +16,11 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
+from controllers.providers.shared.lifecycle.ownership.claims import Claims
 from controllers.providers.shared.lifecycle.peers import is_peer, is_routed, set_identifier_of, split_by_set_identifier
+from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import Codec
 from controllers.providers.shared.lifecycle.registry import HOST_TYPES, Heir
 from ownership.entry import TENANT_KEY, Entry
@@ -29,10 +30,6 @@ from ownership.view import RecordKey
 from zonemodel.hostname import hostnames_of, is_challenge
 from zonemodel.name import Fqdn, relative_to
 from zonemodel.records import RecordType
-
-if TYPE_CHECKING:
-    from controllers.providers.shared.lifecycle.ownership.claims import Claims
-    from controllers.providers.shared.lifecycle.plan import Plan
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,14 +10,13 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from typing import Final
+from typing import Final, Protocol
 
 from controllers.api.adoption import ADOPTION_REQUIREMENTS
 from controllers.api.condition import Cause, ConditionResult, Reason, condition_false
 from controllers.api.replacement import Replacement, find_replacements, replacement_blocked
 from controllers.providers.shared.dangling import DANGLING, PublishedRecord, find_dangling
 from controllers.providers.shared.lifecycle.events import ORPHAN_NAMESPACE
-from controllers.providers.shared.lifecycle.holders import Holders
 from controllers.providers.shared.lifecycle.model import (
     Adoption,
     BatchSize,
@@ -33,6 +32,7 @@ from controllers.providers.shared.lifecycle.registry import read_entries
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.status import invalid_item_result
 from kube.objects import ObjectKey
+from ownership.entry import Entry
 from ownership.view import RecordKey
 from zonemodel.name import Fqdn, relative_to
 from zonemodel.records import RecordType
@@ -143,6 +143,14 @@ class Plan:
         return replace(self, change=None, adopts=False, blocked=condition)
 
 
+class HolderLookup(Protocol):
+    """What the planner asks `Holders`, which depends on plans."""
+
+    def select(self, plan: Plan, records: Sequence[RemoteRecord]) -> Sequence[RemoteRecord]: ...
+    def find_entries(self, record: RemoteRecord) -> list[Entry]: ...
+    def find_reserved(self, item: Item) -> RecordKey | None: ...
+
+
 def refuse_reserved(key: RecordKey) -> ConditionResult:
     message = (
         f"{key[1]} {key[0]} was published for another namespace, or for none. "
@@ -167,7 +175,7 @@ class Planner:
     domain: Fqdn
     listing: Listing
     kept_ids: frozenset[str] = frozenset()
-    holders: Holders | None = None
+    holders: HolderLookup | None = None
     retains_records: bool = False
     paused: ConditionResult | None = None
 
