@@ -22,6 +22,7 @@ AVOIDED_DIFFERENCES = (
     "One name in several namespaces",
     "New delegations, weighted names that other clusters or namespaces share, and other types at someone else's hostname",
     "Changed type under `upsert-only`",
+    "One of several weighted members deleted under `upsert-only`",
 )
 """The rows of the reference's table of differences that the sequence stays clear of."""
 
