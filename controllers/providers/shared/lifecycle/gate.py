@@ -42,7 +42,7 @@ def is_gated(item: Item, saved: RecordSetState, zone_namespace: str) -> bool:
 
 def names_above(item: Item) -> list[Fqdn]:
     """Return the names between an item and the apex, at which a delegation would hide it."""
-    depth = 0 if item.source.name == APEX else len(ancestors(item.source.name))
+    depth = len(ancestors(item.source.name))
     return [Fqdn(each) for each in ancestors(item.name)[:depth]]
 
 
@@ -119,7 +119,7 @@ def block_hiding_cuts(plans: Sequence[Plan], saved: States, listing: Listing) ->
     """
 
     def check(plan: Plan) -> Plan:
-        if plan.change is None or plan.item.deleting or not is_new_cut(plan.item, saved[plan.key], listing):
+        if plan.change is None or not is_new_cut(plan.item, saved[plan.key], listing):
             return plan
         held_ids = {record.id for each in plans for record in each.held}
         below = (each for each in listing.records if is_at_or_below(each.name, plan.item.name))

@@ -265,7 +265,7 @@ class StatusStore:
 
     def _item_result(self, item: Item, result: Result, accepted: ConditionResult) -> ItemResult:
         stored = self._dump_record_set(item, result.state)
-        if (adjustment := self.ttl_adjustments.get(item.key)) is not None and not result.deleted:
+        if (adjustment := self.ttl_adjustments.get(item.key)) is not None:
             stored = replace(stored, data={**stored.data, TTL_ADJUSTMENT: adjustment.dump()})
         # A terminating RecordSet need not be valid; it reports what delays its deletion.
         if item.error and not item.deleting:

@@ -140,7 +140,7 @@ class OwnershipTracker:
             saved=saved,
             former_owners=self._tracking.former_owners,
         )
-        if heirs and not view.state.has_manifest(view.owner_id):
+        if not view.state.has_manifest(view.owner_id):
             # The first revision ends the import for every later cluster, so it must have all that was imported.
             for key, entries in build_imported_entries(claims, heirs).items():
                 self._memory.set_entries(key, self._memory.get_entries(key) or entries)
