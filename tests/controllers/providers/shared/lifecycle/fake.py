@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
+
+import pytest
 
 from controllers.api.condition import Reason
 from controllers.api.zone_unit import UnitRecordSet
@@ -106,6 +108,11 @@ class FakeCodec(Codec):
 CODEC = FakeCodec()
 
 
+def mark_unmanageable(monkeypatch: pytest.MonkeyPatch, record: Record) -> None:
+    abilities = replace(CODEC.abilities, unmanageable=lambda each: "It has other settings." if each == record else None)
+    monkeypatch.setattr(FakeCodec, "abilities", abilities)
+
+
 def item(claim: str, **fields: Any) -> Item:
     """Build the item of the RecordSet `claim`. `fields` are those of UnitRecordSet."""
     required = {"record_set_namespace": "team", "record_set_name": claim, "observed_generation": 1}
@@ -152,6 +159,7 @@ class FakeService(Backend):
     limits: BatchLimits = ZONE.limits
     zone: RemoteZone | None = None
     token: str | None = None
+    created_zones: int = 0
     records: list[Record] = field(default_factory=list)
     ownership: FakeBackend = field(default_factory=FakeBackend)
     quota: int = 10_000
@@ -180,7 +188,8 @@ class FakeService(Backend):
 
     async def create_zone(self, creation_token: str) -> tuple[RemoteZone, str | None]:
         self._begin("create_zone")
-        self.zone, self.token = RemoteZone(f"Z{self.calls.count('create_zone')}", (), self.limits), creation_token
+        self.created_zones += 1
+        self.zone, self.token = RemoteZone(f"Z{self.created_zones}", (), self.limits), creation_token
         self._end("create_zone")
         return self.zone, self.change_id
 

@@ -84,6 +84,7 @@ class Cluster:
         other_parts: Further parts of the zone, which must need no writes.
         absent: The source objects that are known not to exist.
         events: The object name and reason of each Event.
+        messages: The message of each Event.
         writes: The ZoneUnit after each patch.
     """
 
@@ -97,6 +98,7 @@ class Cluster:
         self.absent: set[str] = set()
         self.now = 0.0
         self.events: list[tuple[str, str]] = []
+        self.messages: list[str] = []
         self.writes: list[ZoneUnit] = []
         zone = {
             "ref": {"namespace": KEY.namespace, "name": KEY.name},
@@ -168,10 +170,10 @@ class Cluster:
     def delete_zone(self) -> None:
         self.manifest["metadata"]["deletionTimestamp"] = CREATED
 
-    def add_older_zone(self) -> None:
-        """Add another Zone that has recorded the same zone ID, as after a restore."""
+    def add_older_zone(self, like: Cluster | None = None) -> None:
+        """Add another Zone that has recorded the zone ID of `like` or of this cluster, as after a restore."""
         meta = replace(self.unit.meta, name="rival", uid="rival", creation_timestamp="2025-01-01T00:00:00Z")
-        self.conflicting_units.append(replace(self.unit, meta=meta))
+        self.conflicting_units.append(replace((like or self).unit, meta=meta))
 
     @property
     def unit(self) -> ZoneUnit:
@@ -212,8 +214,9 @@ class Cluster:
     def _units_by_index(self, index: str, value: object) -> list[ZoneUnit]:
         return [self.unit, *self.conflicting_units] if index == DOMAIN_INDEX else [self.unit, *self.other_parts]
 
-    def _record_event(self, regarding: ObjectReference, kind: str, reason: str, *_: object) -> None:
+    def _record_event(self, regarding: ObjectReference, kind: str, reason: str, message: str, *_: object) -> None:
         self.events.append((regarding.name, reason))
+        self.messages.append(message)
 
     async def _patch(self, ref: object, operations: Sequence[Mapping[str, Any]], **_: object) -> dict[str, Any]:
         self.manifest = json_patch(deepcopy(self.manifest), [dict(each) for each in operations])

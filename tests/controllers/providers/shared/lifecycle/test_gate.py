@@ -6,12 +6,23 @@ from typing import Any
 
 import pytest
 
-from controllers.api.condition import Reason
+from controllers.api.condition import Reason, condition_false
 from controllers.api.derived import DELEGATION_PREFIX
 from controllers.api.zone_unit import ERASED_STATE
+from controllers.providers.shared.lifecycle.gate import detach_refused
 from controllers.providers.shared.lifecycle.model import Item
 from ownership.errors import UnavailableError
-from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, OTHER_ADDRESS, TARGET, Record, a, cname, item
+from tests.controllers.providers.shared.lifecycle.fake import (
+    DOMAIN,
+    OTHER_ADDRESS,
+    TARGET,
+    Record,
+    a,
+    cname,
+    item,
+    owns,
+    plan,
+)
 from tests.controllers.providers.shared.lifecycle.harness import published
 from tests.controllers.providers.shared.lifecycle.test_ownership import (
     SHOP,
@@ -139,3 +150,41 @@ def test_delegation_hides_no_foreign_record(claim: str, existing: Record, is_blo
     cluster.service.records.append(existing)
     cluster.apply(a("own.dev"), item(claim, name="dev", type="NS", ns={"nameServers": [f"ns.dev.{DOMAIN}"]}))
     assert cluster.condition(claim).reason == (Reason.PROVIDER_INVALID_REQUEST if is_blocked else Reason.PROGRAMMED)
+
+
+def test_zones_own_name_servers_do_not_close_the_apex() -> None:
+    cluster = SearchingCluster(a("other"))
+    cluster.service.records.append(foreign("@", "NS"))
+    cluster.apply(a("other"), aaaa("@", **SHOP))
+    assert (cluster.condition("v6").reason, cluster.service.searched) == (Reason.PROGRAMMED, {DOMAIN})
+
+
+@pytest.mark.parametrize(("allowed", "reason"), [(True, Reason.PROGRAMMED), (False, Reason.PROVIDER_CONFLICT)])
+def test_equal_request_passes_the_gate_unless_its_predecessor_was_evicted(allowed: bool, reason: Reason) -> None:
+    cluster = published(a(**SHOP))
+    cluster.service.records.append(foreign("www", "HTTPS"))
+    cluster.apply(a(deleting=True, allowed=allowed, **SHOP), a("new", name="www", record_set_namespace="blog"))
+    assert cluster.condition("new").reason == reason
+
+
+def test_recovered_record_set_can_be_edited_beside_foreign_addresses() -> None:
+    def text(value: str) -> Item:
+        return item("www", type="TXT", txt={"values": [value]}, **SHOP)
+
+    old = tracked(text("old"))
+    old.service.records.append(foreign("www", "A"))
+    assert rebuild(old, text("new")).condition().reason == Reason.PROGRAMMED
+
+
+@pytest.mark.parametrize(
+    ("tenant", "reason", "stands_alone"),
+    [
+        ("rival", Reason.PROVIDER_CONFLICT, True),
+        ("shop", Reason.PROVIDER_CONFLICT, False),
+        ("rival", Reason.PROVIDER_CHANGE_PENDING, False),
+    ],
+)
+def test_only_a_refused_stranger_cannot_delay_a_deletion(tenant: str, reason: Reason, stands_alone: bool) -> None:
+    old = plan(a(deleting=True, **SHOP), Record("1"), state=owns("1"))
+    new = plan(cname("new", name="www", record_set_namespace=tenant)).block(condition_false(reason, "No."))
+    assert [each.stands_alone for each in detach_refused([old, new], "team")] == [False, stands_alone]

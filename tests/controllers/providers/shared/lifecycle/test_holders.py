@@ -7,11 +7,14 @@ from typing import Any
 
 import pytest
 
-from controllers.providers.shared.lifecycle.model import Item
+from controllers.providers.shared.lifecycle.events import ADOPTED
+from controllers.providers.shared.lifecycle.holders import Holders
+from controllers.providers.shared.lifecycle.model import Item, Listing
 from ownership.entry import RETAINED_KEY, build_entry
 from ownership.member import Member, MemberType
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
+    CODEC,
     DOMAIN,
     INVALID,
     OTHER_ADDRESS,
@@ -19,6 +22,7 @@ from tests.controllers.providers.shared.lifecycle.fake import (
     a,
     cname,
     item,
+    mark_unmanageable,
 )
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, published
 from tests.controllers.providers.shared.lifecycle.test_gate import aaaa
@@ -279,6 +283,48 @@ def test_address_is_not_published_beside_the_conflict_of_its_sibling(fields: dic
     assert (values(cluster), cluster.condition("v6").reason) == (["192.0.2.99"], CONFLICT)
 
 
+def test_deletion_replaces_no_other_family() -> None:
+    cluster = dual_stack_orphans(a(**SHOP))
+    cluster.apply(a("www", OTHER_ADDRESS, deleting=True, **SHOP))
+    assert values(cluster) == [IPV6]
+
+
+def test_own_record_that_has_become_unmanageable_is_not_recovered(monkeypatch: pytest.MonkeyPatch) -> None:
+    old = tracked(a(**SHOP))
+    mark_unmanageable(monkeypatch, old.service.records[0])
+    cluster = rebuild(old, a("www", OTHER_ADDRESS, **SHOP))
+    assert (cluster.condition().reason, values(cluster)) == (CONFLICT, [ADDRESS])
+
+
 def test_orphaned_challenge_reserves_no_hostname() -> None:
-    challenge = item("token", name="_acme-challenge.www", type="TXT", txt={"values": ["token"]}, **SHOP)
+    challenge = item("challenge", name="_acme-challenge.www", type="TXT", txt={"values": ["token"]}, **SHOP)
     assert rebuild(tracked(challenge), a(**OTHER_TEAM)).condition().reason == PROGRAMMED
+
+
+def test_orphan_reserves_its_hostname_against_a_challenge() -> None:
+    challenge = item("www", name="_acme-challenge.www", type="TXT", txt={"values": ["token"]}, **OTHER_TEAM)
+    assert rebuild(tracked(a(**SHOP)), challenge).condition().reason == CONFLICT
+
+
+def test_adopted_record_of_another_tenant_is_never_an_orphan() -> None:
+    cluster = rebuild(tracked(a(**SHOP)))
+    cluster.declare(a(adoption={}, **OTHER_TEAM, **LISTED))
+    cluster.reconcile()
+    assert orphans(cluster) == []
+
+
+def test_takeover_covers_no_other_name() -> None:
+    holders = Holders(CODEC, DOMAIN, Listing(()), "team", takeovers={WWW: "rival"})
+    assert holders.may_stand_beside(aaaa(**OTHER_TEAM), Record("www"))
+    assert not holders.may_stand_beside(aaaa(**OTHER_TEAM), Record("apex", name=DOMAIN))
+
+
+def test_recovery_is_no_adoption() -> None:
+    assert ("www", ADOPTED) not in rebuild(tracked(a()), a()).events
+
+
+def test_record_that_outlasts_its_refused_successor_names_the_policy() -> None:
+    cluster = published(a(**SHOP), **RETAIN)
+    cluster.service.records.append(Record("foreign", "text", type="TXT"))
+    cluster.apply(a(deleting=True, **SHOP), cname("new", name="www", **OTHER_TEAM))
+    assert cluster.messages[-1].endswith("recordDeletionPolicy is Retain.")

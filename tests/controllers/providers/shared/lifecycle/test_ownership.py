@@ -825,6 +825,8 @@ def test_zone_that_is_deleted_beside_a_twin_stays_at_the_provider() -> None:
     cluster.delete_zone()
     cluster.settle()
     assert (cluster.names, cluster.has_finalizer) == (["www"], False)
+    assert "delete_zone" not in cluster.service.calls
+    assert cluster.messages[-1].endswith("another cluster has this owner ID.")
 
 
 def test_rebuilt_cluster_does_not_report_its_predecessor() -> None:

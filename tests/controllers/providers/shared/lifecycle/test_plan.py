@@ -8,11 +8,13 @@ from typing import Any
 
 import pytest
 
-from controllers.api.condition import Reason
+from controllers.api.condition import Cause, Reason, condition_false
 from controllers.api.replacement import replacement_blocked
-from controllers.providers.shared.lifecycle.model import Listing
+from controllers.providers.shared.lifecycle.model import BatchLimits, BatchSize, Item, Listing, RemoteZone
 from controllers.providers.shared.lifecycle.plan import (
     ADOPTION_DIFFERS,
+    DISABLED_BUT_REQUIRED,
+    DISABLED_BUT_RETAINED,
     DUPLICATE,
     MAX_CLOCK_SKEW,
     MAY_STILL_BE_CREATED,
@@ -217,3 +219,84 @@ def test_listing_without_a_time_delays_no_deletion() -> None:
     deleting = a(deleting=True)
     planner = Planner(describe(CODEC), ZONE, DOMAIN, Listing([]))
     assert planner.plan([deleting], {deleting.key: INTENDED})[0].is_deleted
+
+
+def plan_in(
+    zone: RemoteZone, states: list[tuple[Item, RecordSetState]], *records: Record, **options: Any
+) -> list[Plan]:
+    planner = Planner(describe(CODEC), zone, DOMAIN, Listing(records), **options)
+    plans = planner.plan([each for each, _ in states], {each.key: state for each, state in states})
+    return planner.couple_replacements(planner.block_unsafe(plans))
+
+
+SERVED_BY_WWW = replace(ZONE, name_servers=(FIRST.name,), requires_glue=True)
+DISABLED = a(deleting=True, declared={"disabled": True})
+
+
+@pytest.mark.parametrize(
+    ("zone", "others", "is_kept"),
+    [
+        (SERVED_BY_WWW, [], True),
+        (SERVED_BY_WWW, [Record("v6", "2001:db8::1", type="AAAA")], False),
+        (replace(SERVED_BY_WWW, requires_glue=False), [], False),
+    ],
+    ids=["last address", "other family remains", "no glue required"],
+)
+def test_deletion_leaves_the_last_address_of_a_name_server(
+    zone: RemoteZone, others: list[Record], is_kept: bool
+) -> None:
+    (planned,) = plan_in(zone, [(a(deleting=True), owns("1"))], FIRST, *others)
+    assert (planned.blocked, planned.change is None) == (None, is_kept)
+
+
+def test_disabled_record_set_reports_the_records_that_must_stay() -> None:
+    states = [(DISABLED, owns("1"))]
+    assert plan_in(SERVED_BY_WWW, states, FIRST)[0].blocked is DISABLED_BUT_REQUIRED
+    assert plan_in(ZONE, states, FIRST, retains_records=True)[0].blocked is DISABLED_BUT_RETAINED
+    assert change_of(plan_in(ZONE, states, FIRST)[0]).deleted_ids == ("1",)
+
+
+@pytest.mark.parametrize(
+    "states",
+    [
+        [(a("www", ADDRESS, OTHER_ADDRESS), NO_RECORDS)],
+        [(a(), NO_RECORDS), (cname("old", name="www", deleting=True), owns("3"))],
+    ],
+    ids=["record set", "replacement"],
+)
+def test_change_that_fits_no_request_is_not_sent(states: list[tuple[Item, RecordSetState]]) -> None:
+    small = replace(ZONE, limits=BatchLimits(BatchSize(1), BatchSize(1), "1 record"))
+    existing = [ALIAS] if len(states) > 1 else []
+    assert {reason(each) for each in plan_in(small, states, *existing)} == {Reason.PROVIDER_INVALID_REQUEST}
+
+
+def test_deletion_is_no_duplicate_of_its_successor() -> None:
+    states = [(a("new", name="www"), NO_RECORDS), (a(deleting=True), owns("1"))]
+    new, old = plan_in(ZONE, states, FIRST, Record("text", "text", type="TXT"))
+    assert (change_of(new).created, change_of(old).deleted_ids) == ((ADDRESS,), ("1",))
+
+
+def test_deletion_leaves_what_its_successor_has_taken_over() -> None:
+    new, old = plan_together([(a("new", name="www"), owns("1")), (a(deleting=True), owns("1"))], FIRST)
+    assert (new.is_done, old.is_deleted) == (True, True)
+
+
+def test_deletion_is_not_blocked_by_a_conflicting_type() -> None:
+    assert change_of(plan(a(deleting=True), FIRST, ALIAS, state=owns("1"))).deleted_ids == ("1",)
+
+
+def test_omitted_record_set_deletes_only_what_it_has_or_adopts() -> None:
+    omitted, adopting = (replace(each, is_omitted=True) for each in (a(), a(adoption={})))
+    assert change_of(plan(omitted, FIRST, state=owns("1"))).deleted_ids == ("1",)
+    assert change_of(plan(adopting, FIRST)).deleted_ids == ("1",)
+    conflicting = plan(omitted, FIRST)
+    assert (reason(conflicting), conflicting.state.was_erased) == (Reason.PROVIDER_CONFLICT, False)
+
+
+def test_omitted_record_set_is_created_before_it_holds_its_name() -> None:
+    assert change_of(plan(replace(a(), is_omitted=True))).created == (ADDRESS,)
+
+
+@pytest.mark.parametrize(("cause", "is_refused"), [(None, True), (Cause.TRACKING_BLOCKED, False)])
+def test_problem_of_the_zone_is_no_refusal_of_the_request(cause: Cause | None, is_refused: bool) -> None:
+    assert plan(a()).block(condition_false(Reason.PROVIDER_CONFLICT, "No.", cause)).is_refused == is_refused

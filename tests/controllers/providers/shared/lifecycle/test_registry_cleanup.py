@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import replace
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -11,11 +12,21 @@ import pytest
 from controllers.providers.shared.lifecycle.abilities import PartialListing
 from controllers.providers.shared.lifecycle.events import ENTRY_NOT_DELETED
 from controllers.providers.shared.lifecycle.model import Item, Listing
-from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, INVALID, OTHER_ADDRESS, Record, a, cname
+from tests.controllers.providers.shared.lifecycle.fake import (
+    DOMAIN,
+    INVALID,
+    OTHER_ADDRESS,
+    FakeCodec,
+    Record,
+    a,
+    cname,
+    item,
+)
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, zone_class
 from tests.controllers.providers.shared.lifecycle.test_gate import aaaa
 from tests.controllers.providers.shared.lifecycle.test_ownership import OTHER_TEAM, SHOP, run_for
 from tests.controllers.providers.shared.lifecycle.test_registry_import import WWW, imported, registered
+from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
 
 GONE = a(deleting=True, **SHOP)
 
@@ -107,3 +118,26 @@ def test_failure_blocks_nothing_and_is_retried_once(recovers: bool) -> None:
     assert (cluster.is_deleted(), cluster.zone_condition.reason) == (True, "Programmed")
     assert texts(cluster) == ([] if recovers else [registered()])
     assert ("zone", ENTRY_NOT_DELETED) in cluster.events
+
+
+def test_request_for_another_type_does_not_keep_the_entry() -> None:
+    cluster = switched()
+    cluster.apply(GONE, item("text", name="www", type="TXT", txt={"values": ["text"]}, **SHOP))
+    assert [each.value for each in texts(cluster)] == ["text"]
+
+
+def test_entry_of_a_routing_policys_member_outlasts_the_plain_record(monkeypatch: pytest.MonkeyPatch) -> None:
+    member = replace(registered(), id="green")
+    peers = SimpleNamespace(set_identifier=lambda each: "green" if each == member else "", desired_records=lambda _: ())
+    cluster = switched(member)
+    monkeypatch.setattr(FakeCodec, "abilities", replace(FakeCodec.abilities, peers=peers))
+    cluster.apply(GONE)
+    assert texts(cluster) == [member]
+
+
+@pytest.mark.parametrize(("name", "searched"), [("@", DOMAIN), ("x" * 63, "x" * 63)], ids=["apex", "longest label"])
+def test_entries_that_cannot_be_in_the_zone_are_not_searched_for(name: str, searched: str) -> None:
+    cluster = SearchingCluster(importRegistries=[{"ownerID": "prod"}])
+    cluster.apply(a(name=name))
+    cluster.apply(a(name=name, deleting=True))
+    assert (cluster.is_deleted(), cluster.service.searched) == (True, {searched})

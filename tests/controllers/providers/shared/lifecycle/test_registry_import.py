@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from controllers.api.zone_sources import HostnameFilter
 from controllers.providers.shared.lifecycle import registry_import
 from controllers.providers.shared.lifecycle.abilities import (
     PartialListing,
@@ -19,7 +20,9 @@ from controllers.providers.shared.lifecycle.registry import Heir, find_imports
 from controllers.providers.shared.lifecycle.registry_import import ImportState
 from controllers.providers.shared.lifecycle.store import IMPORT_KEY, read_stored_zone
 from controllers.providers.shared.ownership import ImportRegistry
+from ownership.entry import TENANT_KEY
 from ownership.errors import QuotaError
+from ownership.naming import tenant_tag
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
     CODEC,
@@ -30,6 +33,7 @@ from tests.controllers.providers.shared.lifecycle.fake import (
     a,
     cname,
     item,
+    mark_unmanageable,
 )
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, zone_class
 from tests.controllers.providers.shared.lifecycle.test_ownership import (
@@ -45,6 +49,7 @@ from tests.controllers.providers.shared.lifecycle.test_ownership import (
     lose_pages,
     publish_as,
     run_for,
+    state_of,
     status,
 )
 
@@ -407,3 +412,73 @@ def test_thousands_of_names_take_three_listings_and_little_status() -> None:
     assert len(state.to_heirs()) == len(listed(cluster)) == len(hosts)
     assert len(state.model_dump_json()) < 14 * len(hosts)
     assert cluster.service.calls.count("list_records") == 3
+
+
+PROD = [ImportRegistry(owner_id="prod")]
+
+
+def test_names_outside_the_sources_are_not_imported() -> None:
+    assert find_imports(CODEC, [WWW, registered()], PROD, HostnameFilter(exclude=("www.*",))) == {}
+
+
+def test_unmanageable_record_is_not_imported(monkeypatch: pytest.MonkeyPatch) -> None:
+    mark_unmanageable(monkeypatch, WWW)
+    assert find_imports(CODEC, [WWW, registered()], PROD) == {}
+
+
+def test_legacy_entry_does_not_cover_ipv6_addresses() -> None:
+    assert find_imports(CODEC, [Record("v6", "2001:db8::1", type="AAAA"), registered("www")], PROD) == {}
+
+
+def test_takeover_changes_the_heir_only_of_the_addresses_at_its_name() -> None:
+    mail, api = Record("mail", "1 mail.test", type="MX"), Record("api", name=f"api.{DOMAIN}")
+    heirs = find_imports(CODEC, [mail, api, registered("mx-www"), registered("a-api")], PROD, **ASSIGNED)
+    assert heirs == dict.fromkeys(("mail", "api"), Heir("shop", is_proven=True))
+
+
+def test_first_snapshot_names_the_tenant_of_an_imported_record() -> None:
+    assert [each.get(TENANT_KEY) for each in state_of(imported(TRACKED)).claims] == [tenant_tag(DOMAIN, "shop")]
+
+
+def test_first_snapshot_hides_the_other_family_of_a_proxied_origin() -> None:
+    records = Record("v4", ORIGIN), Record("v6", "2001:db8::1", type="AAAA"), registered("aaaa-www")
+    (only,) = listed(imported(TRACKED, *records))
+    assert "2001:db8::1" not in only
+
+
+@in_both_modes
+def test_new_repeat_token_imports_once_more(mode: Mode) -> None:
+    cluster = imported(mode, Record("other", name=f"other.{DOMAIN}"))
+    cluster.service.records += [WWW, registered()]
+    cluster.zone_class = zone_class(ownership=mode, importRegistries=[{"ownerID": "prod", "repeatTokens": ["again"]}])
+    assert request(cluster, a(**SHOP)) == "Programmed"
+    assert cluster.events.count(("zone", IMPORTED)) == 2
+
+
+def test_import_that_is_cancelled_is_no_longer_due() -> None:
+    cluster = unconnected({})
+    cluster.reconcile()
+    cluster.zone_class = zone_class()
+    assert request(cluster, a("new")) == "Programmed"
+
+
+def test_namespace_without_any_room_is_not_saved(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(registry_import, "MAX_STATE_BYTES", 1)
+    assert ImportState().with_heirs({"digest": Heir("shop", is_proven=True)}).waiting == ()
+
+
+def test_entry_that_a_record_set_wrote_before_the_import_can_be_deleted() -> None:
+    forged: dict[str, Any] = {"type": "TXT", "txt": {"values": [registered().value]}}
+    cluster = Cluster()
+    cluster.apply(item("text", **forged))
+    cluster.zone_class = zone_class(importRegistries=[{"ownerID": "prod"}])
+    cluster.apply(item("text", deletion_requested=True, **forged))
+    assert cluster.names == []
+
+
+def test_zone_without_registries_neither_saves_nor_announces_an_import() -> None:
+    cluster = Cluster(ownership=TRACKED, recordDeletionPolicy="Retain")
+    cluster.apply(a())
+    cluster.apply(a(deleting=True))
+    assert all(IMPORT_KEY not in read_stored_zone(each.status).state for each in cluster.writes)
+    assert ("zone", NOT_IMPORTED) not in cluster.events

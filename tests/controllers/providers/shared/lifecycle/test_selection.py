@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 import pytest
 
@@ -14,8 +15,9 @@ from controllers.providers.shared.lifecycle.abilities import (
 )
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteZone
-from tests.controllers.providers.shared.lifecycle.fake import CODEC, DOMAIN, FakeService, a, cname, item
+from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, FakeCodec, FakeService, a, cname, item
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, zone_class
+from tests.ownership.fake_zone import FakeBackend
 
 OTHER = a("other")
 EDITED = a("www", "192.0.2.2", observed_generation=2)
@@ -36,8 +38,8 @@ class SearchableService(FakeService):
 class SearchingCluster(Cluster):
     service: SearchableService
 
-    def __init__(self, *items: Item) -> None:
-        super().__init__()
+    def __init__(self, *items: Item, **parameters: Any) -> None:
+        super().__init__(**parameters)
         self.service = SearchableService()
         self.service.more_abilities["partial_listing"] = PartialListing(self.service.list_names, records_per_page=100)
         self.provider = replace(self.provider, requests_per_s=3.0)
@@ -116,7 +118,7 @@ def test_a_change_over_the_quota_is_retried_when_another_name_makes_room(cluster
 @pytest.mark.parametrize("edited", ["alias", "www"])
 def test_linked_names_are_read_together(edited: str, monkeypatch: pytest.MonkeyPatch) -> None:
     abilities = CodecAbilities(target_names=lambda of, _: [f"www.{DOMAIN}"] if of.key.name == "alias" else [])
-    monkeypatch.setattr(CODEC, "abilities", abilities)
+    monkeypatch.setattr(FakeCodec, "abilities", abilities)
     items = {"alias": a("alias"), "www": a("www"), "other": OTHER}
     cluster = SearchingCluster(*items.values())
 
@@ -144,3 +146,77 @@ def test_a_reconcile_request_lists_the_zone_without_waiting_for_a_turn(cluster: 
         cluster.reconcile()
 
         assert cluster.has_listed
+
+
+@pytest.mark.parametrize(
+    "added",
+    [a("new", name="0/25"), a("new", adoption={"ids": ("elsewhere",)}), a("new", name="www", ttl=None, deleting=True)],
+    ids=["escaped name", "adoption by ID", "invalid deletion"],
+)
+def test_what_a_search_may_miss_is_listed(cluster: SearchingCluster, added: Item) -> None:
+    cluster.declare(a("www"), OTHER, added)
+    cluster.reconcile()
+
+    assert (cluster.service.searched, cluster.has_listed) == (set(), True)
+
+
+def test_an_invalid_record_set_needs_no_records(cluster: SearchingCluster) -> None:
+    cluster.apply(a("www"), OTHER, a("invalid", ttl=None))
+
+    assert set(cluster.service.calls) == {"get_zone"}
+
+
+def test_a_deletion_reads_only_its_name_even_if_its_records_are_gone(cluster: SearchingCluster) -> None:
+    del cluster.service.records[0]
+
+    cluster.apply(a("www", deleting=True), OTHER)
+
+    assert (cluster.is_deleted(), cluster.has_listed) == (True, False)
+
+
+def test_an_edit_finds_its_renamed_record(cluster: SearchingCluster) -> None:
+    cluster.service.records[0] = replace(cluster.service.records[0], name=f"renamed.{DOMAIN}")
+
+    cluster.apply(EDITED, OTHER)
+
+    assert cluster.names == ["other", "www"]
+
+
+def test_a_terminating_zone_is_listed(cluster: SearchingCluster) -> None:
+    cluster.delete_zone()
+
+    cluster.apply(a("www", deleting=True), OTHER)
+
+    assert (cluster.service.searched, cluster.has_listed) == (set(), True)
+
+
+def test_an_edit_that_recreates_the_zone_restores_all_names(cluster: SearchingCluster) -> None:
+    cluster.service.zone, cluster.service.records = None, []
+    cluster.declare(a("www"), OTHER, a("new"))
+
+    cluster.reconcile()
+
+    assert cluster.names == ["new", "other", "www"]
+
+
+def test_a_change_over_the_quota_is_not_retried_by_an_unrelated_edit(cluster: SearchingCluster) -> None:
+    cluster.service.quota = 2
+    cluster.apply(a("www"), OTHER, a("new"))
+    cluster.reconcile(3600)
+    cluster.service.batches.clear()
+
+    cluster.apply(EDITED, OTHER, a("new"))
+
+    assert cluster.service.batches == [["www"]]
+
+
+def test_a_small_zone_is_listed_if_its_snapshots_would_take_further_requests(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def read_states(backend: FakeBackend, names: object) -> object:
+        return await backend.list_states(())
+
+    monkeypatch.setattr(FakeBackend, "read_states", read_states, raising=False)
+    cluster = SearchingCluster(a("www"), OTHER, ownership={"mode": "Snapshot", "ownerID": "prod"})
+
+    cluster.apply(EDITED, a("other", "192.0.2.2"))
+
+    assert (cluster.service.searched, cluster.has_listed) == (set(), True)
