@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from controllers.api.condition import ConditionResult, Reason
+from controllers.api.condition import ConditionResult, ConditionStatus, ConditionType, Reason, find_condition
 from controllers.core.providercontract.conversion_queue import CONVERSION_PENDING
 from controllers.providers.shared.lifecycle.access import SECRET_NOT_FOUND, check_zone_class
 from controllers.providers.shared.lifecycle.errors import ProviderError
@@ -187,3 +187,45 @@ def test_zone_and_new_record_sets_stay_paused_while_a_deletion_proceeds() -> Non
     cluster.declare(a(deleting=True), a("new"))
     cluster.reconcile()
     assert (cluster.zone_condition.message, cluster.condition("new").message) == (PAUSED.message, PAUSED.message)
+
+
+def accepted_reason(cluster: Cluster) -> str | None:
+    entry = cluster.entry()
+    assert entry is not None
+    condition = find_condition(entry.conditions, ConditionType.ACCEPTED)
+    return condition.reason if condition is not None else None
+
+
+def test_record_set_repeats_only_the_reasons_that_concern_its_class() -> None:
+    cluster = published(a())
+    assert accepted_reason(cluster) == Reason.ACCEPTED
+    cluster.adopt("another")
+    cluster.settle()
+    assert accepted_reason(cluster) == Reason.ZONE_NOT_ACCEPTED
+    cluster.zone_class = None
+    cluster.settle()
+    assert accepted_reason(cluster) == Reason.ZONE_CLASS_NOT_RESOLVED
+
+
+def test_class_with_a_rejected_identity_is_not_accepted() -> None:
+    cluster, pen = Cluster(), identity()
+    conditions = tuple(each.model_copy(update={"status": ConditionStatus.FALSE}) for each in pen.status.conditions)
+    cluster.identities["pen"] = replace(pen, status=pen.status.model_copy(update={"conditions": conditions}))
+    result = check_zone_class(cluster.provider, zone_class())
+    assert isinstance(result, ConditionResult)
+    assert result.reason is Reason.INVALID_IDENTITY_REF
+
+
+def test_identity_that_is_not_ready_is_reported_by_programmed_record_sets() -> None:
+    cluster = published(a())
+    cluster.identities["pen"] = identity("Revoked")
+    cluster.settle()
+    assert {cluster.zone_condition.reason, cluster.condition().reason} == {Reason.PROVIDER_IDENTITY_NOT_READY}
+
+
+def test_missing_zone_does_not_hide_the_missing_class() -> None:
+    cluster = published(a(), a("old"))
+    cluster.zone_class, cluster.service.zone = None, None
+    cluster.declare(a(), a("old", deleting=True))
+    cluster.reconcile()
+    assert accepted_reason(cluster) == Reason.ZONE_CLASS_NOT_RESOLVED

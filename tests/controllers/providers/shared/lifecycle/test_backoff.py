@@ -4,12 +4,23 @@ from __future__ import annotations
 
 import pytest
 
-from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
+from controllers.api.condition import Reason, condition_false
+from controllers.providers.shared.lifecycle.backoff import MAX_INEFFECTIVE_DELAY_S, ChangeBackoff
 from controllers.providers.shared.lifecycle.errors import Rejection
 from controllers.providers.shared.lifecycle.model import Listing
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import Intervals
-from tests.controllers.providers.shared.lifecycle.fake import CODEC, INVALID, OTHER_ADDRESS, Record, a, change_of, plan
+from controllers.providers.shared.lifecycle.record_set import NOT_VISIBLE
+from tests.controllers.providers.shared.lifecycle.fake import (
+    CODEC,
+    INVALID,
+    OTHER_ADDRESS,
+    Record,
+    a,
+    change_of,
+    owns,
+    plan,
+)
 from tests.controllers.providers.shared.planning import describe
 
 DELAY_S = Intervals().rejection_retry_s
@@ -84,3 +95,50 @@ def test_requested_retry_does_not_reset_the_delay(attempts: Attempts) -> None:
     attempts.backoff.retry_now()
     assert not attempts.is_held()
     assert attempts.reject() == 2 * DELAY_S
+
+
+@pytest.mark.parametrize(
+    ("kind", "reason", "limit_s"),
+    [
+        (Rejection.INEFFECTIVE, Reason.PROVIDER_CHANGE_PENDING, MAX_INEFFECTIVE_DELAY_S),
+        (Rejection.UNSPECIFIC, Reason.PROVIDER_ACCESS_DENIED, Intervals().max_retry_s),
+    ],
+)
+def test_longest_delay_depends_on_the_cause(
+    attempts: Attempts, kind: Rejection, reason: Reason, limit_s: float
+) -> None:
+    for _ in range(12):
+        attempts.backoff.record(change_of(PLAN), kind, condition_false(reason, "No."), Listing(()))
+    assert attempts.backoff.next_retry_s() == limit_s
+
+
+def test_interruptions_are_counted_until_the_service_answers(attempts: Attempts) -> None:
+    for _ in range(2):
+        attempts.backoff.record_interruption(change_of(PLAN))
+    assert attempts.backoff.history_of(PLAN.key).interruptions == 2
+    attempts.reject()
+    assert attempts.backoff.history_of(PLAN.key).interruptions == 0
+
+
+def test_only_an_accepted_request_for_the_same_values_counts_as_altered(attempts: Attempts) -> None:
+    backoff, repair = attempts.backoff, change_of(plan(a(), Record("1", OTHER_ADDRESS), state=owns("1")))
+    attempts.reject()
+    assert not backoff.was_altered(repair, NOT_VISIBLE)
+    backoff.record(change_of(PLAN), Rejection.INEFFECTIVE, NOT_VISIBLE, Listing(()))
+    assert backoff.was_altered(repair, NOT_VISIBLE)
+    assert not backoff.was_altered(change_of(plan(a("www", OTHER_ADDRESS))), NOT_VISIBLE)
+
+
+@pytest.mark.parametrize(
+    ("planned", "ending"),
+    [
+        (plan(a("www", *(f"192.0.2.{number}" for number in range(1, 6)))), "'192.0.2.3' and 2 more."),
+        (plan(a(deleting=True), Record("1"), state=owns("1")), NOT_VISIBLE.message),
+    ],
+    ids=["creation", "deletion"],
+)
+def test_ignored_change_names_a_few_missing_values(attempts: Attempts, planned: Plan, ending: str) -> None:
+    attempts.backoff.record(change_of(planned), Rejection.INEFFECTIVE, NOT_VISIBLE, Listing(()))
+    (held,) = attempts.backoff.hold_back([planned], Listing(()))
+    assert held.blocked is not None
+    assert held.blocked.message.endswith(ending)

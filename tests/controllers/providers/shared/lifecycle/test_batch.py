@@ -316,3 +316,30 @@ def test_tenants_take_turns_in_the_first_batch() -> None:
         "late",
         "old-1",
     ]
+
+
+UNSPECIFIC = ChangeRejectedError(Rejection.UNSPECIFIC, Reason.PROVIDER_ACCESS_DENIED, "Not allowed.")
+
+
+def blamed_on_credentials(submission: Submission) -> set[str]:
+    return names_of(key for key, error in submission.rejected.items() if error.message == batch.ALL_REFUSED)
+
+
+def test_bisection_continues_once_the_service_has_accepted_something() -> None:
+    plans = [creation(f"host-{number}") for number in range(128)]
+    service = FakeService(rejections={each.key.name: INVALID for each in plans[31::32]})
+    submission = send(service, select(plans))
+    assert (len(submission.accepted), len(service.batches)) == (124, 47)
+
+
+def test_invalid_changes_are_not_blamed_on_the_credentials() -> None:
+    invalid, forbidden = ([creation(f"{prefix}-{number}") for number in range(40)] for prefix in ("bad", "denied"))
+    rejections = {each.key.name: INVALID if each in invalid else UNSPECIFIC for each in (*invalid, *forbidden)}
+    submission = send(FakeService(rejections=rejections), select([*invalid, *forbidden], records=40))
+    assert {name.partition("-")[0] for name in blamed_on_credentials(submission)} == {"denied"}
+
+
+def test_one_forbidden_change_does_not_show_that_everything_is_refused() -> None:
+    plans = [creation(f"host-{number}") for number in range(200)]
+    rejections = {each.key.name: INVALID for each in plans} | {"host-0": UNSPECIFIC}
+    assert blamed_on_credentials(send(FakeService(rejections=rejections), select(plans))) == set()

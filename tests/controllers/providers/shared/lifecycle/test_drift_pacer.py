@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from controllers.providers.shared.lifecycle.drift import DriftPacer
+import pytest
+
+from controllers.providers.shared.lifecycle.drift import DriftCheck, DriftPacer
+from controllers.runtime.metrics import provider_call
 
 
 def test_a_turn_comes_although_edits_use_the_whole_rate() -> None:
@@ -15,3 +18,16 @@ def test_a_turn_comes_although_edits_use_the_whole_rate() -> None:
         pacer.give_way()
 
     assert turn.planned_start < turn.start < busy_s
+
+
+@pytest.mark.parametrize(("requests", "overrun_s"), [(2, 0.0), (5, 3.0)])
+def test_only_unreserved_requests_postpone_other_turns(requests: int, overrun_s: float) -> None:
+    pacer, check = DriftPacer(3), DriftCheck()
+    check.wait_s(0.0, pacer)
+
+    with check.take_turn():
+        for _ in range(requests):
+            with provider_call("test"):
+                pass
+
+    assert (pacer.overrun_s, check.requests) == (overrun_s, requests)

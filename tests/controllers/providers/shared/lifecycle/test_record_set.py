@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 from types import SimpleNamespace
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from prometheus_client import REGISTRY
 
 from controllers.api.condition import Cause, Reason
-from controllers.providers.shared.lifecycle.errors import ProviderError
-from controllers.providers.shared.lifecycle.events import ADOPTED, RETAINED
-from controllers.providers.shared.lifecycle.model import BatchSize, Receipt
+from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
+from controllers.providers.shared.lifecycle.events import ADOPTED, ORPHAN_NAMESPACE, RETAINED, ZoneEvents
+from controllers.providers.shared.lifecycle.model import BatchSize, Listing, Receipt
+from controllers.providers.shared.lifecycle.plan import DISABLED_BUT_RETAINED
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.lifecycle.record_set import DEFERRED, NOT_VISIBLE, SENDING
+from kube.objects import ObjectKey
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
     INVALID,
+    NOW,
     OTHER_ADDRESS,
     FakeCodec,
     LostResponseError,
@@ -25,7 +29,7 @@ from tests.controllers.providers.shared.lifecycle.fake import (
     a,
     cname,
 )
-from tests.controllers.providers.shared.lifecycle.harness import CREATED, Cluster, published
+from tests.controllers.providers.shared.lifecycle.harness import CREATED, KEY, Cluster, published
 
 PAST_RESYNC_S = 2 * Intervals().resync_s
 
@@ -149,7 +153,13 @@ def test_retain_policy_keeps_deleted_records_and_still_creates_others() -> None:
 def test_retain_policy_still_replaces_records() -> None:
     cluster = published(a(), recordDeletionPolicy="Retain")
     cluster.apply(a(deleting=True), cname("new", name="www"))
-    assert [record.type for record in cluster.service.records] == ["CNAME"]
+    assert ([record.type for record in cluster.service.records], record_events(cluster)) == (["CNAME"], [])
+
+
+def test_retain_policy_does_not_pretend_to_disable_records() -> None:
+    cluster = published(a(), recordDeletionPolicy="Retain")
+    cluster.apply(a(deleting=True, declared={"disabled": True}))
+    assert (cluster.is_deleted(), cluster.condition().message) == (False, DISABLED_BUT_RETAINED.message)
 
 
 def test_changes_wait_until_earlier_ones_have_propagated() -> None:
@@ -209,3 +219,103 @@ def test_result_in_an_emptied_part_does_not_hide_that_of_a_recreated_record_set(
     cluster.apply(a(deleting=True))
 
     assert cluster.names == []
+
+
+def count_repairs() -> float:
+    return REGISTRY.get_sample_value("dns_api_drift_repairs_total", {"provider": "test"}) or 0.0
+
+
+def test_recreation_of_programmed_records_is_a_drift_repair() -> None:
+    cluster, before = published(a()), count_repairs()
+    cluster.service.records.clear()
+    cluster.reconcile(PAST_RESYNC_S)
+    assert count_repairs() == before + 1
+
+
+def test_retained_foreign_records_are_not_blamed_on_the_policy() -> None:
+    cluster = with_foreign_record()
+    cluster.apply(a(deleting=True))
+    assert cluster.messages[-1].endswith("dns-api did not create or adopt them.")
+
+
+def test_request_that_certainly_failed_claims_no_records() -> None:
+    cluster = published()
+    cluster.service.failures["apply"] = ProviderError("The service is unavailable.")
+    cluster.declare(a())
+    cluster.reconcile()
+    cluster.service.records.append(Record("foreign"))
+    cluster.apply(a(deleting=True))
+    assert cluster.service.records == [Record("foreign")]
+
+
+def test_request_with_a_lost_response_is_retried_in_parts() -> None:
+    cluster = published()
+    cluster.service.rejections = {"fatal": LostResponseError("Timed out.")}
+    cluster.apply(a(), a("fatal"))
+    assert cluster.names == ["www"]
+
+
+def test_records_of_a_partly_applied_request_are_ours(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster, partial = published(), ChangeRejectedError(Rejection.INVALID, INVALID.reason, "No.", is_partial=True)
+    monkeypatch.setattr("controllers.providers.shared.lifecycle.batch.MAX_REJECTIONS_PER_SYNC", 1)
+    cluster.service.failures["apply"] = partial
+    cluster.declare(a(), a("other"))
+    cluster.reconcile()
+    cluster.service.records.append(Record("applied"))
+    cluster.settle()
+    assert (cluster.names, cluster.condition().reason) == (["other", "www"], Reason.PROGRAMMED)
+
+
+def test_late_duplicate_of_a_repeated_creation_is_deleted_too(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def list_records(*_: object) -> Listing:
+        return Listing(cluster.service.records, NOW + timedelta(seconds=cluster.now))
+
+    cluster = published()
+    monkeypatch.setattr(cluster.service, "list_records", list_records)
+    cluster.service.rejections = {"www": LostResponseError("Timed out.")}
+    cluster.declare(a())
+    cluster.reconcile()
+    cluster.service.rejections = {}
+    cluster.settle()
+    cluster.apply(a(deleting=True))
+    assert (cluster.names, cluster.is_deleted()) == ([], False)
+    cluster.service.records.append(Record("late"))
+    cluster.reconcile(Intervals().grace_s)
+    cluster.settle()
+    assert (cluster.names, cluster.is_deleted()) == ([], True)
+
+
+def test_record_that_reuses_the_id_of_a_deleted_one_is_not_ours() -> None:
+    cluster = published(a())
+    (record,) = cluster.service.records
+    cluster.declare(a(deleting=True))
+    cluster.reconcile()
+    cluster.service.records.append(record)
+    cluster.settle()
+    assert (cluster.service.records, cluster.is_deleted()) == ([record], True)
+
+
+def test_deletion_that_was_rejected_with_another_tenants_request_is_sent_alone() -> None:
+    cluster = published(a())
+    cluster.service.rejections = {"new": INVALID}
+    cluster.declare(a(deleting=True), cname("new", name="www", record_set_namespace="rival"))
+    assert cluster.reconcile() == Intervals().change_poll_s
+    cluster.settle()
+    assert cluster.names == []
+
+
+def test_orphan_has_no_record_set_for_an_event() -> None:
+    recorder = Mock()
+    ZoneEvents(recorder, KEY).on_record_set(ObjectKey(ORPHAN_NAMESPACE, "A www"), RETAINED, "Retained.")
+    assert recorder.method_calls == []
+
+
+def test_edit_that_creates_nothing_saves_no_intent() -> None:
+    cluster = published(a("www", ADDRESS, OTHER_ADDRESS))
+    cluster.service.failures["apply"] = LostResponseError("Timed out.")
+    cluster.declare(a())
+    cluster.reconcile()
+    result = cluster.entry()
+    assert result is not None
+    assert result.provider is not None
+    assert set(result.provider.state or {}) == {"zone_id", "ids"}
