@@ -77,7 +77,8 @@ def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> l
         if reserved := holders.find_reserved(item):
             return plan.block(refuse_reserved(reserved))
         if is_gated(item, saved[item.key], holders.zone_namespace):
-            deciding, fix = _find_deciding(item, holders.domain, holders.listing), _FIX
+            hostnames = [name for name in hostnames_controlled(item, holders.domain) if (tenant, name) not in live]
+            deciding, fix = _find_deciding(item, hostnames, holders.listing), _FIX
         else:
             deciding, fix = _find_competing(item, holders), _ADOPTION_FIX
         if item.adopts_in(holders.zone_namespace) or tenant == holders.zone_namespace:
@@ -179,12 +180,12 @@ def _find_competing(item: Item, holders: Holders) -> list[RemoteRecord]:
     return records
 
 
-def _find_deciding(item: Item, domain: Fqdn, listing: Listing) -> list[RemoteRecord]:
-    """Return the records that decide where the clients of an item's hostname go."""
+def _find_deciding(item: Item, hostnames: Sequence[Fqdn], listing: Listing) -> list[RemoteRecord]:
+    """Return the records that decide where the clients of an item's name, or of these other hostnames, go."""
     # The NS records at the apex are the zone's own.
     own_types = _HOST_TYPES if item.source.name == APEX else _HOST_TYPES | {RecordType.NS}
     at_name = [record for record in listing.at_name(item.name) if record.type in own_types]
-    controlled = (record for name in hostnames_controlled(item, domain) for record in listing.at_name(name))
+    controlled = (record for name in hostnames for record in listing.at_name(name))
     above = (record for name in names_above(item) for record in listing.at_name(name))
     return [
         *at_name,

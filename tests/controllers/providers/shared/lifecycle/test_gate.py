@@ -188,3 +188,12 @@ def test_only_a_refused_stranger_cannot_delay_a_deletion(tenant: str, reason: Re
     old = plan(a(deleting=True, **SHOP), Record("1"), state=owns("1"))
     new = plan(cname("new", name="www", record_set_namespace=tenant)).block(condition_false(reason, "No."))
     assert [each.stands_alone for each in detach_refused([old, new], "team")] == [False, stands_alone]
+
+
+@pytest.mark.parametrize(("is_live", "reason"), [(True, Reason.PROGRAMMED), (False, Reason.PROVIDER_CONFLICT)])
+def test_challenge_beside_foreign_records_needs_a_live_hostname(is_live: bool, reason: Reason) -> None:
+    own = [a(**SHOP)] if is_live else []
+    cluster = SearchingCluster(*own)
+    cluster.service.records.append(foreign("www", "HTTPS"))
+    cluster.apply(*own, item("token", name="_acme-challenge.www", type="TXT", txt={"values": ["token"]}, **SHOP))
+    assert cluster.condition("token").reason == reason
