@@ -320,7 +320,7 @@ class OwnershipTracker:
             key = plan.item.name_and_type
             if plan.is_orphan:
                 self._memory.absent.add(key)
-            if plan.item.deleting and key not in claims.live_items:
+            if key not in claims.live_items:  # The change was a deletion without a successor.
                 deleted = merge(claims.units(key, plan.owned))
                 self._memory.unproven.update(each for each in self._memory.get_entries(key) if each.member in deleted)
         wait_s = self._syncer.next_revision_s()
