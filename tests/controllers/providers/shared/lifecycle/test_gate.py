@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -9,9 +10,10 @@ import pytest
 from controllers.api.condition import Reason, condition_false
 from controllers.api.derived import DELEGATION_PREFIX
 from controllers.api.zone_unit import ERASED_STATE
-from controllers.providers.shared.lifecycle.gate import detach_refused
+from controllers.providers.shared.lifecycle.gate import block_registry_entry, detach_refused
 from controllers.providers.shared.lifecycle.model import Item
 from ownership.errors import UnavailableError
+from ownership.external_dns import HERITAGE
 from tests.controllers.providers.shared.lifecycle.fake import (
     DOMAIN,
     OTHER_ADDRESS,
@@ -33,6 +35,7 @@ from tests.controllers.providers.shared.lifecycle.test_ownership import (
     refuse_writes,
     tracked,
 )
+from tests.controllers.providers.shared.lifecycle.test_rrset import item as rrset_item
 from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
 
 
@@ -197,3 +200,8 @@ def test_challenge_beside_foreign_records_needs_a_live_hostname(is_live: bool, r
     cluster.service.records.append(foreign("www", "HTTPS"))
     cluster.apply(*own, item("token", name="_acme-challenge.www", type="TXT", txt={"values": ["token"]}, **SHOP))
     assert cluster.condition("token").reason == reason
+
+
+def test_only_text_can_forge_a_registry_entry() -> None:
+    planned = replace(plan(a()), item=rrset_item("CAA", rdata=[f'0 note "see {HERITAGE}"']))
+    assert block_registry_entry(planned).blocked is None

@@ -8,12 +8,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from controllers.api.condition import Reason
+from controllers.api.condition import Cause, Reason
 from controllers.api.ownership import TrackingFault
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.events import ORPHAN_NOT_DELETED
 from controllers.providers.shared.lifecycle.model import Item
-from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
+from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S, SnapshotMemory
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.lifecycle.store import OWNER_IDS_KEY, read_stored_zone
 from ownership.entry import WITHDRAWN_KEY
@@ -55,6 +55,7 @@ from tests.controllers.providers.shared.lifecycle.test_ownership import (
 )
 from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
 from tests.ownership.fake_zone import CallOutcome
+from zonemodel.records import RecordType
 
 INTERVALS = Intervals()
 PAST_RESYNC_S = 2 * INTERVALS.resync_s
@@ -409,3 +410,49 @@ def test_owner_id_is_remembered_while_tracking_is_off() -> None:
     cluster.zone_class = zone_class()
     cluster.settle()
     assert read_stored_zone(cluster.unit.status).state[OWNER_IDS_KEY] == [ME]
+
+
+def test_reverted_entries_need_no_revision() -> None:
+    memory = SnapshotMemory("zone", ME)
+    memory.set_entries((WWW, RecordType.A), frozenset({entry(ME)}))
+    memory.set_entries((WWW, RecordType.A), frozenset())
+    assert memory.pending == {}
+
+
+def test_creation_with_fewer_values_than_its_entries_waits_for_no_revision() -> None:
+    cluster = tracked()
+    cluster.service.rejections = {"www": INVALID}
+    cluster.apply(a("www", ADDRESS, OTHER_ADDRESS))
+    cluster.service.rejections = {}
+    refuse_writes(cluster, RejectedError("denied"))
+    cluster.apply(a())
+    assert values(cluster) == [ADDRESS]
+
+
+# Shared records
+
+
+def shared() -> Cluster:
+    cluster = tracked(a())
+    publish_as(cluster, OTHER, entry(OTHER))
+    return cluster
+
+
+def test_shared_record_is_not_polled() -> None:
+    delay_s = shared().reconcile(PAST_RESYNC_S)
+    assert delay_s is not None
+    assert delay_s >= INTERVALS.resync_s
+
+
+def test_omission_of_a_shared_record_waits_for_the_other_owner(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = shared()
+    omit_everything(cluster, monkeypatch)
+    cluster.settle()
+    assert (values(cluster), cluster.cause()) == ([ADDRESS], Cause.SHARED)
+
+
+def test_shared_record_passes_to_its_successor_in_one_sync() -> None:
+    cluster = shared()
+    cluster.declare(a(deleting=True), a("new", name="www"))
+    cluster.reconcile()
+    assert (cluster.is_deleted(), cluster.condition("new").reason) == (True, Reason.PROGRAMMED)

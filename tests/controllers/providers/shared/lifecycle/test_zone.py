@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from types import SimpleNamespace
+from typing import Any
 from unittest.mock import AsyncMock
 
 import pytest
@@ -200,7 +201,7 @@ def test_unusable_zone_is_neither_changed_nor_cached() -> None:
     assert cluster.names == ["www"]
 
 
-def after_lost_creation(**parameters: str) -> Cluster:
+def after_lost_creation(**parameters: Any) -> Cluster:
     cluster = Cluster(**parameters)
     cluster.service.failures["create_zone"] = LostResponseError("Timed out.")
     cluster.reconcile()
