@@ -85,7 +85,7 @@ def decide(programmed: ConditionResult) -> set[str]:
     rival = record_set("rival", namespace="blog")
     refusals = Refusals(ZONE.namespace, place, MergedZoneUnit.empty(), lambda _: claim, ())
 
-    desired: Any = SimpleNamespace(existing=claim, up_to_date=True, programmed=False)
+    desired: Any = SimpleNamespace(spec=claim.spec, existing=claim, up_to_date=True, programmed=False)
     no_zone: Any = SimpleNamespace(zone_for=lambda _: None, context=None)
     hostname = _record_set_state(desired, cast("Any", None), (), no_zone)
 
