@@ -39,6 +39,7 @@ from bench import (
     transfer,
     update,
 )
+from bench.fleet_cluster import TARGETS
 from bench.name_server import BIND, KNOT, NSD, prefer_programs_in, used_peers
 from bench.report import describe_machine
 
@@ -82,6 +83,7 @@ def main() -> int:
         "--parts", nargs="+", choices=(*baseline.PARTS, *fleet.PARTS), help="For baseline and fleet: what to run."
     )
     parser.add_argument("--programs", nargs="+", choices=fleet.PROGRAMS, help="For fleet: the columns. Default: all.")
+    parser.add_argument("--targets", choices=TARGETS, help="For fleet: what the Ingresses point to. Default: elb.")
     parser.add_argument(
         "--peer-dir",
         type=Path,

@@ -2,11 +2,13 @@
 
 Each program gets its own kube-apiserver, etcd and fake Route 53, and starts when the Ingresses already exist.
 In one zone, one address then changes, and then all do. In many zones, only the first sync is measured.
+In a large zone, an edit competes with a restart, and with the new Ingresses of another namespace.
 The chart's request limit applies, because it decides how many changes share a batch. It accounts for most of the time.
 """
 
 from __future__ import annotations
 
+import statistics
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -16,19 +18,25 @@ from typing import Final
 
 from bench import external_dns
 from bench.cluster_process import is_available
-from bench.fleet_cluster import Fleet, run_fleet
+from bench.fleet_cluster import ELB, Fleet, build_ingress, run_fleet
 from bench.fleet_programs import Release, Site, install_chart, install_external_dns
 from bench.report import Measurement
 from bench.standalone_process import THIS, Checkout
 from bench.usage import peak_memory_mb
+from bench.workload import domain
+from tools.chart import Manifest
 
-ONE_ZONE, MANY_ZONES = "one-zone", "many-zones"
+ONE_ZONE, MANY_ZONES, LARGE_ZONE = "one-zone", "many-zones", "large-zone"
 EXTERNAL_DNS, BASELINE, DEFAULT, SMALLEST = "external-dns", "baseline", "default", "smallest"
-PARTS: Final = (ONE_ZONE, MANY_ZONES)
+PARTS: Final = (ONE_ZONE, MANY_ZONES, LARGE_ZONE)
 PROGRAMS: Final = (EXTERNAL_DNS, BASELINE, DEFAULT, SMALLEST)
 HOSTNAMES: Final = 300
 ZONES: Final = 20
-MANY_ZONES_FACTOR: Final = 5
+LARGE_FACTOR: Final = 5
+BULK_FACTOR: Final = 8 / 3
+"""The new hostnames of the other namespace, for each that the large zone has. That is 4,000 at the default size."""
+BULK_S: Final = 40.0
+"""For how long edits are timed after the other namespace begins."""
 QUIET_S: Final = 6.0
 """Longer than the five seconds for which external-dns collects events, and for which dns-api waits before GetChange."""
 DEFAULT_SETTINGS: Final = ("webhook.service.enabled=true", "manager.replicas=2")
@@ -55,6 +63,7 @@ def measure(
     parts: Sequence[str] = PARTS,
     programs: Sequence[str] = PROGRAMS,
     seconds: float = QUIET_S,
+    targets: str = ELB,
 ) -> Iterator[Measurement]:
     """Print the comparison, and yield the results that have a target. The targets assume the default size."""
     if not is_available():
@@ -67,7 +76,7 @@ def measure(
             print(f"  skipped: {program} is not installed; run `make bench NAME=fleet`", flush=True)
             return
         print(f"  {program}: {hostnames:,} hostnames, {hostnames // zones:,} in each zone", flush=True)
-        with run_fleet(installers[program], zones, seconds) as fleet:
+        with run_fleet(installers[program], zones, seconds, targets) as fleet:
             for row, value in workload(fleet, hostnames):
                 table[row][program] = value
 
@@ -76,7 +85,10 @@ def measure(
             run(program, 1, records, _first_sync if program == BASELINE else _sync_and_change)
     if MANY_ZONES in parts:
         for program in (each for each in programs if each in (EXTERNAL_DNS, DEFAULT)):
-            run(program, ZONES, MANY_ZONES_FACTOR * records, _sync_many_zones)
+            run(program, ZONES, LARGE_FACTOR * records, _sync_many_zones)
+    if LARGE_ZONE in parts:
+        for program in (each for each in programs if each in (EXTERNAL_DNS, SMALLEST)):
+            run(program, 1, LARGE_FACTOR * records, _edit_large_zone)
     print(f"\n{render_comparison(table)}\n", flush=True)
     yield from filter(None, (_evaluate(row, results) for row, results in table.items()))
 
@@ -104,13 +116,13 @@ def _first_sync(fleet: Fleet, hostnames: int) -> Results:
 def _sync_and_change(fleet: Fleet, hostnames: int) -> Results:
     yield from _first_sync(fleet, hostnames)
 
-    cost = fleet.change([hostnames // 2], "192.0.2.2")
+    cost = fleet.change([hostnames // 2])
     yield Row("One address changes: seconds"), cost.published_s
     yield Row("One address changes: API writes", 13), cost.writes.total()
     yield Row("One address changes: KB written", 75), cost.written_bytes / 1000
     yield Row("One address changes: Route 53 requests", 18), cost.requests.total()
 
-    cost = fleet.change(range(hostnames), "192.0.2.3")
+    cost = fleet.change(range(hostnames))
     yield Row("All change: seconds"), cost.published_s
     yield Row("All change: CPU seconds"), cost.cpu_s
     yield Row("All change: API writes per hostname", 6), cost.writes.total() / hostnames
@@ -130,6 +142,41 @@ def _sync_many_zones(fleet: Fleet, hostnames: int) -> Results:
     yield Row(f"{title}: seconds"), cost.published_s
     yield Row(f"{title}: API writes per hostname"), cost.writes.total() / hostnames
     yield Row(f"{title}: Route 53 requests", 1800), cost.requests.total()
+
+
+def _edit_large_zone(fleet: Fleet, hostnames: int) -> Results:
+    cost, title = fleet.first_sync(hostnames), f"First sync of {hostnames:,} in one zone"
+    yield Row(f"{title}: CPU seconds of the pod"), cost.pods_cpu_s
+    yield Row(f"{title}: CPU seconds of kube-apiserver and etcd"), cost.plane_cpu_s
+    yield Row(f"{title}: pod / kube-apiserver and etcd", 0.5, SMALLEST), cost.pods_cpu_s / cost.plane_cpu_s
+
+    settled_s = fleet.time_edit(hostnames // 2)
+    yield Row("A settled edit: seconds"), settled_s
+    fleet.wait_until_quiet()
+    restart_s = fleet.time_restart(hostnames - 1)
+    yield Row("From the start of the pod until an edit is published: seconds", 4, SMALLEST, EXTERNAL_DNS), restart_s
+    fleet.wait_until_quiet()
+
+    names = _name_hosts("bulk", round(BULK_FACTOR * hostnames))
+    ordinary = [build_ingress("bulk", f"app-{index}", [name], ["198.51.100.1"]) for index, name in enumerate(names)]
+    yield from _edit_during(fleet, ordinary, f"another namespace creates {len(ordinary):,} Ingresses", settled_s)
+
+    # external-dns has no limit for a namespace, and would need hours for these million addresses.
+    if fleet.release.has_record_sets:
+        addresses = [f"198.51.100.{number}" for number in range(100)]
+        large = [build_ingress("large", f"app-{each}", _name_hosts(f"x{each}", 500), addresses) for each in range(20)]
+        yield from _edit_during(fleet, large, "a third adds 20 of 18 KB", settled_s)
+
+
+def _name_hosts(prefix: str, count: int) -> list[str]:
+    return [f"{prefix}-{number}.{domain(0)}" for number in range(count)]
+
+
+def _edit_during(fleet: Fleet, bulk: Sequence[Manifest], description: str, settled_s: float) -> Results:
+    waits, title = fleet.time_edits_during(bulk, 0, BULK_S), f"While {description}"
+    yield Row(f"{title}: median edit, seconds"), statistics.median(waits.edits_s)
+    yield Row(f"{title}: slowest edit / settled edit", 5, SMALLEST), max(waits.edits_s) / settled_s
+    yield Row(f"{title}: slowest probe, seconds"), max(waits.probes_s)
 
 
 def _evaluate(row: Row, results: Mapping[str, float]) -> Measurement | None:

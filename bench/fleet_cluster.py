@@ -9,8 +9,10 @@ import time
 import urllib.request
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from itertools import count
 from typing import Final
 
 from bench import usage
@@ -28,8 +30,15 @@ from tools.chart import NAMESPACE, Manifest
 from tools.control_plane import ControlPlane
 
 TEAMS: Final = tuple(f"team-{number}" for number in range(10))
+ELB, IPV4 = "elb", "ipv4"
+TARGETS: Final = (ELB, IPV4)
+"""What the status of an Ingress has: the hostname of a load balancer, which becomes an alias, or an address."""
 CONCURRENCY: Final = 4
 POLL_INTERVAL_S: Final = 0.25
+EDIT_POLL_INTERVAL_S: Final = 0.02
+EDIT_PAUSE_S: Final = 2.0
+RECORD_SETS_QUOTA: Final = 50_000
+"""external-dns needs four record sets for an alias, and so more than the default quota of a hosted zone."""
 PROGRESS_INTERVAL_S: Final = 15.0
 TIMEOUT_S: Final = 1800.0
 _UNCOUNTED: Final = frozenset({"leases", "masterleases", "ingress"})
@@ -42,16 +51,30 @@ class Cost:
 
     Attributes:
         published_s: The time until Route 53 had every address.
-        cpu_s: The CPU time of the pods, kube-apiserver and etcd, until the last write or Route 53 request.
+        pods_cpu_s: The CPU time of the pods, until the last write or Route 53 request.
+        plane_cpu_s: That of kube-apiserver and etcd.
         writes: The changes in etcd, by resource.
         requests: The Route 53 requests, by operation.
     """
 
     published_s: float
-    cpu_s: float
+    pods_cpu_s: float
+    plane_cpu_s: float
     writes: Counter[str]
     written_bytes: int
     requests: Counter[str]
+
+    @property
+    def cpu_s(self) -> float:
+        return self.pods_cpu_s + self.plane_cpu_s
+
+
+@dataclass(frozen=True, slots=True)
+class Waits:
+    """The seconds until each of several edits was published, and until each readiness probe was answered."""
+
+    edits_s: list[float]
+    probes_s: list[float]
 
 
 class MeteredPlane(ControlPlane):
@@ -97,65 +120,126 @@ def _encode(key: str) -> str:
 
 
 class Fleet:
-    """Numbered Ingresses with one hostname each. A change is complete after `quiet_s` without writes or requests."""
+    """Numbered Ingresses with one hostname each. A change is complete after `quiet_s` without writes or requests.
 
-    def __init__(self, plane: MeteredPlane, aws: FakeAws, release: Release, quiet_s: float) -> None:
+    Every change moves its Ingresses to a new load balancer.
+    """
+
+    def __init__(self, plane: MeteredPlane, aws: FakeAws, release: Release, quiet_s: float, targets: str) -> None:
         self.plane, self.release = plane, release
         self._aws, self._quiet_s = aws, quiet_s
-        self._zones = len(aws.route53.zones)
-        self._addresses: dict[str, str] = {}
-        self._pids = [plane.api.pid, plane.etcd.pid]
+        self._zones = list(aws.route53.zones.values())
+        self._uses_elb = targets == ELB
+        self._balancers = count(1)
+        self._addresses: dict[int, str] = {}
+        self._pod_pids: list[int] = []
 
     def first_sync(self, hostnames: int) -> Cost:
         """Create the Ingresses, and then start the program."""
+        asyncio.run(self._write_ingresses(range(hostnames)))
+        return self._measure("first sync", self._start_pods)
 
-        def start() -> None:
-            for pod in self.release.pods:
-                pod.start()
-                self._pids.append(pod.process.pid)
-
-        asyncio.run(self._write_ingresses(range(hostnames), "192.0.2.1"))
-        return self._measure("first sync", start)
-
-    def change(self, numbers: Sequence[int], address: str) -> Cost:
+    def change(self, numbers: Sequence[int]) -> Cost:
         title = f"new address for {len(numbers):,}"
         # Ownership is published before a new record, but some time after an edit.
         delay_s = REVISION_DELAY_S if self.release.has_record_sets else 0
-        return self._measure(title, lambda: asyncio.run(self._write_ingresses(numbers, address)), delay_s)
+        return self._measure(title, lambda: asyncio.run(self._write_ingresses(numbers)), delay_s)
 
-    async def _write_ingresses(self, numbers: Sequence[int], address: str) -> None:
+    def time_edit(self, number: int) -> float:
+        """Change one Ingress, and return the seconds until Route 53 has its address."""
+        asyncio.run(self._write_ingresses([number]))
+        return self._wait_for(number, "edit", time.monotonic())
+
+    def time_restart(self, number: int) -> float:
+        """Change one Ingress while the program is stopped. Return the seconds from its start until that is published."""
+        for pod in self.release.pods:
+            pod.process.stop()
+        asyncio.run(self._write_ingresses([number]))
+        started_s = time.monotonic()
+        self._start_pods()
+        return self._wait_for(number, "restart", started_s)
+
+    def time_edits_during(self, bulk: Sequence[Manifest], number: int, duration_s: float) -> Waits:
+        """Keep changing one Ingress for `duration_s`, while those of `bulk` are created and published."""
+        self.plane.request("POST", "/api/v1/namespaces", {"metadata": {"name": bulk[0]["metadata"]["namespace"]}})
+        ends_s, edits_s = time.monotonic() + duration_s, []
+        with ThreadPoolExecutor() as pool:
+            creation = pool.submit(asyncio.run, self._create_all(bulk))
+            probes = pool.submit(self._time_probes, ends_s)
+            while time.monotonic() < ends_s:
+                time.sleep(EDIT_PAUSE_S)
+                edits_s.append(self.time_edit(number))
+            creation.result()
+            return Waits(edits_s, probes.result())
+
+    def wait_until_quiet(self) -> None:
+        self._settle("settling", 0)
+
+    def _time_probes(self, ends_s: float) -> list[float]:
+        durations_s = []
+        while (started_s := time.monotonic()) < ends_s:
+            usage.responds(self.release.pods[-1].ready_url)
+            durations_s.append(time.monotonic() - started_s)
+            time.sleep(POLL_INTERVAL_S)
+        return durations_s
+
+    def _start_pods(self) -> None:
+        for pod in self.release.pods:
+            pod.start()
+        self._pod_pids = [each.process.pid for each in self.release.pods]
+
+    async def _create_all(self, ingresses: Sequence[Manifest]) -> None:
+        async with connect(self.plane.kubeconfig) as client:
+            await map_concurrently(lambda each: client.create(INGRESSES, each), ingresses, CONCURRENCY)
+
+    async def _write_ingresses(self, numbers: Sequence[int]) -> None:
+        balancer = next(self._balancers)
+        address = f"k8s-{balancer}-1234567890.us-east-1.elb.amazonaws.com" if self._uses_elb else f"192.0.2.{balancer}"
+        status = {"status": {"loadBalancer": {"ingress": [{"hostname" if self._uses_elb else "ip": address}]}}}
+
         async def write(number: int) -> None:
-            name, team = f"app-{number}", TEAMS[number // self._zones % len(TEAMS)]
-            hostname = f"{name}.{domain(number % self._zones)}"
-            if hostname not in self._addresses:
-                await client.create(INGRESSES, _ingress(team, name, hostname))
-            status = {"status": {"loadBalancer": {"ingress": [{"ip": address}]}}}
+            name, team = f"app-{number}", TEAMS[number // len(self._zones) % len(TEAMS)]
+            if number not in self._addresses:
+                await client.create(INGRESSES, build_ingress(team, name, [self._hostname(number)]))
             await client.patch_merge(INGRESSES, status, namespace=team, name=name, subresource="status")
-            self._addresses[hostname] = address
+            self._addresses[number] = address
 
         async with connect(self.plane.kubeconfig) as client:
             await map_concurrently(write, numbers, CONCURRENCY)
 
-    def _measure(self, title: str, action: Callable[[], None], delay_s: float = 0) -> Cost:
-        mark, first_call = self.plane.mark(), len(self._aws.calls)
-        started_s, before_s = time.monotonic(), self._cpu_s()
-        action()
-        for _ in self._poll(title):
-            if self._count_published() == len(self._addresses):
+    def _hostname(self, number: int) -> str:
+        return f"app-{number}.{domain(number % len(self._zones))}"
+
+    def _wait_for(self, number: int, title: str, started_s: float) -> float:
+        for _ in self._poll(title, EDIT_POLL_INTERVAL_S):
+            if self._is_published(number):
                 break
         published_s = time.monotonic() - started_s
-        used_s = self._settle(title, delay_s) - before_s
+        print(f"    {title}: published in {published_s:.1f} s", flush=True)
+        return published_s
+
+    def _measure(self, title: str, action: Callable[[], None], delay_s: float = 0) -> Cost:
+        mark, first_call = self.plane.mark(), len(self._aws.calls)
+        started_s, (pods_before_s, plane_before_s) = time.monotonic(), self._cpu_s()
+        action()
+        for _ in self._poll(title):
+            if all(map(self._is_published, self._addresses)):
+                break
+        published_s = time.monotonic() - started_s
+        pods_s, plane_s = self._settle(title, delay_s)
 
         requests = Counter(each.operation for each in self._aws.calls[first_call:])
         del requests["GetCallerIdentity"]  # This is a request to STS.
         written = list(self.plane.writes_since(mark))
-        writes = Counter(resource for resource, _ in written)
-        print(f"    {title}: published in {published_s:.1f} s, with {used_s:.1f} s of CPU", flush=True)
+        writes, written_bytes = Counter(resource for resource, _ in written), sum(size for _, size in written)
+        cost = Cost(published_s, pods_s - pods_before_s, plane_s - plane_before_s, writes, written_bytes, requests)
+        used = f"{cost.pods_cpu_s:.1f} s of CPU in the pods and {cost.plane_cpu_s:.1f} s in the control plane"
+        print(f"    {title}: published in {published_s:.1f} s, with {used}", flush=True)
         print(f"      writes: {dict(writes.most_common())}\n      requests: {dict(requests.most_common())}", flush=True)
-        return Cost(published_s, used_s, writes, sum(size for _, size in written), requests)
+        return cost
 
-    def _settle(self, title: str, delay_s: float) -> float:
-        """Wait for statuses, Events and ownership records. Return the total CPU time as of the last of them."""
+    def _settle(self, title: str, delay_s: float) -> tuple[float, float]:
+        """Wait for statuses, Events and ownership records. Return `_cpu_s` as of the last of them."""
         calls, used_s, active_s = len(self._aws.calls), self._cpu_s(), time.monotonic()
         earliest_s = active_s + delay_s + self._quiet_s
         for now_s in self._poll(title):
@@ -167,7 +251,7 @@ class Fleet:
                 active_s = now_s
         return used_s
 
-    def _poll(self, title: str) -> Iterator[float]:
+    def _poll(self, title: str, interval_s: float = POLL_INTERVAL_S) -> Iterator[float]:
         """Yield the time at intervals, and print the progress. Fail if a pod exits or the wait is too long."""
         started_s = reported_s = time.monotonic()
         while (now_s := time.monotonic()) - started_s < TIMEOUT_S:
@@ -175,38 +259,43 @@ class Fleet:
                 pod.process.assert_running()
             if now_s - reported_s >= PROGRESS_INTERVAL_S:
                 reported_s = now_s
-                published = f"{self._count_published():,} of {len(self._addresses):,} published"
+                published = f"{sum(map(self._is_published, self._addresses)):,} of {len(self._addresses):,} published"
                 print(f"    {title}: {published}, {len(self._aws.calls):,} AWS requests so far", flush=True)
             yield now_s
-            time.sleep(POLL_INTERVAL_S)
+            time.sleep(interval_s)
         log = self.release.pods[-1].process.output()[-2000:]
         raise TimeoutError(f"{title} took more than {TIMEOUT_S:g} s; the log ends with: {log}")
 
-    def _count_published(self) -> int:
-        published = 0
-        with self._aws.lock:
-            for record in (each for zone in self._aws.route53.zones.values() for each in zone.records.values()):
-                address = self._addresses.get(b".".join(record.labels).decode())
-                published += record.wire["ResourceRecords"] == [{"Value": address}]
-        return published
+    def _is_published(self, number: int) -> bool:
+        labels = tuple(self._hostname(number).encode().split(b"."))
+        record = self._zones[number % len(self._zones)].records.get((labels, "A", ""))
+        if record is None:
+            return False
+        if alias := record.wire.get("AliasTarget"):
+            return self._addresses[number] in alias["DNSName"]
+        return bool(record.wire["ResourceRecords"] == [{"Value": self._addresses[number]}])
 
     def _is_programmed(self) -> bool:
         if not self.release.has_record_sets:
             return True
         return all(map(is_programmed, self.plane.request("GET", f"/apis/{API_VERSION}/recordsets")["items"]))
 
-    def _cpu_s(self) -> float:
-        return sum(map(usage.cpu_s, self._pids))
+    def _cpu_s(self) -> tuple[float, float]:
+        """Return the CPU time of the pods, and that of the control plane."""
+        return sum(map(usage.cpu_s, self._pod_pids)), usage.cpu_s(self.plane.api.pid) + usage.cpu_s(self.plane.etcd.pid)
 
 
-def _ingress(namespace: str, name: str, hostname: str) -> Manifest:
-    spec = {"defaultBackend": {"service": {"name": name, "port": {"number": 80}}}, "rules": [{"host": hostname}]}
-    metadata = {"namespace": namespace, "name": name}
+def build_ingress(namespace: str, name: str, hostnames: Sequence[str], addresses: Sequence[str] = ()) -> Manifest:
+    """Build an Ingress. With `addresses`, it is published without a status."""
+    backend = {"service": {"name": name, "port": {"number": 80}}}
+    spec = {"defaultBackend": backend, "rules": [{"host": each} for each in hostnames]}
+    annotations = {"external-dns.alpha.kubernetes.io/target": ",".join(addresses)} if addresses else {}
+    metadata = {"namespace": namespace, "name": name, "annotations": annotations}
     return {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
 
 
 @contextmanager
-def run_fleet(install: Callable[[Site], Release], zones: int, quiet_s: float) -> Iterator[Fleet]:
+def run_fleet(install: Callable[[Site], Release], zones: int, quiet_s: float, targets: str) -> Iterator[Fleet]:
     """Install a program on a new control plane, beside an account with empty hosted zones."""
     with scratch_directory() as directory, serving(FakeAws()) as aws, ExitStack() as stack:
         aws.identities.add_user(ACCESS_KEY, SECRET_KEY, ACCOUNT)
@@ -214,6 +303,7 @@ def run_fleet(install: Callable[[Site], Release], zones: int, quiet_s: float) ->
         for name in map(domain, range(zones)):
             created = aws.route53.create_hosted_zone(ACCOUNT, {"Name": name, "CallerReference": name})
             zone_ids[name] = created["HostedZone"]["Id"].removeprefix("/hostedzone/")
+            aws.route53.zones[zone_ids[name]].quota = RECORD_SETS_QUOTA
 
         plane = MeteredPlane(BIN_DIR, directory)
         stack.callback(plane.kill)
@@ -224,4 +314,4 @@ def run_fleet(install: Callable[[Site], Release], zones: int, quiet_s: float) ->
         release = install(Site(plane, aws.url, zone_ids))
         for pod in release.pods:
             stack.callback(pod.kill)
-        yield Fleet(plane, aws, release, quiet_s)
+        yield Fleet(plane, aws, release, quiet_s, targets)
