@@ -53,6 +53,7 @@ class _Schedule:
         due: Monotonic time in seconds.
         poll_due: When a busy zone next asks about its pending change, however many edits arrive before.
         request: The last value of the reconcile-request annotation.
+        is_busy: The zone was found to be busy, which only its next poll can change.
         identity: The identity that the zone uses. It is remembered in case the ZoneClass is deleted.
         access: What the last reconcile worked with. None before the first.
         has_work: Something must be done that the status may not show, so the zone does not wait for a drift check.
@@ -64,6 +65,7 @@ class _Schedule:
     inputs: object = None
     due: float = 0.0
     poll_due: float = 0.0
+    is_busy: bool = False
     failures: int = 0
     request: str | None = None
     identity: ObjectKey | None = None
@@ -115,6 +117,8 @@ class Lifecycle:
         access = self._resolve_access(view, schedule)
         if access.is_verifying:
             return resync  # the identity's controller enqueues the zone when it is done
+        if schedule.is_busy and (poll_wait_s := schedule.poll_due - self._context.now()) > 0:
+            return Requeue(poll_wait_s)
         # Most reconciles are triggered by this controller's own status writes, and must not cost a request.
         wait_s = schedule.due - self._context.now()
         if wait_s > 0 and schedule.inputs == self._inputs(view, access, schedule.health.revision):
@@ -138,7 +142,8 @@ class Lifecycle:
             return self._rest(view, access, schedule, check_wait_s)
 
         poll_wait_s = schedule.poll_due - self._context.now()
-        if poll_wait_s > 0 and _is_busy(steps.store):
+        schedule.is_busy = poll_wait_s > 0 and _is_busy(steps.store)
+        if schedule.is_busy:
             return Requeue(poll_wait_s)
 
         # If this run fails, the next one must not be skipped as unchanged.
