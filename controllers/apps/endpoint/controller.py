@@ -177,11 +177,14 @@ class EndpointController:
             workers=WORKERS,
             batch_delay_s=BATCH_DELAY_S,
             follow_ups=FOLLOW_UPS,
+            replaces_requeues=True,
             initial_cost=same_cost,
             on_blocked=context.blocked_endpoints.publish,
         )
         self._gauges = UnprogrammedGauges(lambda: context.wall_clock().timestamp())
         self._uncached_statuses: dict[ObjectKey, EndpointRecordSetStatus] = {}
+        self._first_record_sets: dict[ObjectKey, set[ObjectKey]] = {}
+        """For a new endpoint, the RecordSets that its latest reconcile has created and that the cache does not show yet."""
         self._unreported = UnreportedChanges(context.wall_clock)
         self._counted: dict[ObjectKey, list[tuple[str, str]]] = {}
         self._watches = Watches()
@@ -214,6 +217,8 @@ class EndpointController:
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Sync the RecordSets of an EndpointRecordSet and update its status."""
+        # This reconcile may not see what the last one has created, so those events count again.
+        self._first_record_sets.pop(key, None)
         inputs = gather(self._context, self._informers, key, self._namespace)
         if key in self._informers.endpoints.undecodable:
             # The object still exists, so keep its records. Its deletion may cause no event.
@@ -228,6 +233,9 @@ class EndpointController:
         deletable = without_frozen(inputs, frozen)
         kept = self._delay.remaining_s(key, removed_hostnames(deletable), self._context.clock())
         delays_s += kept.values()
+        first = _find_first_record_sets(inputs, plans)
+        if first:
+            self._first_record_sets[key] = set(first)
         plans, previous_rejected = await self._writer.apply(without_removed(deletable, kept), plans)
         annotations_rejected = await self._writer.annotate(find_outdated_annotations(inputs, plans, frozen))
         failures = {plan.failure.reason for each in plans.values() for plan in each if plan.failure is not None}
@@ -236,6 +244,8 @@ class EndpointController:
         if endpoint is not None:
             if quiet_s := await self._report(endpoint, inputs, plans, frozen):
                 delays_s.append(quiet_s)
+            elif self._first_record_sets.pop(key, first) != first:
+                delays_s.append(0.0)  # A status was written after all, and may lack the RecordSets that have appeared.
         elif inputs.endpoint is not None and not inputs.by_hostname:
             await self._remove_go_finalizer(inputs.endpoint.meta)
         return Requeue(min(delays_s)) if delays_s else None
@@ -245,7 +255,8 @@ class EndpointController:
     ) -> float:
         """Write the status, or return for how many seconds it can wait because it shows only ordinary progress."""
         key = endpoint.key
-        status = build_status(endpoint, inputs, plans, format_time(self._context.wall_clock()), frozen)
+        async with self._context.scheduler.turn(group=key.namespace, member=key.name):
+            status = build_status(endpoint, inputs, plans, format_time(self._context.wall_clock()), frozen)
         is_generated = endpoint.meta.labels.get(MANAGED_BY_LABEL) in SOURCE_MANAGERS
         is_unreported = key in self._unreported and key not in self._uncached_statuses
         if is_generated and is_unreported and adds_only_progress(endpoint.status, status):
@@ -446,6 +457,14 @@ class EndpointController:
                 yield owner
 
     def _map_record_set(self, change: Change[RecordSet]) -> Iterator[ObjectKey]:
+        """Yield the affected endpoints. A new one learns nothing from the appearance of what it has just created."""
+        creator = owner_key(change.new) if change.new is not None and not change.new.status.conditions else None
+        if change.old is None and creator is not None and change.key in self._first_record_sets.get(creator, ()):
+            self._first_record_sets[creator].remove(change.key)
+            return (each for each in self._affected_by(change) if each != creator)
+        return self._affected_by(change)
+
+    def _affected_by(self, change: Change[RecordSet]) -> Iterator[ObjectKey]:
         owners = {owner_key(each) for each in (change.old, change.new) if each is not None}
         yield from (each for each in owners if each is not None)
         yield from self._sharing({name for each in old_and_new(change) for name in generated_hostnames(each)})
@@ -463,6 +482,13 @@ class EndpointController:
             yield from (key for key, _ in self._informers.endpoints.items())
         yield from self._informers.endpoints.keys_by_index(NAMESPACE_INDEX, change.key.name)
         yield from self._sharing_weights(self._informers.endpoints.by_index(NAMESPACE_INDEX, change.key.name))
+
+
+def _find_first_record_sets(inputs: EndpointInputs, plans: Plans) -> set[ObjectKey]:
+    """Return the planned RecordSets of an endpoint that has none yet."""
+    if inputs.by_hostname:
+        return set()
+    return {record_set.key for each in plans.values() for plan in each for record_set in plan.desired}
 
 
 def _not_live(status: EndpointRecordSetStatus | None) -> Iterator[tuple[str, str, float]]:

@@ -28,7 +28,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.source_history import current_settings
 from controllers.api.ttl import default_ttl_s
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import SourceSettings
+from controllers.api.zone_sources import PRIVATE_NETWORKS, SourceSettings, is_in_networks
 from controllers.apps.endpoint.selection import (
     Claim,
     Placement,
@@ -108,6 +108,7 @@ class EndpointInputs:
     seen_zones: dict[ObjectKey, Zone | None] = field(default_factory=dict)
     seen_domains: dict[str, list[Zone]] = field(default_factory=dict)
     seen_settings: dict[ObjectKey, SourceSettings] = field(default_factory=dict)
+    seen_addresses: dict[str, bool] = field(default_factory=dict)
 
     @property
     def live_endpoint(self) -> EndpointRecordSet | None:
@@ -121,6 +122,12 @@ class EndpointInputs:
         """Return the parameters of a Zone's class, or none if that is missing."""
         zone_class = self.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
         return (zone_class.spec.parameters if zone_class is not None else None) or {}
+
+    def is_private_address(self, address: str) -> bool:
+        """Return whether an IP address is private. Hundreds of hostnames can share it, so it is parsed once."""
+        if address not in self.seen_addresses:
+            self.seen_addresses[address] = is_in_networks(address, PRIVATE_NETWORKS)
+        return self.seen_addresses[address]
 
     def is_requested(self, hostname: str) -> bool:
         """Return whether a source in this namespace asks for a hostname, even if it has no address for it."""

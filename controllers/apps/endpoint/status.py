@@ -42,7 +42,6 @@ from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import PRIVATE_NETWORKS, is_in_networks
 from controllers.apps.endpoint.freezing import FrozenRecordSet
 from controllers.apps.endpoint.inputs import (
     EndpointInputs,
@@ -202,7 +201,7 @@ def _warn_of_private_addresses(zone: Zone, verdict: Verdict, inputs: EndpointInp
     if zone.spec.provider.name not in PUBLIC_PROVIDERS or is_private_zone(zone, inputs):
         return None
     addresses = [each.value for each in verdict.targets if each.type is TargetType.IP_ADDRESS]
-    private = [each for each in addresses if is_in_networks(each, PRIVATE_NETWORKS)]
+    private = list(filter(inputs.is_private_address, addresses))
     if not private:
         return None
     return (
@@ -262,7 +261,8 @@ def _hostname_status(
             if generated and reason is not EndpointReason.TARGET_CONFLICT
             else plan.failure.message
         )
-    placements = _placement_statuses(plan.hostname, inputs)
+    # A hostname over the namespace's limit must not cause the work of placing it.
+    placements = None if reason is EndpointReason.TOO_MANY_HOSTNAMES else _placement_statuses(plan.hostname, inputs)
     warning = next((each.warning for each in placements or () if each.warning), None)
     if warning and not message:
         message = f"Warning: {warning}"

@@ -17,7 +17,14 @@ from controllers.apps.endpoint.status import find_private_addresses
 from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.context import AttachedApp, SourceContext
 from controllers.apps.source.plan import KEEP, AllAnnotations, DesiredEndpoint, Published, freeze_unreadable
-from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner, recorded_source, source_kind
+from controllers.apps.source.writer import (
+    EndpointDraft,
+    EndpointWriter,
+    endpoint_key,
+    find_owner,
+    recorded_source,
+    source_kind,
+)
 from controllers.apps.source.zones import earlier_settings
 from controllers.runtime.controller import BATCH_DELAY_S, Blocked, Controller, Requeue, Watches, old_and_new, same_cost
 from kube.errors import NotFound
@@ -175,11 +182,11 @@ class SourceController(Generic[T]):
             obj = source.objects.get(key)
             existing = self._endpoints.get(endpoint_key(source.ref, key))
             is_deleted = obj is None or obj.meta.deleting
-            desired = None
+            draft = None
             if obj is not None and not is_deleted:
-                desired = self._plan(obj, existing)
-        if obj is not None and desired is not None:
-            return await self._write(obj.meta, desired, existing)
+                draft = self._plan(obj, existing)
+        if obj is not None and draft is not None:
+            return await self._write(obj.meta, draft, existing)
         self._backlog.remove(key)
         if key in source.objects.undecodable:
             return None
@@ -188,20 +195,20 @@ class SourceController(Generic[T]):
         await self._writer.delete(key, existing)
         return None
 
-    def _plan(self, obj: T, existing: EndpointRecordSet | None) -> DesiredEndpoint:
+    def _plan(self, obj: T, existing: EndpointRecordSet | None) -> EndpointDraft:
         try:
-            return self._source.plan_object(obj, existing)
+            return self._writer.draft(obj.meta, self._source.plan_object(obj, existing), existing)
         except Exception:  # The other sources of its namespace must not wait for this one.
             self._backlog.remove(obj.meta.key)
             raise
 
     async def _write(
-        self, owner: ObjectMeta, desired: DesiredEndpoint, existing: EndpointRecordSet | None
+        self, owner: ObjectMeta, draft: EndpointDraft, existing: EndpointRecordSet | None
     ) -> Requeue | None:
-        if desired.is_provisional and self._backlog.is_listing:
-            return await self._writer.sync(owner, desired, existing)
-        self._backlog.narrow(owner.key, desired.hostnames)
-        requeue = await self._writer.sync(owner, desired, existing)
+        if draft.desired.is_provisional and self._backlog.is_listing:
+            return await self._writer.sync(owner, draft, existing)
+        self._backlog.narrow(owner.key, draft.desired.hostnames)
+        requeue = await self._writer.sync(owner, draft, existing)
         self._backlog.remove(owner.key)
         return requeue
 

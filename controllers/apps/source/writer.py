@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Final, TypeVar
 
 import structlog
@@ -108,6 +108,16 @@ def _is_owned(ref: ResourceRef, owner: ObjectKey, endpoint: ObjectMeta) -> bool:
     return _owner_labels(ref, owner).items() <= endpoint.labels.items()
 
 
+@dataclass(frozen=True, slots=True)
+class EndpointDraft:
+    """What to write for a source: the spec, the valid and skipped hostnames, and when the next grace period ends."""
+
+    desired: DesiredEndpoint
+    spec: EndpointRecordSetSpec
+    hostnames: Hostnames
+    delay_s: float
+
+
 class EndpointWriter:
     """Writer of the EndpointRecordSets for one kind of source object."""
 
@@ -122,18 +132,22 @@ class EndpointWriter:
         self._seen_uids: dict[ObjectKey, str] = {}
         """For each source, the last UID that this term has seen both on the object and on its EndpointRecordSet."""
 
-    async def sync(
-        self, owner: ObjectMeta, desired: DesiredEndpoint, existing: EndpointRecordSet | None
-    ) -> Requeue | None:
-        """Apply the desired EndpointRecordSet, or delete it if no hostname is requested. Raises KubeError."""
+    def draft(self, owner: ObjectMeta, desired: DesiredEndpoint, existing: EndpointRecordSet | None) -> EndpointDraft:
+        """Combine the desired hostnames with the published ones. For a large source, this is most of the work."""
+        if existing is None or not _is_owned(self._ref, owner.key, existing.meta):
+            return self._build(owner.key, desired, {}, None)
+        return self._build(owner.key, desired, self._read_published(owner, existing), existing)
+
+    async def sync(self, owner: ObjectMeta, draft: EndpointDraft, existing: EndpointRecordSet | None) -> Requeue | None:
+        """Apply the drafted EndpointRecordSet, or delete it if no hostname is requested. Raises KubeError."""
+        desired, spec, hostnames, delay_s = draft.desired, draft.spec, draft.hostnames, draft.delay_s
         if existing is not None and not _is_owned(self._ref, owner.key, existing.meta):
+            self._awaiting_targets.pop(existing.key, None)
             if not desired.hostnames:
                 return None
             message = f"EndpointRecordSet {existing.key} already exists and has a different owner."
             self._warn(owner, SourceWarning("EndpointNotOwned", message))
             return Requeue(REJECTED_RETRY_S)
-        published = self._read_published(owner, existing) if existing is not None else {}
-        spec, hostnames, delay_s = self._build(owner.key, desired, published, existing)
         key = endpoint_key(self._ref, owner.key)
         warnings = [*desired.warnings, *_target_warnings(desired, hostnames), *_status_warnings(existing)]
         if (warnings or key in self._awaiting_targets) and self._zones.leave_out(key, spec, hostnames.requested):
@@ -157,7 +171,8 @@ class EndpointWriter:
         if existing is not None and not existing.deleting and _is_owned(self._ref, owner, existing.meta):
             desired = freeze_unreadable(existing.spec.by_hostname, message)
             desired = replace(desired, tls_only=existing.spec.tls_only_hostnames or ())
-            requeue = await self.sync(recorded_source(owner, existing), desired, existing)
+            source = recorded_source(owner, existing)
+            requeue = await self.sync(source, self.draft(source, desired, existing), existing)
         # If the object returns with another UID, it has been restored.
         self._seen_uids.pop(owner, None)
         return requeue
@@ -181,13 +196,12 @@ class EndpointWriter:
     ) -> dict[str, Any]:
         """Return the manifest that `sync` would apply."""
         published = existing.spec.by_hostname if existing is not None else {}
-        spec, hostnames, _ = self._build(owner.key, desired, published, existing)
-        return _build_manifest(self._ref, owner.key, spec, _build_annotations(self._ref, owner, hostnames))
+        draft = self._build(owner.key, desired, published, existing)
+        return _build_manifest(self._ref, owner.key, draft.spec, _build_annotations(self._ref, owner, draft.hostnames))
 
     def _build(
         self, owner: ObjectKey, desired: DesiredEndpoint, published: Published, existing: EndpointRecordSet | None
-    ) -> tuple[EndpointRecordSetSpec, Hostnames, float]:
-        """Return the spec, the valid and skipped hostnames, and the seconds until the next grace period ends."""
+    ) -> EndpointDraft:
         hostnames = desired.partition(published)
         valid = {name: desired.hostnames[name] for name in hostnames.published}
         specs, delay_s = self._resolve(owner, valid, published)
@@ -203,7 +217,7 @@ class EndpointWriter:
             "tls_only_hostnames": tuple(each for each in hostnames.requested if each in desired.tls_only) or None,
             "selector_results": results or None,
         }
-        return _build_spec(specs).model_copy(update=for_selectors), hostnames, delay_s
+        return EndpointDraft(desired, _build_spec(specs).model_copy(update=for_selectors), hostnames, delay_s)
 
     def _resolve(
         self, owner: ObjectKey, hostnames: Mapping[str, DesiredHostname], published: Published
@@ -408,4 +422,7 @@ def _build_spec(hostnames: list[HostnameSpec]) -> EndpointRecordSetSpec:
 
 
 def _most_common(groups: Sequence[tuple[M, ...]]) -> tuple[M, ...]:
+    # Usually all hostnames share the same objects, which are much faster to compare than to hash.
+    if 2 * groups.count(groups[0]) >= len(groups):
+        return groups[0]
     return Counter(groups).most_common(1)[0][0]
