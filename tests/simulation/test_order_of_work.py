@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Hashable, Iterator
+from collections import Counter, defaultdict
+from collections.abc import Callable, Hashable, Iterator
 from functools import partial
 from typing import Any, Final
 
 import pytest
 
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import RECORD_SETS, ZONE_UNITS
+from controllers.apps.endpoint import controller as endpoint_controller
+from controllers.apps.endpoint import inputs as endpoint_inputs
 from controllers.apps.registry import AppsConfig
+from controllers.core.zoneunit import cache as core_cache
+from controllers.core.zoneunit import controller as core_controller
+from controllers.core.zoneunit.pacing import SHARE_OBJECTS
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EVENTS
 from kube.objects import ObjectKey
@@ -24,6 +29,7 @@ from tests.simulation.test_tracked_zone import NEW, OLD, expose, ingress, record
 pytestmark = pytest.mark.slow
 
 HOSTNAMES: Final = 60
+FEW: Final = 8
 
 
 @pytest.fixture
@@ -41,10 +47,31 @@ def reconciles(monkeypatch: pytest.MonkeyPatch) -> dict[str, list[Hashable]]:
 
 
 @pytest.fixture
-def fleet() -> Iterator[Fleet]:
+def work(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
+    """The hostnames that were planned and placed, and the RecordSets that were evaluated and composed."""
+    counts: Counter[str] = Counter()
+
+    def count(title: str, module: object, name: str, size: Callable[[Any], int] = lambda _: 1) -> None:
+        function = getattr(module, name)
+
+        def counted(first: object, *others: object) -> object:
+            counts[title] += size(first)
+            return function(first, *others)
+
+        monkeypatch.setattr(module, name, counted)
+
+    count("planned", endpoint_controller, "plan_hostname")
+    count("placed", endpoint_inputs, "place")
+    count("evaluated", core_cache, "evaluate_record_set")
+    count("composed", core_controller, "compose", lambda inputs: len(inputs.record_sets))
+    return counts
+
+
+@pytest.fixture
+def fleet(request: pytest.FixtureRequest) -> Iterator[Fleet]:
     """A fleet that has just become live, so that all its states are recent."""
     with run_fleet(zones=1) as created:
-        created.expose(range(HOSTNAMES), OLD)
+        created.expose(range(getattr(request, "param", HOSTNAMES)), OLD)
         created.cluster.restore_managers()
         created.cluster.world.sleep(30)
         yield created
@@ -76,7 +103,54 @@ def test_restart_writes_nothing_for_unchanged_sources_and_takes_an_edit_first(
     assert checked_before[0] < HOSTNAMES == len(set(reconciles["endpoint"]))
 
 
-def test_namespace_gets_only_its_limit_and_keeps_what_it_has(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("fleet", [FEW], indirect=True)
+def test_edit_after_a_restart_does_not_wait_for_the_rest_of_its_zone(
+    fleet: Fleet, work: Counter[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(core_controller, "MIN_FIRST_CHECKS", 2)
+    cluster, (site,), evaluated_before = fleet.cluster, fleet.sites, []
+
+    def note_write(event: Event) -> None:
+        if event.record.key.plural == ZONE_UNITS.plural:
+            evaluated_before.append(work["evaluated"])
+
+    cluster.remove_managers()
+    cluster.apply(site.public.record_set(site.change(SHOP, "new")))
+    cluster.listeners.append(note_write)
+    work.clear()
+    cluster.restore_managers()
+    cluster.world.sleep(1)
+    assert evaluated_before[0] <= 3
+    assert work["evaluated"] == FEW + 1
+
+
+@pytest.mark.parametrize("fleet", [FEW], indirect=True)
+def test_bulk_of_one_namespace_repeats_little_work_and_delays_no_edit(fleet: Fleet, work: Counter[str]) -> None:
+    cluster, (site,), bulk = fleet.cluster, fleet.sites, 4 * SHARE_OBJECTS
+    units: list[bytes] = []
+    cluster.listeners.append(
+        lambda event: units.append(event.record.body) if event.record.key.plural == ZONE_UNITS.plural else None
+    )
+    work.clear()
+    for number in range(bulk):
+        expose(site, f"bulk-{number}", OLD)
+    fleet.expose([0], NEW)
+    cluster.world.sleep(SETTLE_S)
+
+    def position(text: str) -> int:
+        return next(index for index, body in enumerate(units) if text.encode() in body)
+
+    assert position(NEW) < position(f'"bulk-{2 * SHARE_OBJECTS}"')
+    assert records_at(site, f"bulk-{bulk - 1}") == {f"A {OLD}"}
+    assert work["evaluated"] == bulk + 1
+    # A hostname is planned to create its RecordSet, and to report that it is live.
+    assert work["planned"] <= 2 * bulk + 3
+    assert work["composed"] <= 9 * bulk
+
+
+def test_namespace_gets_only_its_limit_and_keeps_what_it_has(
+    work: Counter[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=3))
     with run_tracked_zone("route53", admission=False) as (site, _):
         cluster = site.cluster
@@ -91,6 +165,7 @@ def test_namespace_gets_only_its_limit_and_keeps_what_it_has(monkeypatch: pytest
         expose(site, "www", OLD, hostname=",".join(f"x{number}.{site.domain}" for number in range(200)))
         expose(site, "blog", OLD, OTHER_TEAM)
         assert (published(SHOP), published(OTHER_TEAM)) == (["large", "www"], ["blog"])
+        assert work["placed"] < 50, "the excess causes no work"
         (refusal,) = (each for each in cluster.list(EVENTS) if each["reason"] == "HostnameRefused")
         assert "maxHostnamesPerNamespace" in str(refusal)
 

@@ -6,11 +6,11 @@ Informers replace objects and never mutate them, so an identical object is known
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
 from controllers.api.adoption import adopts_generated
-from controllers.api.condition import ConditionResult
+from controllers.api.condition import AdvisoryType, ConditionResult, ConditionType, find_condition, is_condition_true
 from controllers.api.derived import possible_tenants
 from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
@@ -53,11 +53,18 @@ class CompositionCache:
     `converged` contains accepted RecordSets whose item, finalizer and status are up to date. They are left out of
     compositions until one of their inputs changes. The zone's other RecordSets are `pending`. `namespaces` counts both,
     under their own namespace and their tenant's.
+
+    Two groups count as converged only for a while. The `quiet` RecordSets wait for the provider, and need a status if that
+    takes long. The `unchecked` ones look finished, but this leader has not composed them yet.
     """
 
     namespaces: Counter[str] = field(default_factory=Counter)
     pending: dict[ObjectKey, RecordSet] = field(default_factory=dict)
     converged: dict[ObjectKey, RecordSet] = field(default_factory=dict)
+    quiet: set[ObjectKey] = field(default_factory=set)
+    unchecked: list[ObjectKey] = field(default_factory=list)
+    is_first_pass: bool = True
+    has_new_edit: bool = False
     progress: WriteProgress = field(default_factory=WriteProgress)
     standby: MergedZoneUnit = field(default_factory=MergedZoneUnit.empty)
     _cache_key: CacheKey = ()
@@ -74,6 +81,7 @@ class CompositionCache:
     def observe(self, key: ObjectKey, claim: RecordSet | None) -> None:
         """Record a new version of a RecordSet, or None if it is no longer in the zone."""
         old = self.converged.pop(key, None) or self.pending.pop(key, None)
+        self.quiet.discard(key)
         if claim is not None:
             self.pending[key] = claim
             self.namespaces.update(possible_tenants(claim))
@@ -101,6 +109,23 @@ class CompositionCache:
     def mark_pending(self, keys: Iterable[ObjectKey]) -> None:
         """Include these RecordSets in the next composition."""
         self.pending.update((key, self.converged.pop(key)) for key in list(keys) if key in self.converged)
+
+    def set_aside_finished(self) -> None:
+        """Leave the RecordSets that an earlier leader has finished out of the next composition."""
+        items = self._merged.items
+        self.unchecked = [key for key, claim in self.pending.items() if _looks_finished(claim, items.get(key))]
+        self.converged.update((key, self.pending.pop(key)) for key in self.unchecked)
+        self.has_new_edit = False
+
+    def resume(self, is_quiet: Callable[[ObjectKey], object]) -> None:
+        """Include the unchecked RecordSets in the next composition, and those that are no longer quiet."""
+        overdue = [key for key in self.quiet if not is_quiet(key)]
+        self.mark_pending((*overdue, *self.unchecked))
+        self.quiet.difference_update(overdue)
+        self.unchecked = []
+
+    def is_evaluated(self, key: ObjectKey) -> bool:
+        return key in self._entries
 
     def merge(self, inputs: ZoneInputs) -> MergedZoneUnit:
         """Return the combined view of the parts. RecordSets that changed parts or namespaces affect become pending."""
@@ -241,6 +266,21 @@ class CompositionCache:
         result = self._rules(first, other)
         self._pairs[first.key, other.key] = (first, other, result)
         return result
+
+
+def is_healthy(claim: Zone | RecordSet) -> bool:
+    """Return whether an object's status describes its current spec, and reports no problem."""
+    conditions = claim.status.conditions
+    if claim.deleting or claim.status.observed_generation != claim.meta.generation:
+        return False
+    has_warning = find_condition(conditions, AdvisoryType.WARNING) is not None
+    return not has_warning and all(is_condition_true(conditions, kind) for kind in ConditionType)
+
+
+def _looks_finished(claim: RecordSet, item: UnitRecordSet | None) -> bool:
+    if item is None or item.deletion_requested or item.observed_generation != claim.meta.generation:
+        return False
+    return is_healthy(claim)
 
 
 def _affected_by_delegations(

@@ -74,7 +74,7 @@ from controllers.core.withdrawal.inventory import limit_warning
 from controllers.core.withdrawal.projection import changed_withdrawals
 from controllers.core.zoneunit.acceptance import with_pending_claims
 from controllers.core.zoneunit.bursts import Bursts
-from controllers.core.zoneunit.cache import CompositionCache
+from controllers.core.zoneunit.cache import CompositionCache, is_healthy
 from controllers.core.zoneunit.cascade import read_cascades
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition, first_rejection
@@ -82,7 +82,7 @@ from controllers.core.zoneunit.conversion import conversion_requests
 from controllers.core.zoneunit.deletion import can_undelete
 from controllers.core.zoneunit.guard import BatchWindow, GuardedChangeSet
 from controllers.core.zoneunit.hold import POLL_S
-from controllers.core.zoneunit.pacing import SHARE_OBJECTS, StatusShares, postpone_excess
+from controllers.core.zoneunit.pacing import SHARE_OBJECTS, StatusShares, find_backlog, postpone_excess
 from controllers.core.zoneunit.projection import (
     adds_only_progress,
     project_record_set,
@@ -174,6 +174,8 @@ class OverlapTracker:
 
 
 PROVISIONAL_STATUS_DELAY_S: Final = 1.0
+MIN_FIRST_CHECKS: Final = 100
+"""The RecordSets that a new leader evaluates before an edit may interrupt it, so that edits cannot starve that pass."""
 REPLACEMENT_GRACE: Final = timedelta(seconds=30)
 
 Claim = Zone | RecordSet | RecordWithdrawal
@@ -182,10 +184,11 @@ ClaimStatus = ZoneStatus | RecordSetStatus | RecordWithdrawalStatus
 
 @dataclass(frozen=True, slots=True)
 class _Plan:
-    """A composition and its inputs."""
+    """A composition and its inputs, which leave out the postponed RecordSets of the `backlog`."""
 
     inputs: ZoneInputs
     composition: Composition
+    backlog: Collection[ObjectKey]
 
 
 class CoreReconciler:
@@ -266,11 +269,14 @@ class CoreReconciler:
         if not self._expectations.satisfied(key, self._informers.all_units.by_index(ZONE_INDEX, key)):
             return Requeue(POLL_S)
 
+        cache.resume(is_quiet=self._unreported.remaining_s)
         # The authority rule needs current inputs, so no other task runs between gathering and `writing`.
         inputs = await self._gather_current(key, cache)
         if await self._yield_to_move(inputs):
             return Requeue(POLL_S)
-        plan = self._decide(inputs, cache)
+        if backlog := find_backlog(inputs, cache.progress.postponed, cache.merge(inputs).items):
+            inputs = replace(inputs, record_sets=tuple(each for each in inputs.record_sets if each.key not in backlog))
+        plan = self._decide(inputs, cache, backlog)
         if self._overlaps.must_wait(inputs, plan.composition):
             return Requeue(BATCH_DELAY_S)
 
@@ -285,6 +291,7 @@ class CoreReconciler:
         return _requeue_at_earliest(
             stored.recheck_s,
             status_wait_s,
+            BATCH_DELAY_S if cache.unchecked else 0.0,
             self._postponed_wait_s(key, cache.progress.postponed),
             *map(_finalizer_retry_s, (*finalizer_failures.values(), *removal_failures.values())),
         )
@@ -318,14 +325,14 @@ class CoreReconciler:
         if corrected is plan.inputs:
             return plan
         cache.progress.is_crd_terminating = corrected.guard.is_crd_terminating
-        return self._decide(corrected, cache)
+        return self._decide(corrected, cache, plan.backlog)
 
     async def _write_units(self, plan: _Plan, cache: CompositionCache) -> tuple[Composition, Mapping[ObjectKey, str]]:
         """Write one share of each tenant's changes. Return what was stored, and the finalizers that could not be added."""
-        inputs = plan.inputs
-        composition, cache.progress.postponed = postpone_excess(
-            inputs, plan.composition, cache.progress.postponed, self._bursts.waiting(inputs.key)
-        )
+        inputs, waiting = plan.inputs, cache.progress.postponed
+        composition, postponed = postpone_excess(inputs, plan.composition, waiting, self._bursts.waiting(inputs.key))
+        remaining = {*postponed, *plan.backlog}
+        cache.progress.postponed = tuple(key for key in dict.fromkeys((*waiting, *postponed)) if key in remaining)
         finalizer_failures = await self._writer.add_finalizers(inputs, composition)
         composition = apply_finalizer_failures(composition, finalizer_failures)
         cache.progress.sent_specs = find_plain_edits(inputs, composition)
@@ -355,7 +362,7 @@ class CoreReconciler:
         cache = self._caches[zone]
         return [*cache.pending.values(), *cache.converged.values()]
 
-    def _decide(self, inputs: ZoneInputs, cache: CompositionCache) -> _Plan:
+    def _decide(self, inputs: ZoneInputs, cache: CompositionCache, backlog: Collection[ObjectKey]) -> _Plan:
         """Compose, deferring guarded changes while their batch is open."""
         composition = compose(inputs, cache)
         change_set = composition.change_set or GuardedChangeSet()
@@ -366,7 +373,7 @@ class CoreReconciler:
             composition = compose(replace(inputs, guard=batching), cache)
         is_blocked = change_set.report is not None or composition.frozen_hold is not None
         self._blocked_zones.update(inputs.key, is_blocked)
-        return _Plan(inputs, composition)
+        return _Plan(inputs, composition, backlog)
 
     def _gather(self, key: ObjectKey, cache: CompositionCache) -> ZoneInputs:
         inputs = gather(self._informers, self._contracts, key, cache.namespaces)
@@ -377,16 +384,26 @@ class CoreReconciler:
         return with_pending_claims(inputs, cache)
 
     async def _warm_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> bool:
-        """Evaluate uncached RecordSets in time slices, and return whether other tasks ran in between."""
+        """Evaluate uncached RecordSets in time slices, and return whether the inputs must be gathered again.
+
+        A new leader has a whole zone to evaluate. If the zone was healthy, an edit does not wait for that.
+        """
         zone = inputs.zone
         if zone is None or not validate_references(zone, inputs).accepted:
             return False
         cache.precheck_zone(zone, inputs)
-        time_slice, has_yielded = TimeSlice(), False
+        may_interrupt = cache.is_first_pass and is_healthy(zone) and zone.status.blocked_change is None
+        time_slice, has_yielded, checks = TimeSlice(), False, 0
         for claim in inputs.record_sets:
-            cache.precheck_record_set(claim, zone, inputs)
-            has_yielded |= await time_slice.yield_if_spent()
-        return has_yielded
+            if may_interrupt and cache.has_new_edit and checks >= MIN_FIRST_CHECKS:
+                cache.set_aside_finished()
+                may_interrupt = False
+            if claim.key not in cache.converged:
+                checks += not cache.is_evaluated(claim.key)
+                cache.precheck_record_set(claim, zone, inputs)
+                has_yielded |= await time_slice.yield_if_spent()
+        cache.is_first_pass = bool(cache.unchecked)
+        return has_yielded or bool(cache.unchecked)
 
     def _prune_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> None:
         cache.retain(set(cache.pending))
@@ -423,6 +440,7 @@ class CoreReconciler:
             if isinstance(projected.status, RecordSetStatus) and _is_final(projected.status):
                 cache.progress.sent_statuses[claim.key] = projected.status
                 quiet_s.pop(claim.key, None)
+                cache.quiet.discard(claim.key)
             writes.append(self._write_status(ref, claim, projected, inputs, is_unattended=claim.key in unattended))
             written.append(object_id)
         if pending:
@@ -431,7 +449,9 @@ class CoreReconciler:
             self._provisional.pop(inputs.key, None)
         await run_concurrently(writes)
         retries_s = (due_s for object_id in written if (due_s := self._rejections.remaining_s(object_id)) is not None)
-        return min((*delays_s, *retries_s, *quiet_s.values()), default=0.0)
+        # One whose time has run out during this reconcile is due at once.
+        overdue_in_s = (self._unreported.remaining_s(key) or BATCH_DELAY_S for key in cache.quiet)
+        return min((*delays_s, *retries_s, *quiet_s.values(), *overdue_in_s), default=0.0)
 
     def _find_unattended(self, inputs: ZoneInputs) -> set[ObjectKey]:
         """Return the changed RecordSets that need no progress reports, because they are generated or change in bulk."""
@@ -571,6 +591,7 @@ class CoreReconciler:
         for zone in keys_for_record_set(change):
             is_member = change.new is not None and zone_key_of(change.new) == zone
             self._caches[zone].observe(change.key, change.new if is_member else None)
+            self._caches[zone].has_new_edit |= change.key in self._unreported
             if self._caches[zone].progress.take_echo(change.old, change.new):
                 continue
             if is_member and self._joins_burst(zone, change):
@@ -657,6 +678,7 @@ def _changed_record_sets(
     current = composition.current
     held = composition.find_held()
     hidden = _find_hidden_claims(inputs, composition)
+    has_moves = inputs.zone is not None and bool(inputs.zone.spec.moves)
     for claim in inputs.record_sets:
         key = claim.key
         acceptance = composition.record_results.get(key)
@@ -683,6 +705,11 @@ def _changed_record_sets(
         if isinstance(projected.status, RecordSetStatus) and adds_only_progress(claim, projected.status):
             if key in quiet:
                 cache.mark_up_to_date(key, cache_key)
+                # Hand-written ones stay pending, because only their number there makes them quiet.
+                # During a move, the change guard looks there for the new form of a deleted RecordSet.
+                if acceptance == ACCEPTED and is_generated(claim) and not has_moves:
+                    cache.mark_if_converged(claim, item)
+                    cache.quiet.add(key)
                 continue
             if key in unreported and not unreported.remaining_s(key):
                 # Doctor and the alerts take the age of a wait from its conditions.

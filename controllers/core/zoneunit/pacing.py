@@ -8,14 +8,15 @@ The Zone's own namespace has no limit.
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.condition import is_condition_true
+from controllers.api.derived import is_generated
 from controllers.api.group import CORE_FINALIZER, CORE_FINALIZERS
-from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalSpec, WithdrawalCondition
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone import Zone
@@ -27,6 +28,7 @@ from controllers.core.zoneunit.composition import Composition
 from controllers.core.zoneunit.write_failure import revert_changes
 from kube.objects import ObjectKey
 from zonemodel.model import encode_canonical
+from zonemodel.name import APEX
 
 SHARE_OBJECTS: Final = 24
 SHARE_BYTES: Final = 96 * 1024
@@ -61,6 +63,47 @@ class _Change:
     @property
     def size_bytes(self) -> int:
         return estimate_size_bytes(self.item) if self.item is not None else _size_bytes(self.claim)
+
+
+def find_backlog(inputs: ZoneInputs, waiting: Sequence[ObjectKey], items: Collection[ObjectKey]) -> set[ObjectKey]:
+    """Return the new, generated RecordSets that are too far back in `waiting` for the next share.
+
+    They need not be composed, which would repeat the work for thousands of them with every share. The exceptions are
+    those that must keep their precedence over another tenant, or be written together with another RecordSet.
+    """
+    zone = inputs.zone
+    if len(waiting) <= SHARE_OBJECTS or zone is None or zone.deleting or zone.spec.moves or not _can_postpone(inputs):
+        return set()
+    claims = {claim.key: claim for claim in inputs.record_sets}
+    positions: Counter[str] = Counter()
+    backlog = {}
+    for claim in filter(None, map(claims.get, waiting)):
+        tenant = inputs.tenant_of(claim)
+        positions[tenant] += 1
+        is_addition = is_generated(claim) and is_active(claim) and claim.key not in items
+        # The Zone's own namespace has no share, and waits only for the end of a burst.
+        if is_addition and positions[tenant] > SHARE_OBJECTS and tenant != inputs.key.namespace:
+            backlog[claim.key] = tenant
+
+    # The RecordSets that wait have been accepted together, so only the others can conflict with them.
+    rivals: dict[str, set[str]] = defaultdict(set)
+    for key in claims.keys() - waiting:
+        rivals[_subtree_of(claims[key])].add(inputs.tenant_of(claims[key]))
+    composed_names = {claim.spec.name for key, claim in claims.items() if key not in backlog}
+
+    def is_independent(claim: RecordSet, tenant: str) -> bool:
+        subtree = _subtree_of(claim)
+        if subtree == APEX or claim.spec.name in composed_names:
+            return False
+        return all(other == tenant for each in (subtree, APEX) for other in rivals.get(each, ()))
+
+    return {key for key, tenant in backlog.items() if is_independent(claims[key], tenant)}
+
+
+def _subtree_of(claim: RecordSet) -> str:
+    """Return the label below the apex that a name shares with all that it can conflict with, or else APEX."""
+    label = claim.spec.name.rpartition(".")[2]
+    return APEX if label == "*" or label.startswith("_") else label
 
 
 def postpone_excess(

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint_group import OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL
@@ -18,7 +18,13 @@ from controllers.core.state.inputs import (
 )
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
-from controllers.core.zoneunit.pacing import MAX_DYNAMIC_CHANGES, SHARE_OBJECTS, StatusShares, postpone_excess
+from controllers.core.zoneunit.pacing import (
+    MAX_DYNAMIC_CHANGES,
+    SHARE_OBJECTS,
+    StatusShares,
+    find_backlog,
+    postpone_excess,
+)
 from kube.objects import ObjectKey
 from tests.controllers.core.build import (
     TYPES,
@@ -233,3 +239,26 @@ def test_empty_part_stays_while_part_0_lists_it() -> None:
     assert paced.parts is not None
     assert 2 in paced.parts[0].parts
     assert paced.parts.keys() >= set(paced.parts[0].parts)
+
+
+@pytest.mark.parametrize(
+    ("namespace", "name", "is_left_out"),
+    [
+        ("other", "unrelated", True),
+        ("other", "last", False),
+        ("other", "below.last", False),
+        ("other", "*", False),
+        ("other", "@", False),
+        ("busy", "below.last", True),
+        ("busy", "last", False),
+    ],
+)
+def test_backlog_is_composed_only_where_it_can_affect_another_record_set(
+    namespace: str, name: str, is_left_out: bool
+) -> None:
+    generated = {"labels": {OWNER_NAME_LABEL: "source"}}
+    last = record_set("last", "last", namespace="busy", metadata=generated)
+    waiting = [*burst(SHARE, metadata=generated), record_set("by-hand", "by-hand", namespace="busy"), last]
+    zone_inputs = given([*waiting, record_set("new", name, namespace=namespace)], stored())
+    assert find_backlog(zone_inputs, [each.key for each in waiting], ()) == ({last.key} if is_left_out else set())
+    assert not find_backlog(zone_inputs, [each.key for each in waiting], {last.key}), "an edit is always composed"
