@@ -286,8 +286,15 @@ class RecordSetSyncer:
             plans = [plan.keep_records() if _deletes_alone(plan) else plan for plan in plans]
         if tracker is None:
             return plans
+        # An edit waits for these entries, so write only those of the creations that this sync can send.
+        selected = {plan.key for plan in plans_of(select_batches(plans, self.zone.limits, self.backoff.history_of))}
+        later = {plan.key for plan in plans if _only_creates(plan)} - selected
+        published = await tracker.publish([plan.block(DEFERRED) if plan.key in later else plan for plan in plans])
+        has_lost_change = any(plan.key in selected and plan.change is None for plan in published)
+        if later and has_lost_change and tracker.transient_error is None:
+            published = await tracker.publish(plans)  # Entries that cannot be written must not fill every batch.
         # A failure to publish blocks plans, and must then also block the other side of their replacements.
-        return planner.couple_replacements(await tracker.publish(plans))
+        return planner.couple_replacements(published)
 
     def _emit_plan_events(self, plans: Sequence[Plan]) -> None:
         propagation = self.backend.abilities.propagation
@@ -405,6 +412,10 @@ class RecordSetSyncer:
         if tracker is not None and submission.rejected:
             waits_s.append(intervals.change_poll_s)
         return waits_s
+
+
+def _only_creates(plan: Plan) -> bool:
+    return plan.change is not None and not (plan.owned or plan.adopts or plan.is_atomic or plan.item.deleting)
 
 
 def _deletes_alone(plan: Plan) -> bool:

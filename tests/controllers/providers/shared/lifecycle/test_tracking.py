@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from typing import Any
 from unittest.mock import Mock
 
 import pytest
@@ -12,11 +13,11 @@ from controllers.api.condition import Cause, Reason
 from controllers.api.ownership import TrackingFault
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.events import ORPHAN_NOT_DELETED
-from controllers.providers.shared.lifecycle.model import Item
+from controllers.providers.shared.lifecycle.model import BatchSize, Item
 from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S, SnapshotMemory
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.lifecycle.store import OWNER_IDS_KEY, read_stored_zone
-from ownership.entry import WITHDRAWN_KEY
+from ownership.entry import WITHDRAWN_KEY, build_entry
 from ownership.errors import FormatError, QuotaError, RejectedError
 from ownership.naming import MARKER_LABEL, OwnerID
 from tests.controllers.providers.shared.lifecycle.fake import (
@@ -227,6 +228,35 @@ def test_record_that_no_entry_can_describe_is_reported(monkeypatch: pytest.Monke
     cluster.zone_class = zone_class(ownership=TRACKED)
     cluster.settle()
     assert "the value is too long" in cluster.condition().message
+
+
+def with_small_batches() -> Cluster:
+    cluster = Cluster()
+    cluster.service.limits = replace(cluster.service.limits, target=BatchSize(1), batches_per_sync=1)
+    cluster.zone_class = zone_class(ownership=TRACKED)
+    cluster.settle()
+    return cluster
+
+
+def test_batch_waits_only_for_its_own_entries() -> None:
+    cluster = with_small_batches()
+    cluster.declare(API, a())
+    cluster.reconcile()
+    assert (cluster.names, listed(cluster)) == (["api"], {f"api {ADDRESS}"})
+    run_for(cluster, 2 * INTERVALS.change_poll_s)
+    assert cluster.names == ["api", "www"]
+
+
+def test_creation_without_an_entry_does_not_fill_the_batch(monkeypatch: pytest.MonkeyPatch) -> None:
+    def build_unless_api(*arguments: Any, **options: Any) -> object:
+        if "api." in str((arguments, options)):
+            raise FormatError("the value is too long")
+        return build_entry(*arguments, **options)
+
+    cluster = with_small_batches()
+    monkeypatch.setattr("ownership.policy.build_entry", build_unless_api)
+    cluster.apply(API, a())
+    assert cluster.names == ["www"]
 
 
 def test_confirmed_edit_sleeps_until_its_revision() -> None:
