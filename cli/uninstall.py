@@ -23,7 +23,9 @@ def register(app: typer.Typer) -> None:
 
 
 def uninstall_command(
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Count the objects without changing them.")] = False,
+    dry_run: Annotated[
+        bool, typer.Option("--dry-run", help="Only report. This also works while dns-api is running.")
+    ] = False,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
@@ -39,7 +41,8 @@ def uninstall_command(
     """
 
     async def uninstall(client: Client) -> int:
-        await require_stopped(client)
+        if not dry_run:  # Someone who hands back one zone needs the list while dns-api keeps running.
+            await require_stopped(client)
         verb = "would remove" if dry_run else "removed"
         for ref in FINALIZED_KINDS:
             if count := await remove_finalizers(client, ref, dry_run=dry_run):

@@ -338,6 +338,7 @@ def test_uninstall_releases_a_stuck_namespace_and_can_be_undone() -> None:
         anchor = site.public.record_set(Change(PLATFORM, ANCHOR, ANCHOR_ADDRESS))
         cluster.patch(anchor, {"metadata": {"finalizers": [CORE_FINALIZER, "example.com/backup"]}})
         everything = {CORE_FINALIZER, PROVIDER_FINALIZER, "example.com/backup"}
+        assert "would remove the finalizers" in cluster.cli.ok("uninstall", "--dry-run")
         cluster.remove_managers()
         namespace = delete_namespace(cluster, SHOP)
 

@@ -227,6 +227,23 @@ def test_uninstall_lists_the_records_that_external_dns_will_not_maintain() -> No
         assert listed({"CLOUDFLARE_API_TOKEN": ""}) == [*added[:2], ["old", "A", "-", "a-old"]]
 
 
+def test_zone_that_is_handed_back_keeps_its_records_and_entries() -> None:
+    with migrating() as zone:
+        for label in ("old", "retyped"):
+            zone.add(label, OLD, "blue")
+        zone.apply(ingress("old", OLD), ingress("retyped", OLD))
+        zone.switch(flags=("--policy=sync",))
+        zone.apply(ingress("new", NEW), ingress("retyped", "lb.other.test"))
+        listed = Cli({**zone.cluster.cli.environment, **zone.environment}).ok("uninstall", "--dry-run")
+        assert [f"a-{label}.{DOMAIN}" in listed for label in ("new", "old")] == [True, False]
+
+        zone.cluster.cli.ok("zone", "delete", DOMAIN, "-n", PLATFORM, "--keep-records", "--force", "--yes")
+        zone.cluster.world.sleep(QUIET_S)
+
+        assert (zone.addresses("old"), zone.addresses("new")) == ({OLD}, {NEW})
+        assert all(zone.values(f"a-{label}.{DOMAIN}", "TXT") for label in ("old", "retyped"))
+
+
 def test_names_outside_the_domain_filter_are_left_to_the_cluster_that_shares_the_owner_id() -> None:
     with migrating() as zone:
         for label in ("www.eu", "www.us"):
