@@ -79,9 +79,10 @@ class Health:
         return HIDDEN if fault.cause == HIDDEN else BROKEN
 
     def zone_status(self, zone: StoredZone) -> str:
-        """Return Degraded for a live Zone with such a record, or else what its conditions say."""
-        status = summarize_status(zone.manifest)
-        return DEGRADED if status == LIVE and zone.key in self.faults else status
+        """Return Degraded for a live Zone with such a record or a tracking problem, or else what its conditions say."""
+        status, ownership = summarize_status(zone.manifest), zone.status.ownership
+        has_tracking_problem = ownership is not None and ownership.problem is not None
+        return DEGRADED if status == LIVE and (zone.key in self.faults or has_tracking_problem) else status
 
 
 async def read_health(reader: Reader, listed: Sequence[StoredZone], records: Sequence[Record]) -> Health:

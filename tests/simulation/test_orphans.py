@@ -376,3 +376,6 @@ def test_zone_create_reports_a_key_that_cannot_write_ownership_records(monkeypat
         assert [each["result"] for each in findings(cluster)] == ["failed"]
         cluster.world.sleep(SETTLE_S)
         assert ("Warning", "WriteRefused") in {(each["type"], each["reason"]) for each in cluster.list(EVENTS)}
+        assert "Degraded" in cluster.cli.ok("zone", "list")
+        cluster.cli.run("record", "add", "www", "A", "192.0.2.1", "--zone", "example.test", "--timeout", "10")
+        assert cluster.cli.ok("get", "zones", "-A").split()[-3:-1] == ["False", "WriteRefused"]

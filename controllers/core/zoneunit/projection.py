@@ -25,6 +25,7 @@ from controllers.api.condition import (
     find_condition,
     find_refusal,
     find_unmet,
+    is_condition_true,
     is_progress,
     merge_conditions,
     with_health,
@@ -362,6 +363,8 @@ def project_zone(
         desired.append(_deletion_condition(zone, remaining, withdrawals, reported, blocked_reason))
     elif stuck is not None:
         desired.append(build_condition(ConditionType.PROGRAMMED, stuck, generation))
+    elif not read_error and (blocked := _find_tracking_block(units, reported)):
+        desired.append(build_condition(ConditionType.PROGRAMMED, blocked, generation))
     elif has_records:
         desired.append(_zone_programmed(zone, unit, reported, is_accepted=is_accepted, read_error=read_error))
 
@@ -385,6 +388,25 @@ def project_zone(
         ownership=ownership,
     )
     return ProjectedStatus(status, provisional=_is_provisional(desired))
+
+
+def _find_tracking_block(units: Sequence[ZoneUnit], reported: Iterable[Condition]) -> ConditionResult | None:
+    """Return the Programmed result of a Zone that its provider has, but in which tracking lets no record be programmed.
+
+    Tools that read only Programmed would otherwise show it as healthy. The ZoneUnit keeps the provider's condition, so
+    delegations and moves are not affected.
+    """
+    if not is_condition_true(reported, ConditionType.PROGRAMMED):
+        return None
+    status = units[0].status.zone
+    if status is None or status.ownership is None or status.ownership.problem is None:
+        return None
+    results = [each for unit in units for each in unit.status.record_sets]
+    if any(is_condition_true(each.conditions, ConditionType.PROGRAMMED) for each in results):
+        return None
+    if not any(each.cause == Cause.TRACKING_BLOCKED for each in results):
+        return None
+    return condition_false(Reason.PROVIDER_CHANGE_PENDING, status.ownership.problem.message)
 
 
 def _with_ownership_tracked(

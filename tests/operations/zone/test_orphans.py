@@ -8,6 +8,7 @@ from cli.console.cluster import _find_zone_problems
 from kube.objects import ObjectKey
 from operations.diagnose.doctor.ownership import _evaluate
 from operations.diagnose.finding import Status
+from operations.diagnose.health import Health
 from operations.output.errors import CommandError
 from operations.read.manifests import Manifest
 from operations.read.objects import SharedZone, StoredZone
@@ -39,6 +40,11 @@ def test_doctor_and_console_fail_on_a_problem_and_warn_about_orphans(
     assert [each.status for each in _evaluate(place)] == expected
     shown = [each.finding.status for each in _find_zone_problems(place.zone)]
     assert shown == [each for each in expected if each is not Status.OK]
+
+
+@pytest.mark.parametrize(("ownership", "expected"), [(ORPHANS, "Live"), (CLEAN | DUPLICATE, "Degraded")])
+def test_lists_do_not_call_a_zone_with_a_problem_live(ownership: Manifest, expected: str) -> None:
+    assert Health().zone_status(tracked(ownership)) == expected
 
 
 def test_removal_shows_what_it_deletes_and_warns_about_a_problem() -> None:

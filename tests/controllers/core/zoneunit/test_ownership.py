@@ -7,7 +7,18 @@ from typing import Any
 
 import pytest
 
-from controllers.api.condition import ACCEPTED, HEALTH_TYPES, AdvisoryType, find_condition, is_condition_true
+from controllers.api.condition import (
+    ACCEPTED,
+    HEALTH_TYPES,
+    AdvisoryType,
+    Cause,
+    ConditionType,
+    Reason,
+    build_condition,
+    condition_false,
+    find_condition,
+    is_condition_true,
+)
 from controllers.api.group import CONFIRM_CHANGE, REMOVE_ORPHANS
 from controllers.api.ownership import OwnershipStatus, TrackingFault
 from controllers.api.zone import Zone, ZoneStatus
@@ -53,6 +64,29 @@ def test_problem_has_a_condition_and_a_metric_but_the_zone_stays_programmed(faul
     assert is_condition_true(zone.status.conditions, "Programmed")
     assert not any(each.type in HEALTH_TYPES for each in zone.status.conditions)
     assert (_pending_reason(zone, now=0) or ("",))[0] == fault
+
+
+@pytest.mark.parametrize(
+    ("causes", "expected"),
+    [
+        ([Cause.TRACKING_BLOCKED] * 2, "ProviderChangePending"),
+        ([Cause.TRACKING_BLOCKED], "Programmed"),
+        ([Cause.SHARED] * 2, "Programmed"),
+    ],
+    ids=["all blocked", "one programmed", "other cause"],
+)
+def test_zone_is_not_programmed_while_tracking_blocks_all_records(causes: list[Cause], expected: str) -> None:
+    (unit,) = reporting(2, problem={"reason": "WriteRefused", "message": "Fix it."})
+    refusal = (build_condition(ConditionType.PROGRAMMED, condition_false(Reason.PROVIDER_CONFLICT, "No."), 1),)
+    results = list(unit.status.record_sets)
+    for index, cause in enumerate(causes):
+        results[index] = results[index].model_copy(update={"conditions": refusal, "cause": cause})
+
+    zone = project(build.zone(), [replace(unit, status=unit.status.model_copy(update={"record_sets": results}))])
+
+    programmed = find_condition(zone.status.conditions, ConditionType.PROGRAMMED)
+    assert programmed is not None
+    assert programmed.reason == expected
 
 
 def test_status_and_condition_go_when_tracking_is_turned_off() -> None:
