@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
@@ -29,6 +29,8 @@ from controllers.api.endpoint_group import (
     ADOPTION_ANNOTATION,
     ENDPOINT_RECORD_SETS,
     MANAGED_BY_LABEL,
+    OWNER_NAME_LABEL,
+    OWNER_NAMESPACE_LABEL,
     RETIREMENT_ANNOTATION,
 )
 from controllers.api.group import CONFIRM_CHANGE, GO_ENDPOINT_FINALIZER
@@ -103,7 +105,7 @@ from controllers.runtime.recorder import EventType
 from controllers.runtime.unprogrammed import UnprogrammedGauges
 from kube.errors import NotFound
 from kube.informer import Change
-from kube.objects import ObjectKey, ObjectMeta, ObjectReference
+from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 from kube.ratelimit import map_concurrently
 from kube.timestamp import format_time, parse_time
 
@@ -170,7 +172,7 @@ class EndpointController:
         )
         self._limit = HostnameLimit(context, informers, max_hostnames)
         retirement = AddressRetirer(context)
-        self._writer = RecordSetWriter(context.client, retirement, context.admit)
+        self._writer = RecordSetWriter(context.client, retirement, self._admit_in_turn)
         self.controller: Controller[ObjectKey] = Controller(
             "endpoint",
             self.reconcile,
@@ -267,6 +269,12 @@ class EndpointController:
             status = build_status(endpoint, inputs, plans, format_time(self._unreported.began(key)), frozen)
         await self._patch_status(endpoint, status)
         return 0.0
+
+    async def _admit_in_turn(self, ref: ResourceRef, manifest: Mapping[str, Any]) -> None:
+        """Validate a RecordSet. Without turns, all concurrent writes would do that in one iteration of the event loop."""
+        labels = manifest["metadata"]["labels"]
+        async with self._context.scheduler.turn(group=labels[OWNER_NAMESPACE_LABEL], member=labels[OWNER_NAME_LABEL]):
+            await self._context.admit(ref, manifest)
 
     def _awaits_other_sources(self, endpoint: EndpointRecordSet, inputs: EndpointInputs) -> bool:
         """Return whether a new endpoint could replace imported records with the targets of only some of their sources."""
