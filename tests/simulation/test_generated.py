@@ -69,7 +69,12 @@ def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pyt
 @pytest.mark.parametrize(
     ("function", "result", "step", "promise"),
     [
-        ("providers.shared.lifecycle.gate.is_gated", False, "intrude_on_someone_else", "holder_decides_the_answer"),
+        (
+            "providers.shared.lifecycle.holders.Holders.may_stand_beside",
+            True,
+            "intrude_on_someone_else",
+            "holder_decides_the_answer",
+        ),
         (
             "providers.shared.lifecycle.plan.Plan.is_refused",
             False,
