@@ -25,6 +25,7 @@ from tests.cpu_report import CpuReport
 from tests.effort import SEED, effort
 from tests.isolation import has_real_control_plane, isolated, shares_installation
 from tests.simulation.world import active_world
+from tests.support import requirements
 
 if TYPE_CHECKING:
     from tests.product.run import Products, SharedProducts
@@ -54,6 +55,7 @@ def pytest_configure(config: pytest.Config) -> None:
         config.option.hypothesis_seed = str(SEED)
     _use_memory_for_temporary_files()
     config.pluginmanager.register(CpuReport())
+    config.pluginmanager.register(requirements)
 
 
 def pytest_report_header() -> list[str]:
