@@ -239,28 +239,13 @@ manifests: setup ## Regenerate crds/, config/, the chart's derived files and the
 	@$(BIN)/python -m controllers.manifests crds
 	@$(BIN)/python -m tools.generate
 
-# An earlier version gets its own environment and Rust extension, because both can differ from the current ones.
-# The default is the commit that the benchmark's targets refer to.
-BASELINE_everyday := ece69299
-BASELINE_fleet := 76b2b558
-BASELINE ?= $(or $(BASELINE_$(NAME)),49709d51)
-BASELINE_DIR := .tools/baselines/$(BASELINE)
-$(BASELINE_DIR)/.ready: | $(UV)
-	@echo "==> dns-api $(BASELINE) in $(@D)"
-	@rm -rf $(@D) && mkdir -p $(@D) && git archive $(BASELINE) | tar --extract --directory $(@D)
-	@$(UV) venv --quiet --python $(BIN)/python $(@D)/.venv
-	@cd $(@D) && $(CURDIR)/$(PIP_INSTALL) --python .venv/bin/python --editable '.[standalone]'
-	@touch $@
-
-COMPARES_VERSIONS := $(filter baseline everyday fleet,$(NAME))
-
 .PHONY: bench bench-peers bench-coredns
 # Downloads come first, because the namespace has no network access.
-bench: setup $(if $(COMPARES_VERSIONS),$(BASELINE_DIR)/.ready) ## Run all benchmarks, or the one in NAME; accepts OPTIONS and BASELINE
+bench: setup ## Run all benchmarks, or the one in NAME; accepts OPTIONS
 	@tools/system-packages bench/system-packages.txt
 	@$(if $(CARGO_VERSION),cargo fetch --quiet --locked --manifest-path bench/generator/Cargo.toml)
 	@$(if $(filter alternatives fleet,$(NAME)),$(BIN)/python -m bench.external_dns)
-	@tools/with-netns $(BIN)/python -m bench $(NAME) $(if $(COMPARES_VERSIONS),--checkout $(BASELINE_DIR)) $(OPTIONS)
+	@tools/with-netns $(BIN)/python -m bench $(NAME) $(OPTIONS)
 
 bench-peers: setup ## Build current versions of NSD and Knot for the comparisons
 	@tools/system-packages bench/peer-packages.txt

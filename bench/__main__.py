@@ -18,7 +18,6 @@ from typing import Any, Final
 from bench import (
     admission,
     alternatives,
-    baseline,
     cluster_edit,
     command,
     controllers,
@@ -46,7 +45,6 @@ from bench.report import describe_machine
 _MODULES: Final[dict[str, ModuleType]] = {
     "admission": admission,
     "alternatives": alternatives,
-    "baseline": baseline,
     "cluster-edit": cluster_edit,
     "command": command,
     "controllers": controllers,
@@ -74,14 +72,11 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"Any of {', '.join(_MODULES)}. Default: all.")
     parser.add_argument("--records", type=int, help="Number of RecordSets, for a shorter run of one benchmark.")
     parser.add_argument("--rounds", type=int, help="Number of runs for each result.")
-    parser.add_argument("--checkout", type=Path, help="An earlier version to compare with, installed in its .venv.")
     parser.add_argument("--zones", type=int, nargs="+", help="For everyday: the numbers of zones. Default: 10 300.")
     parser.add_argument(
         "--seconds", type=float, help="Duration of a query sample in summary, or of idling in everyday and fleet."
     )
-    parser.add_argument(
-        "--parts", nargs="+", choices=(*baseline.PARTS, *fleet.PARTS), help="For baseline and fleet: what to run."
-    )
+    parser.add_argument("--parts", nargs="+", choices=fleet.PARTS, help="For fleet: what to run. Default: all.")
     parser.add_argument("--programs", nargs="+", choices=fleet.PROGRAMS, help="For fleet: the columns. Default: all.")
     parser.add_argument("--targets", choices=TARGETS, help="For fleet: what the Ingresses point to. Default: elb.")
     parser.add_argument(
@@ -119,8 +114,6 @@ def _validate(parser: argparse.ArgumentParser, names: Sequence[str], options: Ma
     for name in names:
         if not options.keys() <= inspect.signature(_MODULES[name].measure).parameters.keys():
             parser.error(f"an option does not apply to the benchmark {name}; see --help")
-        if any(part not in _MODULES[name].PARTS for part in options.get("parts", ())):
-            parser.error(f"--parts: the benchmark {name} has only {', '.join(_MODULES[name].PARTS)}")
 
 
 def _run(name: str, options: Mapping[str, Any]) -> bool:

@@ -117,7 +117,7 @@ def _compare_with_powerdns(records: int, rounds: int) -> Iterator[Measurement]:
     edit_ms: dict[str, list[float]] = {"dns-api": [], "PowerDNS": []}
     for _ in range(rounds):
         with run_standalone() as up, run_powerdns() as powerdns:
-            import_s["dns-api"].append(import_zone(up, records).elapsed_s)
+            import_s["dns-api"].append(import_zone(up, records))
             import_s["PowerDNS"].append(_load_zone(powerdns, records))
             for name, samples_s in asyncio.run(_edit_in_turns(up, powerdns)).items():
                 edit_ms[name].append(1000 * median(samples_s))

@@ -49,10 +49,10 @@ class Cost:
     def since(self, start: Cost) -> Cost:
         return Cost(self.time_s - start.time_s, self.written_bytes - start.written_bytes, self.cpu_s - start.cpu_s)
 
-    def per_edit(self, idle: Cost, edits: int = EDITS) -> Cost:
+    def per_edit(self, idle: Cost) -> Cost:
         periods = self.time_s / idle.time_s
         written_bytes = self.written_bytes - periods * idle.written_bytes
-        return Cost(self.time_s / edits, written_bytes / edits, (self.cpu_s - periods * idle.cpu_s) / edits)
+        return Cost(self.time_s / EDITS, written_bytes / EDITS, (self.cpu_s - periods * idle.cpu_s) / EDITS)
 
 
 def measure(records: int = RECORDS) -> Iterator[Measurement]:
@@ -111,11 +111,11 @@ async def measure_idle(cluster: Cluster) -> Cost:
     return Cost.read(cluster).since(start)
 
 
-async def edit_zone(cluster: Cluster, client: Client, number: int, records: int, edits: int = EDITS) -> Cost:
+async def edit_zone(cluster: Cluster, client: Client, number: int, records: int) -> Cost:
     start = Cost.read(cluster)
-    for edit in range(edits):
+    for edit in range(EDITS):
         due = time.monotonic() + INTERVAL_S
-        edited = await edit_record(client, number, edit * records // edits, next(_addresses))
+        edited = await edit_record(client, number, edit * records // EDITS, next(_addresses))
         await wait_for_edit(client, edited)  # On a slow machine, edits would otherwise share their writes.
         await asyncio.sleep(due - time.monotonic())
     await asyncio.sleep(2 * INTERVAL_S)

@@ -6,10 +6,8 @@ binaries from `make tools`.
 
 from __future__ import annotations
 
-import asyncio
 import base64
 import os
-import subprocess
 import sys
 import tempfile
 from collections.abc import AsyncIterator, Iterator
@@ -17,7 +15,7 @@ from contextlib import ExitStack, asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from bench.standalone_process import THIS, Checkout
+from bench.standalone_process import COMMAND
 from bench.usage import read_metric, responds
 from controllers.api.group import DNSSEC_NAMESPACE, ENDPOINT_SLICES, GROUP, SERVICES, VERSION
 from controllers.core.webhook.manifests import CONFIGURATION_NAME
@@ -26,7 +24,7 @@ from kube.client import Client
 from kube.config import connect
 from kube.objects import ResourceRef
 from server.registration import build_endpoint_slice
-from standalone.up.config import FIELD_MANAGER, SERVER_NAME, SYSTEM_NAMESPACE
+from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
 from standalone.up.install import install, publish_server_endpoint
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.control_plane import HOST, ControlPlane, run_control_plane
@@ -62,8 +60,7 @@ def is_available() -> bool:
 class Cluster:
     """A control plane with dns-api. The manager and the name server run only between `start` and `stop`."""
 
-    def __init__(self, plane: ControlPlane, checkout: Checkout) -> None:
-        self._checkout = checkout
+    def __init__(self, plane: ControlPlane) -> None:
         self.plane = plane
         self.address = os.environ[ADDRESS_VARIABLE]
         self.dns_port, self._webhook_port, self._metrics_port = free_port(), free_port(), free_port()
@@ -86,8 +83,6 @@ class Cluster:
         """Connect as an administrator, and install the CRDs and Providers."""
         async with connect(self.plane.kubeconfig, field_manager="bench") as client:
             await install(client)
-            if self._checkout is not THIS:
-                await self._apply_manifests_of_checkout()
             await publish_server_endpoint(client, self.address, self.dns_port)
             yield client
 
@@ -136,17 +131,12 @@ class Cluster:
         """Return the total size of the keys and values that were written to etcd."""
         return self.etcd_metric("etcd_debugging_mvcc_total_put_size_in_bytes")
 
-    async def _apply_manifests_of_checkout(self) -> None:
-        command = ("apply", "--server-side", f"--field-manager={FIELD_MANAGER}", "--filename=crds,crds/providers")
-        kubectl = (BIN_DIR / "kubectl", f"--kubeconfig={self.plane.kubeconfig}", *command)
-        await asyncio.to_thread(subprocess.run, kubectl, cwd=self._checkout.root, stdout=subprocess.DEVNULL, check=True)
-
     def _is_manager_ready(self) -> bool:
         self.manager.assert_running()
         return responds(f"http://{HOST}:{self._metrics_port}/readyz")
 
     def _process(self, name: str, *arguments: str) -> ManagedProcess:
-        command = [*self._checkout.command, name, *arguments, f"--kubeconfig={self.plane.kubeconfig}"]
+        command = [*COMMAND, name, *arguments, f"--kubeconfig={self.plane.kubeconfig}"]
         environment = {"POD_NAME": name, "POD_NAMESPACE": SYSTEM_NAMESPACE}
         return ManagedProcess(command, self.plane.folder / f"{name}.log", environment)
 
@@ -160,10 +150,10 @@ class Cluster:
 
 
 @contextmanager
-def run_cluster(checkout: Checkout = THIS) -> Iterator[Cluster]:
+def run_cluster() -> Iterator[Cluster]:
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="dns-api-bench-")))
-        cluster = Cluster(stack.enter_context(run_control_plane(BIN_DIR, directory)), checkout)
+        cluster = Cluster(stack.enter_context(run_control_plane(BIN_DIR, directory)))
         stack.callback(cluster.server.stop)
         stack.callback(cluster.manager.stop)
         yield cluster

@@ -16,7 +16,8 @@ DEFAULT_VERSION: Final = "v0.24.0"
 def binary_path(version: str = DEFAULT_VERSION) -> Path:
     if supplied := os.environ.get("DNS_API_EXTERNAL_DNS"):
         return Path(supplied).resolve()
-    return ROOT / ".tools" / f"external-dns-{version}" / "external-dns"
+    # The name includes the kind of build, because an existing binary is never rebuilt.
+    return ROOT / ".tools" / f"external-dns-{version}-optimized" / "external-dns"
 
 
 def find_binary(version: str = DEFAULT_VERSION) -> Path:
@@ -24,9 +25,8 @@ def find_binary(version: str = DEFAULT_VERSION) -> Path:
     binary = binary_path(version)
     if not binary.exists() and not os.environ.get("DNS_API_EXTERNAL_DNS"):
         environment = os.environ | {"GOBIN": str(binary.parent), "CGO_ENABLED": "0", "GOTOOLCHAIN": "auto"}
-        # An unoptimized build takes less time and memory. Timers, not CPU time, decide how soon external-dns acts.
-        command = ["go", "install", "-gcflags=all=-N -l -dwarf=false", f"{MODULE}@{version}"]
-        subprocess.run(command, env=environment, check=True)
+        # The benchmarks compare CPU time and memory, so keep the compiler's defaults, as a release of external-dns does.
+        subprocess.run(["go", "install", f"{MODULE}@{version}"], env=environment, check=True)
     return binary
 
 

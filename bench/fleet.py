@@ -13,7 +13,6 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 from typing import Final
 
 from bench import external_dns
@@ -21,15 +20,14 @@ from bench.cluster_process import is_available
 from bench.fleet_cluster import ELB, Fleet, build_ingress, run_fleet
 from bench.fleet_programs import Release, Site, install_chart, install_external_dns
 from bench.report import Measurement
-from bench.standalone_process import THIS, Checkout
 from bench.usage import peak_memory_mb
 from bench.workload import domain
 from tools.chart import Manifest
 
 ONE_ZONE, MANY_ZONES, LARGE_ZONE = "one-zone", "many-zones", "large-zone"
-EXTERNAL_DNS, BASELINE, DEFAULT, SMALLEST = "external-dns", "baseline", "default", "smallest"
+EXTERNAL_DNS, DEFAULT, SMALLEST = "external-dns", "default", "smallest"
 PARTS: Final = (ONE_ZONE, MANY_ZONES, LARGE_ZONE)
-PROGRAMS: Final = (EXTERNAL_DNS, BASELINE, DEFAULT, SMALLEST)
+PROGRAMS: Final = (EXTERNAL_DNS, DEFAULT, SMALLEST)
 HOSTNAMES: Final = 300
 ZONES: Final = 20
 LARGE_FACTOR: Final = 5
@@ -58,7 +56,6 @@ Table = Mapping[Row, Mapping[str, float]]
 
 
 def measure(
-    checkout: Path | None = None,
     records: int = HOSTNAMES,
     parts: Sequence[str] = PARTS,
     programs: Sequence[str] = PROGRAMS,
@@ -68,7 +65,7 @@ def measure(
     """Print the comparison, and yield the results that have a target. The targets assume the default size."""
     if not is_available():
         return
-    installers = _find_installers(checkout)
+    installers = _find_installers()
     table: defaultdict[Row, dict[str, float]] = defaultdict(dict)
 
     def run(program: str, zones: int, hostnames: int, workload: Callable[[Fleet, int], Results]) -> None:
@@ -82,7 +79,7 @@ def measure(
 
     if ONE_ZONE in parts:
         for program in programs:
-            run(program, 1, records, _first_sync if program == BASELINE else _sync_and_change)
+            run(program, 1, records, _sync_and_change)
     if MANY_ZONES in parts:
         for program in (each for each in programs if each in (EXTERNAL_DNS, DEFAULT)):
             run(program, ZONES, LARGE_FACTOR * records, _sync_many_zones)
@@ -93,28 +90,22 @@ def measure(
     yield from filter(None, (_evaluate(row, results) for row, results in table.items()))
 
 
-def _find_installers(checkout: Path | None) -> dict[str, Callable[[Site], Release]]:
+def _find_installers() -> dict[str, Callable[[Site], Release]]:
     installers: dict[str, Callable[[Site], Release]] = {
-        DEFAULT: partial(install_chart, THIS, DEFAULT_SETTINGS),
-        SMALLEST: partial(install_chart, THIS, SMALLEST_SETTINGS),
+        DEFAULT: partial(install_chart, DEFAULT_SETTINGS),
+        SMALLEST: partial(install_chart, SMALLEST_SETTINGS),
     }
-    if checkout:
-        installers[BASELINE] = partial(install_chart, Checkout.baseline(checkout), DEFAULT_SETTINGS)
     if external_dns.binary_path().exists():
         installers[EXTERNAL_DNS] = install_external_dns
     return installers
 
 
-def _first_sync(fleet: Fleet, hostnames: int) -> Results:
+def _sync_and_change(fleet: Fleet, hostnames: int) -> Results:
     cost = fleet.first_sync(hostnames)
     yield Row(f"First sync of {hostnames:,} hostnames: seconds"), cost.published_s
-    yield Row("First sync: CPU seconds", 0.8, base=BASELINE), cost.cpu_s
+    yield Row("First sync: CPU seconds"), cost.cpu_s
     yield Row("First sync: API writes per hostname", 6), cost.writes.total() / hostnames
     yield Row("First sync: Route 53 requests"), cost.requests.total()
-
-
-def _sync_and_change(fleet: Fleet, hostnames: int) -> Results:
-    yield from _first_sync(fleet, hostnames)
 
     cost = fleet.change([hostnames // 2])
     yield Row("One address changes: seconds"), cost.published_s

@@ -9,20 +9,20 @@ import signal
 import subprocess
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
 import yaml
 
 from bench import external_dns
 from bench.cluster_process import BIN_DIR, START_TIMEOUT_S
-from bench.standalone_process import Checkout
+from bench.standalone_process import COMMAND
 from bench.usage import responds
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.chart import NAMESPACE, Manifest
 from tools.control_plane import HOST, ControlPlane
 from tools.polling import poll_until
 from tools.ports import free_port
-from tools.process import ManagedProcess
+from tools.process import ROOT, ManagedProcess
 
 ACCOUNT: Final = "123456789012"
 ACCESS_KEY, SECRET_KEY = "AKIABENCH", "bench"
@@ -118,9 +118,9 @@ def install_external_dns(site: Site) -> Release:
     return Release([Pod(site.build_process(name, name, command), f"http://{metrics}/healthz")])
 
 
-def install_chart(checkout: Checkout, settings: Sequence[str], site: Site) -> Release:
-    """Install what a version's chart renders for Route 53. Each of `settings` is passed to `--set`."""
-    manifests = _render(checkout, settings, site)
+def install_chart(settings: Sequence[str], site: Site) -> Release:
+    """Install what the chart renders for Route 53. Each of `settings` is passed to `--set`."""
+    manifests = _render(settings, site)
 
     def select(*kinds: str) -> list[Manifest]:
         return [each for each in manifests if each["kind"] in kinds]
@@ -131,7 +131,7 @@ def install_chart(checkout: Checkout, settings: Sequence[str], site: Site) -> Re
     (deployment,) = select("Deployment")
     arguments = deployment["spec"]["template"]["spec"]["containers"][0]["args"]
     ports = [free_port() for _ in range(deployment["spec"]["replicas"])]
-    pods = [_build_manager(checkout, site, arguments, port) for port in ports]
+    pods = [_build_manager(site, arguments, port) for port in ports]
     configurations = select("ValidatingWebhookConfiguration")
     webhooks = [webhook for each in configurations for webhook in each["webhooks"]]
     # The first pod serves the webhooks and the last one leads, so that admission is ready for the first write.
@@ -146,20 +146,17 @@ def install_chart(checkout: Checkout, settings: Sequence[str], site: Site) -> Re
     return Release(pods, len(webhooks), len(select("Certificate")), has_record_sets=True)
 
 
-def _render(checkout: Checkout, settings: Sequence[str], site: Site) -> list[Manifest]:
-    chart = checkout.root / "helm"
-    zones: Any = {
+def _render(settings: Sequence[str], site: Site) -> list[Manifest]:
+    chart = ROOT / "helm"
+    zones = {
         "ownerID": OWNER_ID,
         "identity": {"accountID": ACCOUNT},
         "allowedRecordSets": [{"namespaces": {"from": "All"}}],
         "domains": [{"name": domain, "zoneID": zone_id} for domain, zone_id in site.zone_ids.items()],
     }
-    # The baseline's chart takes one entry instead of a list.
-    if isinstance(yaml.safe_load((chart / "values.yaml").read_bytes())["zones"], list):
-        zones = [zones]
     command = [str(BIN_DIR / "helm"), "template", "dns-api", str(chart), f"--namespace={NAMESPACE}", "--include-crds"]
     command += [f"--values={chart / 'values-route53.yaml'}", "--values=-", *(f"--set={each}" for each in settings)]
-    rendered = subprocess.check_output(command, input=json.dumps({"zones": zones}), text=True)
+    rendered = subprocess.check_output(command, input=json.dumps({"zones": [zones]}), text=True)
     return list(filter(None, yaml.load_all(rendered, yaml.CSafeLoader)))
 
 
@@ -167,14 +164,14 @@ def _pod_name(webhook_port: int) -> str:
     return f"manager-{webhook_port}"
 
 
-def _build_manager(checkout: Checkout, site: Site, arguments: Sequence[str], webhook_port: int) -> Pod:
+def _build_manager(site: Site, arguments: Sequence[str], webhook_port: int) -> Pod:
     metrics = f"{HOST}:{free_port()}"
     overrides = {
         "--metrics-listen": metrics,
         "--webhook-listen": f"{HOST}:{webhook_port}",
         "--webhook-cert-dir": site.plane.folder / "webhook",
     }
-    command = list(checkout.command)
+    command = list(COMMAND)
     for argument in arguments:
         flag = argument.partition("=")[0]
         command.append(f"{flag}={overrides[flag]}" if flag in overrides else argument)

@@ -17,7 +17,7 @@ import dns.query
 
 from bench.command import command_cpu_s
 from bench.rfc2136 import PAUSE_S, Primary, create_key
-from bench.standalone_process import Checkout, StandaloneProcess, run_standalone
+from bench.standalone_process import COMMAND, StandaloneProcess, run_standalone
 from bench.usage import cpu_s
 from bench.workload import create_all, domain, record_set, zone, zone_class
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
@@ -44,9 +44,9 @@ def address(zone_number: int, number: int) -> IPv4Address:
 class Installation:
     """A running installation, which `close` stops. Zones are identified by their number in `bench.workload`."""
 
-    def __init__(self, checkout: Checkout, directory: Path) -> None:
+    def __init__(self, directory: Path) -> None:
         self._running = ExitStack()
-        self.up = self._start(checkout, directory)
+        self.up = self._start(directory)
         self._next_zone = 0
         self._signed_zones = 0
         self._primary: Primary | None = None
@@ -56,7 +56,7 @@ class Installation:
 
     def reopen(self) -> None:
         """Start again after `close`, with the same data and new ports."""
-        self.up = self._start(self.up.checkout, self.up.directory)
+        self.up = self._start(self.up.directory)
 
     def prepare(self) -> None:
         """Create the ZoneClasses and the reverse zone."""
@@ -75,7 +75,7 @@ class Installation:
             self.settle()
             progress = f"{self._signed_zones:,} of {zones:,} zones after {time.monotonic() - started_s:.0f} s"
             cost = f"{(self.cpu_s() - before_s) / batch:.2f} s of CPU each, peak {self.up.peak_memory_mb():,.0f} MB"
-            print(f"  loading {self.up.checkout.name}: {progress}, {cost}", flush=True)
+            print(f"  loaded {progress}, {cost}", flush=True)
 
     def add_signed_zones(self, count: int) -> None:
         """Add zones, and wait until their keys, records and PTR records are served."""
@@ -101,7 +101,7 @@ class Installation:
 
     def run(self, *arguments: str, exit_code: int = 0) -> float:
         """Run a `dns-api` command, and return its own CPU seconds."""
-        return command_cpu_s((*self.up.checkout.command, *arguments, f"--kubeconfig={self.up.kubeconfig}"), exit_code)
+        return command_cpu_s((*COMMAND, *arguments, f"--kubeconfig={self.up.kubeconfig}"), exit_code)
 
     def cpu_s(self) -> float:
         """Return the CPU time since the last start."""
@@ -121,10 +121,10 @@ class Installation:
             time.sleep(PAUSE_S)
             if self.cpu_s() - before_s < BUSY_SHARE * PAUSE_S:
                 return
-        print(f"  warning: {self.up.checkout.name} is still busy after {SETTLE_TIMEOUT_S:g} s", flush=True)
+        print(f"  warning: dns-api up is still busy after {SETTLE_TIMEOUT_S:g} s", flush=True)
 
-    def _start(self, checkout: Checkout, directory: Path) -> StandaloneProcess:
-        return self._running.enter_context(run_standalone(checkout=checkout, directory=directory))
+    def _start(self, directory: Path) -> StandaloneProcess:
+        return self._running.enter_context(run_standalone(directory=directory))
 
     def _add_zones(self, count: int, class_name: str, records: int) -> range:
         numbers = range(self._next_zone, self._next_zone + count)
@@ -156,4 +156,4 @@ class Installation:
                 if dns.query.udp(query, "127.0.0.1", 1, self.up.dns_port).answer:
                     return
             time.sleep(POLL_INTERVAL_S)
-        raise TimeoutError(f"{self.up.checkout.name} did not serve {name} {record_type} within {TIMEOUT_S:g} s")
+        raise TimeoutError(f"dns-api up did not serve {name} {record_type} within {TIMEOUT_S:g} s")

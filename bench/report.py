@@ -66,27 +66,21 @@ def repeated(name: str, runs: Iterable[float], unit: str, scale: float = 1) -> M
 
 
 def compare(
-    title: str,
-    results: Mapping[str, Sequence[float]],
-    unit: str,
-    at_most: float | None = None,
-    at_least: float | None = None,
+    title: str, results: Mapping[str, Sequence[float]], unit: str, at_most: float | None = None
 ) -> list[Measurement]:
     """Return two named results, and the median ratio of the first to the second. Their runs are paired in order."""
     (name, runs), (base_name, base_runs) = results.items()
     return [
         repeated(f"{title}: {name}", runs, unit),
         repeated(f"{title}: {base_name}", base_runs, unit),
-        ratio(f"{title}: {name} / {base_name}", runs, base_runs, at_most, at_least),
+        ratio(f"{title}: {name} / {base_name}", runs, base_runs, at_most),
     ]
 
 
-def ratio(
-    name: str, runs: Sequence[float], base_runs: Sequence[float], at_most: float | None, at_least: float | None = None
-) -> Measurement:
+def ratio(name: str, runs: Sequence[float], base_runs: Sequence[float], at_most: float | None) -> Measurement:
     """Return the median ratio of runs that are paired in order."""
     ratios = [run / base for run, base in zip(runs, base_runs, strict=True)]
-    return Measurement(name, median(ratios), "x", at_most, at_least, runs=ratios)
+    return Measurement(name, median(ratios), "x", at_most, runs=ratios)
 
 
 def percentile(values: Sequence[float], fraction: float) -> float:

@@ -27,7 +27,7 @@ import dns.update
 from bench.dns_zone import ORIGIN
 from bench.name_server import BIND, KNOT, ROOT, NameServer, run_server, scratch_directory
 from bench.report import Measurement, repeated
-from bench.standalone_process import StandaloneProcess, run_standalone
+from bench.standalone_process import COMMAND, StandaloneProcess, run_standalone
 
 TIMEOUT_S: Final = 30
 PAUSE_S: Final = 0.5
@@ -68,7 +68,7 @@ def measure() -> Iterator[Measurement]:
 
 
 def create_key(up: StandaloneProcess, respond_when: str, domain: str = "example.com") -> Primary:
-    command = [*up.checkout.command, "key", "create", respond_when, f"--respond-when={respond_when}"]
+    command = [*COMMAND, "key", "create", respond_when, f"--respond-when={respond_when}"]
     key_file = subprocess.check_output([*command, f"--zone={domain}", f"--kubeconfig={up.kubeconfig}"], text=True)
     return Primary(up.dns_port, domain, dns.tsig.Key(*re.findall('"(.*)"', key_file)))
 

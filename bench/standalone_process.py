@@ -13,30 +13,11 @@ from pathlib import Path
 from typing import IO, Final
 
 from bench import usage
+from tools.process import ROOT
 
 START_TIMEOUT_S: Final = 60
-
-
-@dataclass(frozen=True, slots=True)
-class Checkout:
-    """A version of dns-api, and the interpreter that has its dependencies."""
-
-    name: str
-    root: Path
-    python: Path
-
-    @classmethod
-    def baseline(cls, root: Path) -> Checkout:
-        """Return an earlier version that is installed in its own .venv."""
-        return cls("baseline", root.resolve(), root.resolve() / ".venv/bin/python")
-
-    @property
-    def command(self) -> tuple[str, str]:
-        """The `dns-api` command. Unlike `python -m`, it does not depend on the working directory."""
-        return str(self.python), str(self.root / "dns_api/__main__.py")
-
-
-THIS: Final = Checkout("this", Path(__file__).resolve().parents[1], Path(sys.executable))
+COMMAND: Final = (sys.executable, str(ROOT / "dns_api/__main__.py"))
+"""The `dns-api` command. Unlike `python -m`, it does not depend on the working directory."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +29,6 @@ class StandaloneProcess:
     api_url: str
     dns_port: int
     directory: Path
-    checkout: Checkout
 
     def peak_memory_mb(self) -> float:
         """Return the peak resident set size (VmHWM)."""
@@ -61,12 +41,12 @@ class StandaloneProcess:
 
 @contextmanager
 def run_standalone(
-    *manifests: Path, options: Sequence[str] = (), checkout: Checkout = THIS, directory: Path | None = None
+    *manifests: Path, options: Sequence[str] = (), directory: Path | None = None
 ) -> Iterator[StandaloneProcess]:
     """Run `dns-api up` on free ports with its data under `directory`, which defaults to a temporary one."""
     with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name:
         directory = directory or Path(name)
-        command = [*checkout.command, "up", "--data-dir", str(directory / "data")]
+        command = [*COMMAND, "up", "--data-dir", str(directory / "data")]
         command += ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0", "--console=off", *options]
         for path in manifests:
             command += ["-f", str(path)]
@@ -82,7 +62,6 @@ def run_standalone(
                 addresses["API"],
                 int(addresses["DNS"].rsplit(":", 1)[1]),
                 directory,
-                checkout,
             )
         finally:
             process.terminate()

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 from bench import everyday, fleet, report
 from bench.name_server import describe_build
 from bench.report import Measurement, compare
-from bench.standalone_process import THIS, Checkout
 
 
 def test_comparison_shows_the_median_and_range_of_paired_runs() -> None:
@@ -20,14 +17,12 @@ def test_comparison_shows_the_median_and_range_of_paired_runs() -> None:
     assert "runs: 9.00 4.00 6.00" in measurements[-1].format_line()
 
 
-def test_each_everyday_target_applies_to_its_own_ratio() -> None:
-    cases = [everyday.Case(version, zones) for version in (THIS, Checkout.baseline(Path())) for zones in (10, 300)]
-    runs = dict(zip(cases, ([1.0], [3.0], [2.0], [12.0]), strict=True))
-    measurements = everyday.summarize(everyday.Row("CPU", growth=1.2, small=0.6, large=0.4), runs)
-    assert [(each.name, each.value, each.at_most) for each in measurements if each.target] == [
-        ("CPU: this at 300 / this at 10", 3, 1.2),
-        ("CPU: this at 10 / baseline at 10", 0.5, 0.6),
-        ("CPU: this at 300 / baseline at 300", 0.25, 0.4),
+def test_everyday_target_limits_the_growth_with_the_number_of_zones() -> None:
+    measurements = everyday.summarize(everyday.Row("CPU", growth=1.2), {10: [2.0], 300: [6.0]})
+    assert [(each.name, each.value, each.result) for each in measurements] == [
+        ("CPU: 10 zones", 2, ""),
+        ("CPU: 300 zones", 6, ""),
+        ("CPU: 300 / 10 zones", 3, "FAIL"),
     ]
 
 
@@ -35,12 +30,12 @@ def test_fleet_table_checks_a_target_only_if_its_programs_ran() -> None:
     table = {
         fleet.Row("writes", 6): {"external-dns": 0, "default": 5.5, "smallest": 7},
         fleet.Row("memory", 2, fleet.SMALLEST, fleet.EXTERNAL_DNS): {"external-dns": 80.0, "smallest": 200.0},
-        fleet.Row("CPU", 0.8, base=fleet.BASELINE): {"default": 30.0},
+        fleet.Row("CPU", 0.8, base=fleet.EXTERNAL_DNS): {"default": 30.0},
     }
     assert fleet.render_comparison(table).splitlines()[2:] == [
-        "| writes | 0 |  | 5.5 | 7 | default: at most 6 |",
-        "| memory | 80 |  |  | 200 | smallest / external-dns = 2.50: **misses** 2 |",
-        "| CPU |  |  | 30 |  |  |",
+        "| writes | 0 | 5.5 | 7 | default: at most 6 |",
+        "| memory | 80 |  | 200 | smallest / external-dns = 2.50: **misses** 2 |",
+        "| CPU |  | 30 |  |  |",
     ]
 
 
