@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from kube.client import PropagationPolicy
+from kube.fairness import TimeSlice
 from standalone.apiserver.admission import Operation
 from standalone.apiserver.authors import log_change, record_author
 from standalone.apiserver.context import ApiContext, WriteResult
@@ -15,7 +16,6 @@ from standalone.apiserver.kinds import core
 from standalone.apiserver.kinds.resources import NAMESPACE
 from standalone.apiserver.request import Query, RequestTarget, UserInfo, WriteOptions, parse_dry_run
 from standalone.apiserver.roles import check_stored
-from standalone.apiserver.scheduling import TimeSlice
 from standalone.apiserver.write import has_finalizers
 from standalone.resource import JsonObject
 from standalone.schema.errors import invalid, not_supported
@@ -126,7 +126,7 @@ async def delete_collection(
         except ApiError as error:
             if error.code != 404:
                 raise
-        await time_slice.yield_if_expired()  # A dry run does no I/O, so it would never yield otherwise.
+        await time_slice.yield_if_spent()  # A dry run does no I/O, so it would never yield otherwise.
 
 
 def _parse_propagation_policy(raw_options: Mapping[str, Any]) -> PropagationPolicy | None:

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 import orjson
 
 from kube.client import FILTERED_FIELD, SEARCH_PARAMETER
+from kube.fairness import TimeSlice
 from kube.untrusted import decode_json
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.request import ListOptions, RequestTarget
-from standalone.apiserver.scheduling import TimeSlice
 from standalone.apiserver.selector import (
     Matcher,
     build_matcher,
@@ -129,7 +129,7 @@ async def _update_index(api: ApiContext, resource: Resource) -> None:
     while index.stale:
         if (record := api.store.get(index.stale.pop())) is not None:
             index.put(record.key, index_terms(resource, record))
-        await time_slice.yield_if_expired()
+        await time_slice.yield_if_spent()
 
 
 async def _filter_records(records: list[Record], matches: Matcher, limit: int | None) -> list[Record]:
@@ -137,7 +137,7 @@ async def _filter_records(records: list[Record], matches: Matcher, limit: int | 
     found: list[Record] = []
     time_slice = TimeSlice()
     for record in records:
-        await time_slice.yield_if_expired()
+        await time_slice.yield_if_spent()
         if matches(record):
             found.append(record)
             if len(found) == limit:

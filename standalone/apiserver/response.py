@@ -9,8 +9,8 @@ from dataclasses import dataclass
 import orjson
 from aiohttp import web
 
+from kube.fairness import TimeSlice
 from standalone.apiserver.encoding import JSON
-from standalone.apiserver.scheduling import TimeSlice
 from standalone.status import MAX_REPORTED, ApiError
 
 _MAX_WARNING_CHARS = 4096
@@ -55,7 +55,7 @@ class Stream:
         time_slice = TimeSlice()
         async for chunk in self.chunks:
             yield chunk
-            await time_slice.yield_if_expired()
+            await time_slice.yield_if_spent()
 
 
 def build_error_response(error: ApiError) -> Response:

@@ -6,9 +6,6 @@ import asyncio
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final, TypeVar
 
-from kube import system
-
-TIME_SLICE_S: Final = 0.005
 MAX_BATCH_ITEMS: Final = 50
 MAX_BATCH_BYTES: Final = 128 * 1024
 MAX_INLINE_BYTES: Final = 8 * 1024
@@ -16,19 +13,6 @@ MAX_INLINE_BYTES: Final = 8 * 1024
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
-
-
-class TimeSlice:
-    """A time budget after which a long-running task yields to the event loop."""
-
-    def __init__(self) -> None:
-        self._deadline_s = system.monotonic() + TIME_SLICE_S
-
-    async def yield_if_expired(self) -> None:
-        """Yield to the event loop and start a new slice if the current one has expired."""
-        if system.monotonic() >= self._deadline_s:
-            await asyncio.sleep(0)
-            self._deadline_s = system.monotonic() + TIME_SLICE_S
 
 
 class SerialExecutor:

@@ -9,10 +9,10 @@ from typing import Any
 
 import structlog
 
+from kube.fairness import TimeSlice
 from kube.timestamp import parse_time
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.kinds.resources import EVENT
-from standalone.apiserver.scheduling import TimeSlice
 from standalone.store.errors import StoreError
 
 log = structlog.get_logger()
@@ -44,7 +44,7 @@ class EventTtlController:
         next_expiry = now + EVENT_TTL  # No Event that is created from now on expires earlier.
         store, time_slice = self._api.store, TimeSlice()
         for record in store.records(*EVENT.storage_key):
-            await time_slice.yield_if_expired()
+            await time_slice.yield_if_spent()
             seen = min(last_seen(record.object()), now)  # A client can write a time so late that a sum overflows.
             expiry = seen + EVENT_TTL
             if now <= expiry:

@@ -14,7 +14,7 @@ from aiohttp import HttpVersion, HttpVersion10, HttpVersion11
 from multidict import MultiDict
 
 from kube.client import PropagationPolicy
-from standalone.apiserver import conversion, handlers, patch, scheduling, selector, watch, write
+from standalone.apiserver import conversion, handlers, patch, selector, watch, write
 from standalone.apiserver.admission import Operation, _build_request
 from standalone.apiserver.cleanup.crd import CrdFinalizer
 from standalone.apiserver.cleanup.garbage_collector import GarbageCollector
@@ -307,13 +307,6 @@ async def test_initial_events_replace_the_backlog_and_need_a_known_version(api: 
         assert b"".join([each async for each in chunks]).count(b'"ADDED"') == 1
     with pytest.raises(ApiError, match=r"(?i)too large"):
         watch.start(api, target, replace(options, version=api.store.version + 1), ResponseFormat())
-
-
-async def test_expired_time_slice_lets_other_tasks_run(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(scheduling, "TIME_SLICE_S", 0)
-    asyncio.get_running_loop().call_soon(other := Mock())
-    await scheduling.TimeSlice().yield_if_expired()
-    other.assert_called_once()
 
 
 # The registry
