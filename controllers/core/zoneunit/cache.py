@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from itertools import islice
+from typing import Final
 
 from controllers.api.adoption import adopts_generated
 from controllers.api.condition import AdvisoryType, ConditionResult, ConditionType, find_condition, is_condition_true
@@ -29,6 +31,9 @@ from controllers.core.zoneunit.progress import WriteProgress
 from kube.objects import ObjectKey
 from zonemodel.name import ancestors
 from zonemodel.records import RecordType
+
+MAX_RESUMED: Final = 100
+"""The RecordSets that one reconcile takes back from those that were set aside. An edit waits for no more than these."""
 
 CacheKey = tuple[object, ...]
 _Labels = Mapping[str, str] | None
@@ -54,17 +59,15 @@ class CompositionCache:
     compositions until one of their inputs changes. The zone's other RecordSets are `pending`. `namespaces` counts both,
     under their own namespace and their tenant's.
 
-    Two groups count as converged only for a while. The `quiet` RecordSets wait for the provider, and need a status if that
-    takes long. The `unchecked` ones look finished, but this leader has not composed them yet.
+    The RecordSets in `set_aside` count as converged only until `resume` takes them back. They either wait for the provider,
+    and need a status if that takes long, or look finished but have not been composed by this leader.
     """
 
     namespaces: Counter[str] = field(default_factory=Counter)
     pending: dict[ObjectKey, RecordSet] = field(default_factory=dict)
     converged: dict[ObjectKey, RecordSet] = field(default_factory=dict)
-    quiet: set[ObjectKey] = field(default_factory=set)
-    unchecked: list[ObjectKey] = field(default_factory=list)
-    is_first_pass: bool = True
-    has_new_edit: bool = False
+    set_aside: set[ObjectKey] = field(default_factory=set)
+    is_new: bool = True
     progress: WriteProgress = field(default_factory=WriteProgress)
     standby: MergedZoneUnit = field(default_factory=MergedZoneUnit.empty)
     _cache_key: CacheKey = ()
@@ -81,7 +84,7 @@ class CompositionCache:
     def observe(self, key: ObjectKey, claim: RecordSet | None) -> None:
         """Record a new version of a RecordSet, or None if it is no longer in the zone."""
         old = self.converged.pop(key, None) or self.pending.pop(key, None)
-        self.quiet.discard(key)
+        self.set_aside.discard(key)
         if claim is not None:
             self.pending[key] = claim
             self.namespaces.update(possible_tenants(claim))
@@ -111,21 +114,19 @@ class CompositionCache:
         self.pending.update((key, self.converged.pop(key)) for key in list(keys) if key in self.converged)
 
     def set_aside_finished(self) -> None:
-        """Leave the RecordSets that an earlier leader has finished out of the next composition."""
+        """Leave the RecordSets that an earlier leader has finished for later, except those that one reconcile takes."""
         items = self._merged.items
-        self.unchecked = [key for key, claim in self.pending.items() if _looks_finished(claim, items.get(key))]
-        self.converged.update((key, self.pending.pop(key)) for key in self.unchecked)
-        self.has_new_edit = False
+        finished = [key for key, claim in self.pending.items() if _looks_finished(claim, items.get(key))]
+        for key in finished[MAX_RESUMED:]:
+            self.converged[key] = self.pending.pop(key)
+            self.set_aside.add(key)
 
     def resume(self, is_quiet: Callable[[ObjectKey], object]) -> None:
-        """Include the unchecked RecordSets in the next composition, and those that are no longer quiet."""
-        overdue = [key for key in self.quiet if not is_quiet(key)]
-        self.mark_pending((*overdue, *self.unchecked))
-        self.quiet.difference_update(overdue)
-        self.unchecked = []
-
-    def is_evaluated(self, key: ObjectKey) -> bool:
-        return key in self._entries
+        """Include some of the RecordSets that were set aside in the next composition, unless they are still quiet."""
+        due = (key for key in self.set_aside if not is_quiet(key))
+        resumed = list(islice(due, MAX_RESUMED))
+        self.mark_pending(resumed)
+        self.set_aside.difference_update(resumed)
 
     def merge(self, inputs: ZoneInputs) -> MergedZoneUnit:
         """Return the combined view of the parts. RecordSets that changed parts or namespaces affect become pending."""

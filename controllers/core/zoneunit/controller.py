@@ -174,8 +174,6 @@ class OverlapTracker:
 
 
 PROVISIONAL_STATUS_DELAY_S: Final = 1.0
-MIN_FIRST_CHECKS: Final = 100
-"""The RecordSets that a new leader evaluates before an edit may interrupt it, so that edits cannot starve that pass."""
 REPLACEMENT_GRACE: Final = timedelta(seconds=30)
 
 Claim = Zone | RecordSet | RecordWithdrawal
@@ -291,7 +289,6 @@ class CoreReconciler:
         return _requeue_at_earliest(
             stored.recheck_s,
             status_wait_s,
-            BATCH_DELAY_S if cache.unchecked else 0.0,
             self._postponed_wait_s(key, cache.progress.postponed),
             *map(_finalizer_retry_s, (*finalizer_failures.values(), *removal_failures.values())),
         )
@@ -305,6 +302,10 @@ class CoreReconciler:
     async def _gather_current(self, key: ObjectKey, cache: CompositionCache) -> ZoneInputs:
         """Return inputs that are current on return, even if other tasks had to run first."""
         inputs = self._gather(key, cache)
+        if cache.is_new and _may_check_later(inputs):
+            cache.set_aside_finished()
+            inputs = self._gather(key, cache)
+        cache.is_new = False
         if await self._warm_cache(inputs, cache):
             inputs = self._gather(key, cache)
         return self._complete_inputs(inputs, cache)
@@ -384,26 +385,16 @@ class CoreReconciler:
         return with_pending_claims(inputs, cache)
 
     async def _warm_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> bool:
-        """Evaluate uncached RecordSets in time slices, and return whether the inputs must be gathered again.
-
-        A new leader has a whole zone to evaluate. If the zone was healthy, an edit does not wait for that.
-        """
+        """Evaluate uncached RecordSets in time slices, and return whether other tasks have run."""
         zone = inputs.zone
         if zone is None or not validate_references(zone, inputs).accepted:
             return False
         cache.precheck_zone(zone, inputs)
-        may_interrupt = cache.is_first_pass and is_healthy(zone) and zone.status.blocked_change is None
-        time_slice, has_yielded, checks = TimeSlice(), False, 0
+        time_slice, has_yielded = TimeSlice(), False
         for claim in inputs.record_sets:
-            if may_interrupt and cache.has_new_edit and checks >= MIN_FIRST_CHECKS:
-                cache.set_aside_finished()
-                may_interrupt = False
-            if claim.key not in cache.converged:
-                checks += not cache.is_evaluated(claim.key)
-                cache.precheck_record_set(claim, zone, inputs)
-                has_yielded |= await time_slice.yield_if_spent()
-        cache.is_first_pass = bool(cache.unchecked)
-        return has_yielded or bool(cache.unchecked)
+            cache.precheck_record_set(claim, zone, inputs)
+            has_yielded |= await time_slice.yield_if_spent()
+        return has_yielded
 
     def _prune_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> None:
         cache.retain(set(cache.pending))
@@ -440,7 +431,7 @@ class CoreReconciler:
             if isinstance(projected.status, RecordSetStatus) and _is_final(projected.status):
                 cache.progress.sent_statuses[claim.key] = projected.status
                 quiet_s.pop(claim.key, None)
-                cache.quiet.discard(claim.key)
+                cache.set_aside.discard(claim.key)
             writes.append(self._write_status(ref, claim, projected, inputs, is_unattended=claim.key in unattended))
             written.append(object_id)
         if pending:
@@ -449,8 +440,8 @@ class CoreReconciler:
             self._provisional.pop(inputs.key, None)
         await run_concurrently(writes)
         retries_s = (due_s for object_id in written if (due_s := self._rejections.remaining_s(object_id)) is not None)
-        # One whose time has run out during this reconcile is due at once.
-        overdue_in_s = (self._unreported.remaining_s(key) or BATCH_DELAY_S for key in cache.quiet)
+        # A RecordSet that is not quiet, or has stopped being so during this reconcile, is due at once.
+        overdue_in_s = (self._unreported.remaining_s(key) or BATCH_DELAY_S for key in cache.set_aside)
         return min((*delays_s, *retries_s, *quiet_s.values(), *overdue_in_s), default=0.0)
 
     def _find_unattended(self, inputs: ZoneInputs) -> set[ObjectKey]:
@@ -591,7 +582,6 @@ class CoreReconciler:
         for zone in keys_for_record_set(change):
             is_member = change.new is not None and zone_key_of(change.new) == zone
             self._caches[zone].observe(change.key, change.new if is_member else None)
-            self._caches[zone].has_new_edit |= change.key in self._unreported
             if self._caches[zone].progress.take_echo(change.old, change.new):
                 continue
             if is_member and self._joins_burst(zone, change):
@@ -641,6 +631,15 @@ class CoreReconciler:
         if (withdrawal_informers := self._informers.withdrawals) is not None:
             claims = (claim for key, claim in withdrawal_informers.claims.items() if key.namespace == namespace)
             yield from {withdrawal_zone_key(claim) for claim in claims}
+
+
+def _may_check_later(inputs: ZoneInputs) -> bool:
+    """Return whether a new leader may trust the statuses of a zone for a moment, so that an edit can go first."""
+    zone = inputs.zone
+    if zone is None or not is_healthy(zone) or zone.status.blocked_change is not None:
+        return False
+    # The guard must count at once all that a new setting changes, such as the minimum TTL of the ZoneClass.
+    return inputs.change_guard is None
 
 
 def _changes_spec(change: Change[RecordWithdrawalWaiver]) -> bool:
@@ -709,7 +708,7 @@ def _changed_record_sets(
                 # During a move, the change guard looks there for the new form of a deleted RecordSet.
                 if acceptance == ACCEPTED and is_generated(claim) and not has_moves:
                     cache.mark_if_converged(claim, item)
-                    cache.quiet.add(key)
+                    cache.set_aside.add(key)
                 continue
             if key in unreported and not unreported.remaining_s(key):
                 # Doctor and the alerts take the age of a wait from its conditions.
