@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Hashable
+from collections.abc import AsyncIterator, Hashable, Iterable
 from contextlib import asynccontextmanager
-from typing import Final
+from typing import Final, TypeVar
 from weakref import WeakValueDictionary
 
 from kube import system
+
+T = TypeVar("T")
 
 TIME_SLICE_S: Final = 0.01
 EXPENSIVE_TURN_S: Final = 0.02
@@ -29,6 +31,14 @@ class TimeSlice:
         await asyncio.sleep(0)
         self._ends_at = system.monotonic() + TIME_SLICE_S
         return True
+
+    async def collect(self, results: Iterable[T]) -> list[T]:
+        """Return the results of a lazy computation. Other tasks can run after each, so they must not change its inputs."""
+        collected = []
+        for result in results:
+            collected.append(result)
+            await self.yield_if_spent()
+        return collected
 
 
 class FairScheduler:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterator
 from functools import partial
@@ -9,15 +10,20 @@ from typing import Any, Final
 
 import pytest
 
-from controllers.api.group import RECORD_SETS, ZONE_UNITS
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS
 from controllers.apps.endpoint import controller as endpoint_controller
 from controllers.apps.endpoint import inputs as endpoint_inputs
 from controllers.apps.registry import AppsConfig
 from controllers.core.zoneunit import cache as core_cache
 from controllers.core.zoneunit import controller as core_controller
+from controllers.core.zoneunit import guard
 from controllers.core.zoneunit.pacing import SHARE_OBJECTS
+from controllers.providers.shared.lifecycle.ownership import tracker
+from controllers.providers.shared.lifecycle.ownership.review import Review
+from controllers.providers.shared.lifecycle.plan import Planner
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EVENTS
+from kube import fairness
 from kube.objects import ObjectKey
 from standalone.store.record import Event
 from tests.simulation import cluster as simulated
@@ -107,7 +113,7 @@ def test_restart_writes_nothing_for_unchanged_sources_and_takes_an_edit_first(
 def test_edit_after_a_restart_does_not_wait_for_the_rest_of_its_zone(
     fleet: Fleet, work: Counter[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(core_controller, "MIN_FIRST_CHECKS", 2)
+    monkeypatch.setattr(core_cache, "MAX_RESUMED", 2)
     cluster, (site,), evaluated_before = fleet.cluster, fleet.sites, []
 
     def note_write(event: Event) -> None:
@@ -122,6 +128,33 @@ def test_edit_after_a_restart_does_not_wait_for_the_rest_of_its_zone(
     cluster.world.sleep(1)
     assert evaluated_before[0] <= 3
     assert work["evaluated"] == FEW + 1
+
+
+@pytest.mark.parametrize("fleet", [FEW], indirect=True)
+@pytest.mark.parametrize("is_guarded", [False, True])
+def test_setting_that_changed_during_a_restart_reaches_every_record_or_the_guard(
+    fleet: Fleet, is_guarded: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(core_cache, "MAX_RESUMED", 2)
+    # Each reconcile's changes would pass the guard, unless they happened to meet in its window.
+    monkeypatch.setattr(guard, "QUIET_PERIOD_S", 0)
+    cluster, (site,), minimum_s = fleet.cluster, fleet.sites, 7200
+    change_guard = {"maxPercent": 90, "minRecords": 1} if is_guarded else None
+
+    cluster.remove_managers()
+    zone_class = site.public.zone_class()
+    cluster.patch(zone_class, {"spec": {"ttl": {"minimum": minimum_s}, "changeGuard": change_guard}})
+    # The provider can accept the class before the zone has its turn.
+    (stored,) = cluster.list(ZONE_CLASSES)
+    for condition in stored["status"]["conditions"]:
+        condition["observedGeneration"] = stored["metadata"]["generation"]
+    cluster.apply(zone_class | {"status": stored["status"]}, subresource="status")
+    cluster.restore_managers()
+    cluster.world.sleep(SETTLE_S)
+
+    ttls_s = [item["ttl"] for unit in cluster.list(ZONE_UNITS) for item in unit["spec"].get("recordSets", ())]
+    assert len(ttls_s) == FEW
+    assert ttls_s.count(minimum_s) == (0 if is_guarded else FEW)
 
 
 @pytest.mark.parametrize("fleet", [FEW], indirect=True)
@@ -146,6 +179,34 @@ def test_bulk_of_one_namespace_repeats_little_work_and_delays_no_edit(fleet: Fle
     # A hostname is planned to create its RecordSet, and to report that it is live.
     assert work["planned"] <= 2 * bulk + 3
     assert work["composed"] <= 9 * bulk
+
+
+@pytest.mark.parametrize("fleet", [FEW], indirect=True)
+def test_other_tasks_run_while_a_provider_plans_a_whole_zone(fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(fairness, "TIME_SLICE_S", 0)
+    uninterrupted: list[str] = []
+    longest: Counter[str] = Counter()
+    total: Counter[str] = Counter()
+
+    def watch(owner: object, name: str) -> None:
+        step = getattr(owner, name)
+
+        def watched(*arguments: object) -> object:
+            asyncio.get_running_loop().call_soon(uninterrupted.clear)
+            uninterrupted.append(name)
+            longest[name] = max(longest[name], uninterrupted.count(name))
+            total[name] += 1
+            return step(*arguments)
+
+        monkeypatch.setattr(owner, name, watched)
+
+    watch(Planner, "_plan_item")
+    watch(Review, "check")
+    watch(tracker, "compute_entries")
+    with fleet.measure():
+        fleet.expose(range(FEW), NEW)
+    assert min(total.values()) >= FEW
+    assert longest == {"_plan_item": 1, "check": 1, "compute_entries": 1}
 
 
 def test_namespace_gets_only_its_limit_and_keeps_what_it_has(

@@ -6,7 +6,7 @@ most of the traffic, without changing that record. A grant that lists the name a
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -52,7 +52,7 @@ def hostnames_controlled(item: Item, domain: Fqdn) -> list[Fqdn]:
     return [owner_fqdn(OwnerName(each), domain) for each in hostnames if each != item.source.name]
 
 
-def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> list[Plan]:
+def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> Iterator[Plan]:
     """Block the creations at hostnames that someone else holds.
 
     The listing must have their `names_above` and `hostnames_controlled`.
@@ -90,7 +90,7 @@ def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> l
                 return plan.block(condition_false(Reason.PROVIDER_CONFLICT, message))
         return plan
 
-    return list(map(check, plans))
+    return map(check, plans)
 
 
 def block_registry_entry(plan: Plan) -> Plan:

@@ -7,7 +7,7 @@ A RecordSet owns a record if its ID is in the RecordSet's state, if it matches a
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import Final, Protocol
@@ -179,14 +179,13 @@ class Planner:
     retains_records: bool = False
     paused: ConditionResult | None = None
 
-    def plan(self, items: Sequence[Item], states: States) -> list[Plan]:
-        """Return a plan for each item, in order."""
+    def plan(self, items: Sequence[Item], states: States) -> Iterator[Plan]:
+        """Yield a plan for each item, in order."""
         items_by_key = {item.key: item for item in items}
         replacement_plans: dict[ObjectKey, Plan] = {}
         sources = (item.source for item in items)
         for replacement in find_replacements(sources, self.provider.codec.abilities.types_conflict):
             replacement_plans |= self._plan_replacement(replacement, items_by_key, states)
-        plans = []
         in_use = set()
         # A replacement is planned above, because it must remove the old records even at a name server's name.
         glue_ids = self._required_glue(items)
@@ -202,8 +201,7 @@ class Planner:
                 plan = planner._plan_item(item, states[item.key], self.listing)
             if not item.deleting:
                 in_use.add(item.name_and_type)
-            plans.append(plan)
-        return plans
+            yield plan
 
     def _plan_disabled(self, item: Item, saved: RecordSetState, glue_ids: set[str]) -> Plan:
         """A deleted RecordSet can leave records behind. A disabled one cannot, because its status would deny them."""

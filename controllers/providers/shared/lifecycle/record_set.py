@@ -45,6 +45,7 @@ from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
 from controllers.runtime.metrics import DRIFT_REPAIRS
 from controllers.runtime.recorder import EventType
+from kube.fairness import TimeSlice
 from zonemodel.name import Fqdn
 
 SENDING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The change is about to be sent.")
@@ -84,19 +85,20 @@ async def plan_and_review(
 
     The result can have further plans, which delete orphans.
     """
-    listing = planner.listing
+    # A large zone takes seconds, during which the Lease must be renewed and probes must be answered.
+    listing, time_slice = planner.listing, TimeSlice()
     items = planner.provider.codec.abilities.resolve_targets(holders.items, planner.zone.id, listing)
     # These plans say how much of the snapshot to read. They are final unless it has a say in them.
-    plans = replace(planner, holders=holders).plan(items, saved)
+    plans = await time_slice.collect(replace(planner, holders=holders).plan(items, saved))
     if tracker is not None and (review := await tracker.read(plans, saved, holders.heirs)):
         holders = replace(holders, claims=review.claims)
         if any(record.id not in plan.state.ids for plan in plans for record in listing.matching(plan.item)):
-            plans = replace(planner, holders=holders).plan(items, saved)
+            plans = await time_slice.collect(replace(planner, holders=holders).plan(items, saved))
         if kept_ids := review.find_kept_ids(plans):
-            plans = replace(planner, holders=holders, kept_ids=kept_ids).plan(items, saved)
+            plans = await time_slice.collect(replace(planner, holders=holders, kept_ids=kept_ids).plan(items, saved))
     if tracker is not None:
-        plans = tracker.check(plans)
-    plans = block_intruders(block_hiding_cuts(plans, saved, listing), saved, holders)
+        plans = await time_slice.collect(map(tracker.check, plans))
+    plans = await time_slice.collect(block_intruders(block_hiding_cuts(plans, saved, listing), saved, holders))
     confirmed = tracker.review_orphans(plans, holders) if tracker is not None else []
     deletions = {plan.key: plan for plan in (*plan_leftovers(holders, plans), *confirmed)}
     return planner.block_unsafe([*plans, *deletions.values()])

@@ -40,4 +40,4 @@ def plan_all(
     """Return the plan of each item, with unsafe changes blocked and replacements coupled."""
     planner = Planner(describe(codec), ZONE, Fqdn("example.com"), Listing(list(records), at))
     plans = planner.plan(items, {item.key: states.get(item.key, NO_RECORDS) for item in items})
-    return planner.couple_replacements(planner.block_unsafe(plans))
+    return planner.couple_replacements(planner.block_unsafe(list(plans)))

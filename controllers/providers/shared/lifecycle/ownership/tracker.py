@@ -32,6 +32,7 @@ from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planne
 from controllers.providers.shared.lifecycle.registry import Heir
 from controllers.providers.shared.ownership import ownership_error_condition, ownership_error_problem
 from kube import system
+from kube.fairness import TimeSlice
 from ownership.backends.protocol import Backend, StateLookup
 from ownership.errors import FormatError, OwnershipError
 from ownership.naming import OwnerID, tenant_tag
@@ -147,11 +148,11 @@ class OwnershipTracker:
         self._review = Review(claims, self._memory.has_twin(self._tracking.now()))
         return None if self._is_stopped else self._review
 
-    def check(self, plans: Sequence[Plan]) -> list[Plan]:
-        """Block what would harm another owner."""
+    def check(self, plan: Plan) -> Plan:
+        """Block a plan that would harm another owner."""
         if self._review is None:
-            return [plan.block(self._read_failure) if depends_on_ownership(plan) else plan for plan in plans]
-        return list(map(self._review.check, plans))
+            return plan.block(self._read_failure) if depends_on_ownership(plan) else plan
+        return self._review.check(plan)
 
     def review_orphans(self, plans: Sequence[Plan], holders: Holders) -> list[Plan]:
         """Mark and list the records that nothing declares. Return the deletions of those whose removal is confirmed."""
@@ -223,7 +224,9 @@ class OwnershipTracker:
         following: dict[RecordKey, Entries] = {}
         failures: dict[RecordKey, OwnershipError] = {}
         groups = self._group_by_key(review.claims, plans)
+        time_slice = TimeSlice()
         for key, group in groups.items():
+            await time_slice.yield_if_spent()
             try:
                 entries = compute_entries(review, key, group)
             except FormatError as error:

@@ -142,8 +142,8 @@ def test_deletion_spares_named_records_that_differ() -> None:
 def test_deletion_waits_until_unlisted_records_are_verified_to_be_gone() -> None:
     deleting = a(deleting=True)
     planner = Planner(describe(CODEC), ZONE, DOMAIN, Listing([], unverified_ids=["1"]))
-    assert planner.plan([deleting], {deleting.key: owns("1")})[0].blocked is UNVERIFIED
-    assert planner.plan([deleting], {deleting.key: owns("2")})[0].is_deleted
+    assert next(planner.plan([deleting], {deleting.key: owns("1")})).blocked is UNVERIFIED
+    assert next(planner.plan([deleting], {deleting.key: owns("2")})).is_deleted
 
 
 def test_deletion_waits_for_a_request_with_an_unknown_outcome() -> None:
@@ -218,7 +218,7 @@ def test_intent_without_times_owns_its_records_and_delays_no_deletion() -> None:
 def test_listing_without_a_time_delays_no_deletion() -> None:
     deleting = a(deleting=True)
     planner = Planner(describe(CODEC), ZONE, DOMAIN, Listing([]))
-    assert planner.plan([deleting], {deleting.key: INTENDED})[0].is_deleted
+    assert next(planner.plan([deleting], {deleting.key: INTENDED})).is_deleted
 
 
 def plan_in(
@@ -226,7 +226,7 @@ def plan_in(
 ) -> list[Plan]:
     planner = Planner(describe(CODEC), zone, DOMAIN, Listing(records), **options)
     plans = planner.plan([each for each, _ in states], {each.key: state for each, state in states})
-    return planner.couple_replacements(planner.block_unsafe(plans))
+    return planner.couple_replacements(planner.block_unsafe(list(plans)))
 
 
 SERVED_BY_WWW = replace(ZONE, name_servers=(FIRST.name,), requires_glue=True)
