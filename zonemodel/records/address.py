@@ -102,6 +102,11 @@ class AModel(_AddressModel[ABody]):
 
     address_type = IPv4Address
 
+    def normalize_text(self, text: str) -> str:
+        # A valid IPv4 address has only one spelling, and parsing it is slow.
+        has_padding = text != text.strip()
+        return super().normalize_text(text) if has_padding else text
+
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         required = toggles(CoreValidation.REQUIRE_A_ADDRESSES)
         return self._validate_addresses(record.at("a.addresses"), required, "an IPv4 address such as 192.0.2.1")

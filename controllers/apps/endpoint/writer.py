@@ -99,16 +99,17 @@ class AddressRetirer:
         self, inputs: EndpointInputs, changes: Sequence[GeneratedRecordSet], removals: Sequence[RecordSet]
     ) -> Iterator[RetiredAddress]:
         """Yield the removed addresses. Names are compared in absolute form, so moving between Zones retires nothing."""
+        updated = [each.existing for each in changes if each.existing is not None]
+        zones = ((existing, inputs.zone_for(existing)) for existing in (*updated, *removals))
+        retiring = [(each, zone) for each, zone in zones if zone and self._needs_withdrawal(inputs, each, zone)]
+        if not retiring:
+            return
         retained = {
             (self._name(each.key.namespace, each.spec), text) for each in changes for text in _addresses(each.spec)
         }
         removed_keys = {each.key for each in removals}
         affected_keys = {each.key for each in changes} | removed_keys
-        updated = [each.existing for each in changes if each.existing is not None]
-        for existing in (*updated, *removals):
-            zone = inputs.zone_for(existing)
-            if zone is None or not self._needs_withdrawal(inputs, existing, zone):
-                continue
+        for existing, zone in retiring:
             name = absolute_name(existing.spec.name, zone)
             # A RecordSet that waits for the name gets it only if this one goes.
             reasons = ACTIVE_REASONS if existing.key in removed_keys else (Reason.ACCEPTED,)

@@ -24,6 +24,7 @@ from controllers.providers.shared.zoneclass_rules import (
     evaluate_zone_class,
     is_managed_class,
 )
+from kube.fairness import TimeSlice
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
 
@@ -161,14 +162,21 @@ class ItemCache(Generic[ItemT]):
 
     def get_items(self, parts: Iterable[ZoneUnit]) -> tuple[tuple[ItemT, ...], ...]:
         """Return the converted items by part, reusing the objects for unchanged items."""
-        converted: dict[str, tuple[int, tuple[ItemT, ...]]] = {}
+        self._parts = {part.meta.uid: self._get_part(part) for part in parts}
+        return tuple(items for _, items in self._parts.values())
+
+    async def warm(self, parts: Iterable[ZoneUnit]) -> None:
+        """Convert the changed items in time slices, because a new leader has a whole zone to convert."""
+        time_slice = TimeSlice()
         for part in parts:
-            generation, items = self._parts.get(part.meta.uid, (-1, ()))
-            if generation != part.meta.generation:
-                items = self._convert_part(part, items)
-            converted[part.meta.uid] = part.meta.generation, items
-        self._parts = converted
-        return tuple(items for _, items in converted.values())
+            self._parts[part.meta.uid] = self._get_part(part)
+            await time_slice.yield_if_spent()
+
+    def _get_part(self, part: ZoneUnit) -> tuple[int, tuple[ItemT, ...]]:
+        generation, items = self._parts.get(part.meta.uid, (-1, ()))
+        if generation != part.meta.generation:
+            items = self._convert_part(part, items)
+        return part.meta.generation, items
 
     def _convert_part(self, part: ZoneUnit, previous: tuple[ItemT, ...]) -> tuple[ItemT, ...]:
         cached = {item.key: item for item in previous}

@@ -129,6 +129,7 @@ class Lifecycle:
             return Requeue(delay.retry_after_s)
 
     async def _run(self, view: ZoneUnitView, main: ZoneUnit, access: Access, schedule: _Schedule) -> Requeue | None:
+        await schedule.memory.items.warm(view.parts)
         steps = self._create_steps(view, main, access, schedule)
         health_revision = schedule.health.revision  # A change during the requests below needs another reconcile.
         self._notice_changes(steps, schedule)

@@ -78,7 +78,10 @@ def _keep_held(claims: Claims, plan: Plan) -> dict[Member, Entry]:
 
 def _follow_item(review: Review, plan: Plan) -> dict[Member, Entry]:
     claims, item = review.claims, plan.item
-    policy, desired = claims.policy_of(item), claims.desired_members(item)
+    policy = claims.policy_of(item)
+    if plan.blocked is not None and plan.change is None and not plan.held and not policy.own:
+        return {}  # Thousands of creations can wait for their batch, and their values do not matter yet.
+    desired = claims.desired_members(item)
     tag = tenant_tag(claims.view.state.zone, item.source.tenant)
     if plan.is_done:
         return policy.build_entries(desired, tag)
