@@ -147,6 +147,7 @@ def _edit_large_zone(fleet: Fleet, hostnames: int) -> Results:
     restart_s = fleet.time_restart(hostnames - 1)
     yield Row("From the start of the pod until an edit is published: seconds", 4, SMALLEST, EXTERNAL_DNS), restart_s
     fleet.wait_until_quiet()
+    yield Row("After the restart: peak memory of the pod, MiB"), peak_memory_mb(fleet.release.pods[-1].process.pid)
 
     names = _name_hosts("bulk", round(BULK_FACTOR * hostnames))
     ordinary = [build_ingress("bulk", f"app-{index}", [name], ["198.51.100.1"]) for index, name in enumerate(names)]
@@ -168,6 +169,7 @@ def _edit_during(fleet: Fleet, bulk: Sequence[Manifest], description: str, settl
     yield Row(f"{title}: median edit, seconds"), statistics.median(waits.edits_s)
     yield Row(f"{title}: slowest edit / settled edit", 5, SMALLEST), max(waits.edits_s) / settled_s
     yield Row(f"{title}: slowest probe, seconds"), max(waits.probes_s)
+    yield Row(f"{title}: peak memory of the pod, MiB"), peak_memory_mb(fleet.release.pods[-1].process.pid)
 
 
 def _evaluate(row: Row, results: Mapping[str, float]) -> Measurement | None:
