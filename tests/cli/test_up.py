@@ -7,7 +7,6 @@ import os
 import re
 import resource
 import shlex
-import shutil
 import signal
 import socket
 import subprocess
@@ -72,9 +71,8 @@ def test_demo_prints_a_working_dig_command(tmp_path: Path, environment: dict[str
         answer = asyncio.run(dns.asyncquery.udp(query, match[1], port=int(match[2]), timeout=30))
         assert answer.rcode() == dns.rcode.NOERROR
         assert sorted(item.to_text() for item in answer.answer[0]) == ["192.0.2.10", "192.0.2.11"]
-        if shutil.which("dig"):
-            printed = subprocess.run([*shlex.split(line), "+short"], capture_output=True, text=True, check=True).stdout
-            assert sorted(printed.split()) == ["192.0.2.10", "192.0.2.11"]
+        printed = subprocess.run([*shlex.split(line), "+short"], capture_output=True, text=True, check=True).stdout
+        assert sorted(printed.split()) == ["192.0.2.10", "192.0.2.11"]
         process.send_signal(signal.SIGINT)
         assert process.wait() == 0
         assert process.stdout.read_all().endswith("Stopping.")

@@ -13,12 +13,12 @@ import tempfile
 from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import aiohttp
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
-from playwright.async_api import Page, async_playwright
 
 from controllers.api.group import NAMESPACES
 from kube.config import connect
@@ -26,7 +26,11 @@ from tests.cli.command import ROOT, TIMEOUT_S, Cli
 from tests.product.product import Product, Up
 from tests.standalone.rest_client import RestClient, authenticated_session
 from tests.support.objects import config_map, to_yaml, zone
+from tests.support.requirements import require
 from tools.ports import free_port
+
+if TYPE_CHECKING:
+    from playwright.async_api import Page
 
 pytestmark = pytest.mark.real_process
 
@@ -58,9 +62,9 @@ def product(tmp_path_factory: pytest.TempPathFactory, metrics_port: int) -> Iter
 @pytest.fixture
 async def page() -> AsyncIterator[Page]:
     """An attacker's page. Its name resolves to loopback, and the user dismisses every certificate warning."""
-    chromium = shutil.which("chromium")
-    if chromium is None:
-        pytest.skip("chromium is not on PATH")
+    from playwright.async_api import async_playwright  # `make test` does not install it.
+
+    chromium = require("chromium")
     arguments = [
         "--disable-gpu",
         "--disable-quic",
@@ -132,7 +136,6 @@ def test_the_token_is_not_printed(up: Up) -> None:
     assert (up.kubeconfig.parent / "token").read_text() not in up.banner
 
 
-@pytest.mark.skipif(not Path("/proc/net/tcp").exists(), reason="needs procfs")
 def test_only_the_configured_tcp_ports_are_open(product: Product, metrics_port: int) -> None:
     descriptors = set()
     for path in (each for pid in (product.pid, product.name_server_pid) for each in Path(f"/proc/{pid}/fd").iterdir()):

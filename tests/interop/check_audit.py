@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 import os
 import shlex
-import shutil
 import subprocess
 import sys
 from contextlib import ExitStack
@@ -133,7 +132,7 @@ def ask_bind(domain: str, file: Path) -> list[str]:
 
 def ask_checkdmarc(domains: list[str]) -> dict[str, list[str]]:
     """Return the errors in the SPF and DMARC records that exist."""
-    program = shutil.which(DMARC) or Path(sys.executable).with_name(DMARC)
+    program = Path(sys.executable).with_name(DMARC)
     errors = {}
     for report in json.loads(
         run(program, "--nameserver", RESOLVER.host, "--timeout", "1", "--retries", "0", "--", *domains)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import socket
 import subprocess
 from collections.abc import Iterator, Mapping
@@ -19,6 +18,7 @@ from tests.product.product import ENTRY, Product
 from tests.product.test_restore import run_cli
 from tests.server.client import DnsClient
 from tests.support.objects import zone
+from tests.support.requirements import require
 from tools.polling import poll_until
 from tools.ports import free_port
 
@@ -41,7 +41,7 @@ def unbound(folder: Path, server: DnsClient, ds: str) -> Iterator[DnsClient]:
         f"stub-zone:\n name: .\n stub-addr: {server.host}@{server.port}\n"
         f"stub-zone:\n name: {DOMAIN}\n stub-addr: {server.host}@{server.port}\n"
     )
-    with subprocess.Popen([shutil.which("unbound") or "/usr/sbin/unbound", "-d", "-c", config]) as process:
+    with subprocess.Popen([require("unbound"), "-d", "-c", config]) as process:
         try:
             poll_until(lambda: _is_listening(resolver), "Unbound", 60)
             yield resolver

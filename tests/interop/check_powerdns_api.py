@@ -23,6 +23,7 @@ from controllers.apps.update.powerdns import ROUTES
 from tests.interop.pebble import certificate_names, run_pebble
 from tests.readme.shell import Shell, code_blocks, read_section
 from tests.readme.test_readme import run_up
+from tests.support.requirements import require
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.polling import poll_until
 from tools.ports import free_port
@@ -236,7 +237,7 @@ def powerdns(tmp_path: Path) -> Iterator[Server]:
         f"--no-config --launch=gsqlite3 --gsqlite3-database={tmp_path}/db --socket-dir={tmp_path} --security-poll-suffix= "
         f"--local-address=127.0.0.1 --local-port={free_port()} --api --api-key=key --webserver-port={port}"
     )
-    process = ManagedProcess(["/usr/sbin/pdns_server", *options.split()], tmp_path / "pdns.log")
+    process = ManagedProcess([require("pdns_server"), *options.split()], tmp_path / "pdns.log")
     server = Server(f"http://127.0.0.1:{port}", "key")
 
     def is_ready() -> bool:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
 import socket
 import subprocess
 import zipfile
@@ -21,6 +20,7 @@ from playwright.sync_api import Page, expect, sync_playwright
 from tests.cli.command import Cli
 from tests.product.product import Product
 from tests.support.objects import record_set, to_yaml
+from tests.support.requirements import require
 from tools.chart import BIN
 from tools.conda_tools import download_or_exit
 from tools.polling import poll_until
@@ -153,7 +153,7 @@ def test_sign_in_through_oauth2_proxy_and_dex(site: Site, tmp_path: Path) -> Non
     expect.set_options(timeout=60_000)
     with (
         sync_playwright() as playwright,
-        playwright.chromium.launch(executable_path=shutil.which("chromium"), args=arguments) as browser,
+        playwright.chromium.launch(executable_path=require("chromium"), args=arguments) as browser,
     ):
         owner = browser.new_page()
         owner.goto(site.local_url)

@@ -21,6 +21,7 @@ from typing import Final
 import yaml
 
 from bench.external_dns import find_binary
+from tests.support.requirements import find_program
 from tools import node
 from tools.chart import CHART
 from tools.polling import poll_until
@@ -123,7 +124,7 @@ def check_host() -> None:
     if os.geteuid() != 0:
         sys.exit('error: A kubelet needs root. Run: sudo env "PATH=$PATH" make test-pods')
     for program, requirement in REQUIRED_PROGRAMS.items():
-        if shutil.which(program) is None:
+        if find_program(program) is None:
             sys.exit(f"error: {program} is not installed. The pod tests need {requirement}, or KIND_CLUSTER.")
     run(WITH_NODE, "true")
 

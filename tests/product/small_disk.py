@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-import pytest
+from tests.support.requirements import skip_missing
 
 _NEW_NAMESPACES = ("--mount",) if os.geteuid() == 0 else ("--mount", "--map-root-user")
 _SAME_NAMESPACES = ("--mount",) if os.geteuid() == 0 else ("--mount", "--user", "--preserve-credentials")
@@ -59,5 +59,5 @@ def mount_small_disk(mount_point: Path) -> Iterator[SmallDisk]:
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         assert holder.stdout is not None
         if not holder.stdout.readline():
-            pytest.skip("cannot create a mount namespace")
+            skip_missing("a mount namespace", "Allow unprivileged user namespaces, or run as root.")
         yield SmallDisk(holder.pid, mount_point)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shutil
 from urllib.parse import urlsplit
 
 from aiohttp import web
 from aiohttp.test_utils import TestServer as AppServer
 from playwright.async_api import async_playwright
 
+from tests.support.requirements import require
 from tools.process import ROOT
 
 ARGUMENTS = ["--disable-gpu", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
@@ -24,8 +24,7 @@ FIRST_RESULTS = {
 
 
 async def test_common_searches_lead_to_the_right_page() -> None:
-    chromium = shutil.which("chromium")
-    assert chromium is not None, "install Chromium with `make setup`"
+    chromium = require("chromium")
     site = web.Application()
     site.router.add_static("/", ROOT / "build/site")
     found = {}

@@ -13,11 +13,13 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.support.requirements import FIXES, require
 from tools.process import ROOT
 
 TIMEOUT_S = 120
 # Object ages, change guard hashes and times differ between runs.
 VOLATILE = re.compile(r"\b\d+[smh](\d+[sm])?$|\b[0-9a-f]{16}\b|\d{4}-\d\d-\d\dT[\d:.]+Z")
+COMMAND_NAME = re.compile(r"(?:^|[|;&(])\s*([\w-]+) ", re.MULTILINE)
 PROGRESS = ("waiting (", "waiting for ")
 
 
@@ -54,6 +56,9 @@ class Shell:
     dns_port: int
 
     def run(self, command: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
+        for program in COMMAND_NAME.findall(command):
+            if program in FIXES:
+                require(program)
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         return subprocess.run(
             ["bash", "-ec", re.sub(r"\b5353\b", str(self.dns_port), command)],

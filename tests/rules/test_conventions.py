@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 import re
-import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
-import pytest
-
 from tests.rules.source import ROOT, sources
+from tests.support.requirements import FIXES
 
 FORBIDDEN_MODULE_NAMES = {"utils", "util", "helpers", "helper", "base", "common", "misc"}
 BROAD_EXCEPT = re.compile(r"except (\(.*)?\bException\b")
 EXPLAINED = re.compile(r"#\s*(noqa: BLE001 - )?\w+ \w+")
 
 
-def tracked() -> list[Path]:
-    listing = subprocess.run(["git", "ls-files"], cwd=ROOT, capture_output=True, text=True, check=False)
-    if listing.returncode:
-        pytest.skip("not a git checkout")
-    return [ROOT / name for name in listing.stdout.splitlines() if (ROOT / name).is_file()]
+def project_files(folder: Path = ROOT) -> Iterator[Path]:
+    """Yield the files that .gitignore does not exclude. Git cannot list them in an unpacked archive."""
+    ignored = [".git", *(line.rstrip("/") for line in (ROOT / ".gitignore").read_text(encoding="utf-8").split())]
+    for path in folder.iterdir():
+        if any(path.match(pattern) for pattern in ignored):
+            continue
+        if path.is_dir():
+            yield from project_files(path)
+        else:
+            yield path
 
 
 def test_no_module_has_a_generic_name() -> None:
@@ -58,9 +62,30 @@ def test_sources_contain_no_package_registry_hosts() -> None:
     own = Path(__file__).name
     violations = [
         str(path)
-        for path in tracked()
+        for path in project_files()
         if path.suffix in {".py", ".rs", ".md", ".toml", ".yaml", ".txt", ""} and path.name != own
         if hosts.search(path.read_text(encoding="utf-8", errors="replace"))
+    ]
+    assert violations == []
+
+
+def test_only_one_module_looks_for_programs() -> None:
+    """Any other check would skip in CI too, and would be missing from the summary of a run."""
+    lookup = re.compile(r"\bshutil\.which\b|\bimportorskip\b|\[\"/usr/s?bin/|\bif (not )?has_native\(\):")
+    users = {each.path.name for each in sources("tests") if lookup.search(each.text)}
+    assert users - {Path(__file__).name} == {"requirements.py"}
+
+
+def test_tests_start_only_programs_that_they_can_skip_without() -> None:
+    """The `check_*.py` files and their support code are exempt, because their make targets install what they need."""
+    started = re.compile(r'(?:subprocess\.\w+|ManagedProcess)\(\s*\[\s*"([a-z][\w-]*)"')
+    on_every_system = {"bash", "make", "sh", "tar"}
+    violations = [
+        f"{each.path}: add {program} to tests/support/requirements.py"
+        for each in sources("tests")
+        if not each.path.name.startswith("check_") and not each.module.startswith(("tests.interop", "tests.pods"))
+        for program in started.findall(each.text)
+        if program not in FIXES and program not in on_every_system
     ]
     assert violations == []
 

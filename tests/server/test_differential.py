@@ -28,7 +28,6 @@ from tests.server.client import DnsClient, Record, framed, read_framed, records
 from tests.server.peer import run_peer
 from tests.server.threaded_server import config, run_in_thread
 from tests.support.name_servers import KINDS as PEERS
-from tests.support.name_servers import find_binary
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import format_zone_file
 
@@ -164,8 +163,6 @@ def compare(zones: Sequence[ZoneData], folder: Path) -> None:
     with run_in_thread(config(zone_files=tuple(map(ZoneFile, files.values())))) as server:
         ours = list(map(Response.from_message, query_all(server.target, questions)))
     for peer in PEERS:
-        if find_binary(peer) is None:
-            continue
         with ExitStack() as stack:
             target = stack.enter_context(run_peer(peer, folder / peer, files))
             soas = query_all(target, [QueryCase(apex, apex, "SOA") for apex in files])
@@ -180,15 +177,13 @@ def compare(zones: Sequence[ZoneData], folder: Path) -> None:
             )
 
 
-requires_reference_server = pytest.mark.skipif(
-    not any(map(find_binary, PEERS)), reason="neither NSD, Knot nor BIND is installed"
-)
+requires_reference_servers = pytest.mark.requires("nsd", "knotd", "named")
 few_zones = st.lists(zone_strategy.zones, min_size=3, max_size=3)
 many_zones = st.lists(zone_strategy.zones, min_size=20, max_size=20)
 SIZE_CHECKS = [HealthCheck.too_slow, HealthCheck.data_too_large, HealthCheck.large_base_example]
 
 
-@requires_reference_server
+@requires_reference_servers
 @settings(max_examples=2, phases=[Phase.generate], deadline=None, database=None, suppress_health_check=SIZE_CHECKS)
 @given(few_zones)
 @pytest.mark.slow
@@ -197,7 +192,7 @@ def test_random_zones_match_reference_servers(tmp_path_factory: pytest.TempPathF
     compare(zones, tmp_path_factory.mktemp("zones"))
 
 
-@requires_reference_server
+@requires_reference_servers
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 @settings(

@@ -10,10 +10,10 @@ import pytest
 
 from server.answer import query
 from server.answer.matcher import Matcher
-from server.plane.factory import has_native
 from server.protocol import wire
 from tests.effort import effort, vary_seed
 from tests.server.fuzzer import TRACED_FILES, build_matcher, check_packet, covered_edges, read_corpus, search
+from tests.support.requirements import require_native
 from zonemodel.protocol import message_reader
 
 CORPUS = read_corpus()
@@ -56,8 +56,8 @@ def test_traced_files_exist() -> None:
     assert [each for each in TRACED_FILES if not Path(each).exists()] == []
 
 
-@pytest.mark.skipif(not has_native(), reason="the native data plane is not built")
 def test_native_and_python_matchers_agree_on_corpus() -> None:
+    require_native()
     from tests.server.test_native_matcher import MatcherPair, fixture_zones
 
     both = MatcherPair()
@@ -74,8 +74,7 @@ def test_native_and_python_matchers_agree_on_corpus() -> None:
 def test_guided_fuzzing_finds_no_failures(matcher: Matcher) -> None:
     found, tried = search(matcher, CORPUS, SEARCH_S, seed=vary_seed(1))
     assert tried > len(CORPUS), "no mutated packet was tried"
-    if not has_native():
-        return
+    require_native()
     from tests.server.test_native_matcher import MatcherPair, fixture_zones
 
     both = MatcherPair()

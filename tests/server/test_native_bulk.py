@@ -11,7 +11,6 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from server.plane.factory import has_native
 from server.sources.files import read_zone
 from server.sources.hosted.content import PageLines, SnapshotContent, SnapshotHeader, parse_line
 from server.zone.index import ZoneIndex
@@ -20,14 +19,15 @@ from server.zone.version import Zone
 from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.conftest import ZONES
+from tests.support.requirements import require_native
 from zonemodel.hosted_zone import SOA, NameServer, Transfer
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, from_labels, to_wire
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text, read_zone_file
 
-if not has_native():
-    pytest.skip("the native data plane is not built", allow_module_level=True)
+# ruff: noqa: E402
+require_native()
 
 from server.config import ZoneFile
 from server.plane.catalog import NativeCatalog, bulk_load_file, bulk_load_snapshot

@@ -18,7 +18,6 @@ from hypothesis import strategies as st
 
 from server.answer.matcher import Matcher
 from server.answer.responder import AnswerPolicy
-from server.plane.factory import has_native
 from server.protocol.cookie import ServerCookies
 from server.protocol.edns import OptionHandler
 from server.protocol.wire import NOTIFY, UPDATE, DeferredReply, Reply, Transport
@@ -32,13 +31,14 @@ from tests.server import zone_strategy
 from tests.server.conftest import ZONES
 from tests.server.test_fuzz import queries
 from tests.server.test_long_referrals import zones_near_limit
+from tests.support.requirements import require_native
 from zonemodel.name import WireName, from_labels
 from zonemodel.rdtype import ANY, COUNTED_TYPES, NSEC, NSEC3, NSEC3PARAM, RRSIG
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import read_zone_file
 
-if not has_native():
-    pytest.skip("the native data plane is not built", allow_module_level=True)
+# ruff: noqa: E402
+require_native()
 
 from server._native import Limiter, MessageWriter
 from server.plane.catalog import NativeCatalog

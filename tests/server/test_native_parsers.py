@@ -13,6 +13,7 @@ from server.sources.hosted.content import parse_line
 from tests.effort import effort, vary_seed
 from tests.server.conftest import ZONES
 from tests.server.test_zone_file_robustness import TOKENS
+from tests.support.requirements import require_native
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, to_wire
 from zonemodel.records import RecordType, decode_rrset
@@ -20,8 +21,8 @@ from zonemodel.rrset import RRset
 from zonemodel.zonefile.codec import read_zone_file
 from zonemodel.zonefile.reader import parse_entry
 
-if not has_native():
-    pytest.skip("the native data plane is not built", allow_module_level=True)
+# ruff: noqa: E402
+require_native()
 
 from server._native import BulkZone, BulkZoneBuilder
 from server.plane.catalog import bulk_load_file, bulk_load_snapshot

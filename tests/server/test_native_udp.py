@@ -16,18 +16,19 @@ import pytest
 from server.config import ObservabilityConfig
 from server.listening.proxy import SIGNATURE
 from server.listening.udp import BATCH_SIZE, UdpListener
-from server.plane.factory import PURE_PYTHON_ENV, has_native
+from server.plane.factory import PURE_PYTHON_ENV
 from server.protocol.address import LOOPBACK
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.version import Zone
 from tests.server.process import ROOT
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from tests.server.zone_strategy import APEX, APEX_LABELS, apex_ns, soa
+from tests.support.requirements import require_native
 from zonemodel.name import from_labels
 from zonemodel.rrset import RRset, ZoneData
 
-if not has_native():
-    pytest.skip("the native data plane is not built", allow_module_level=True)
+# ruff: noqa: E402
+require_native()
 
 from server.plane.native import NativeUdpListener
 

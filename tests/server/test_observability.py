@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import importlib
-import shutil
 import subprocess
 import urllib.request
 from pathlib import Path
@@ -24,6 +23,7 @@ from tests.server.certificate import NAME, client_context, write_certificate
 from tests.server.client import framed, read_framed
 from tests.server.dnstap_collector import READY, START, STOP, DnstapCollector, as_file
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
+from tests.support.requirements import require
 from zonemodel.name import WireName, to_wire
 
 dnstap_pb2: Any = importlib.import_module("dnstap_pb.dnstap_pb2")  # Generated code without type hints.
@@ -254,9 +254,7 @@ def test_dnstap_does_not_start_when_content_type_differs(tmp_path: Path) -> None
 
 
 def test_dnstap_read_parses_output(tmp_path: Path) -> None:
-    reader = shutil.which("dnstap-read")
-    if reader is None:
-        pytest.skip("dnstap-read is not installed")
+    reader = require("dnstap-read")
     path = tmp_path / "tap"
     with (
         DnstapCollector(path) as collector,

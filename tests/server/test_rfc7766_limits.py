@@ -30,6 +30,7 @@ from server.sources.files import read_zone
 from tests.server.async_server import ANY_PORT, WAIT_TIMEOUT_S, run_server
 from tests.server.client import DnsClient, framed, read_framed
 from tests.server.threaded_server import ALL_ZONES, ThreadedServer, config, run_in_thread
+from tests.support.requirements import skip_missing
 from tools.polling import wait_until
 from zonemodel import rdtype
 
@@ -66,7 +67,7 @@ def idle(target: DnsClient, count: int) -> Iterator[list[socket.socket]]:
 def many_descriptors() -> Iterator[None]:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if hard < 12_000:
-        pytest.skip(f"only {hard} file descriptors are allowed")
+        skip_missing("12,000 file descriptors", "Raise the hard limit that `ulimit -Hn` shows.")
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     yield
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))

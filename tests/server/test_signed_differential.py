@@ -6,7 +6,6 @@ Among the matching servers, our authority section must lie between the intersect
 
 from __future__ import annotations
 
-import shutil
 import socket
 import subprocess
 from collections.abc import Sequence
@@ -30,10 +29,9 @@ from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.client import DnsClient, framed, read_framed
 from tests.server.peer import run_peer
-from tests.server.test_differential import BATCH_SIZE, QueryCase, requires_reference_server, write_zones
+from tests.server.test_differential import BATCH_SIZE, QueryCase, requires_reference_servers, write_zones
 from tests.server.threaded_server import config, run_in_thread
 from tests.support.name_servers import KINDS as PEERS
-from tests.support.name_servers import find_binary
 from zonemodel.name import WireName
 from zonemodel.rrset import RRset, ZoneData
 
@@ -140,9 +138,8 @@ def compare(zones: Sequence[ZoneData], folder: Path, names: Sequence[str] = ()) 
         assert_signed(query_case, reply)
     theirs = []
     for peer in PEERS:
-        if find_binary(peer) is not None:
-            with ExitStack() as stack:
-                theirs.append(query_all(stack.enter_context(run_peer(peer, folder / peer, files)), questions))
+        with ExitStack() as stack:
+            theirs.append(query_all(stack.enter_context(run_peer(peer, folder / peer, files)), questions))
     for query_case, reply, *others in zip(questions, ours, *theirs, strict=True):
         if sum(rrset.rdtype == dns.rdatatype.CNAME for rrset in reply.answer) >= MAX_CHAIN:
             continue  # Each server has its own chain limit.
@@ -198,10 +195,10 @@ def below(apex: WireName, *labels: bytes) -> WireName:
 few_zones = st.lists(zone_strategy.zones, min_size=8, max_size=8)
 many_zones = st.lists(zone_strategy.zones, min_size=20, max_size=20)
 SIZE_CHECKS = [HealthCheck.too_slow, HealthCheck.data_too_large, HealthCheck.large_base_example]
-requires_signer = pytest.mark.skipif(shutil.which("dnssec-signzone") is None, reason="dnssec-signzone is not installed")
+requires_signer = pytest.mark.requires("dnssec-keygen", "dnssec-signzone")
 
 
-@requires_reference_server
+@requires_reference_servers
 @requires_signer
 @settings(max_examples=1, phases=[Phase.generate], deadline=None, database=None, suppress_health_check=SIZE_CHECKS)
 @given(few_zones)
@@ -211,7 +208,7 @@ def test_signed_zones_match_reference_servers(tmp_path_factory: pytest.TempPathF
     compare(zones, tmp_path_factory.mktemp("zones"))
 
 
-@requires_reference_server
+@requires_reference_servers
 @requires_signer
 @pytest.mark.slow
 def test_large_signed_answers_match_reference_servers(tmp_path: Path) -> None:
@@ -219,7 +216,7 @@ def test_large_signed_answers_match_reference_servers(tmp_path: Path) -> None:
     compare([large_answer_zone()] * len(SIGNING_MODES), tmp_path, names)
 
 
-@requires_reference_server
+@requires_reference_servers
 @requires_signer
 @pytest.mark.slow
 @pytest.mark.timeout(1800)

@@ -18,12 +18,12 @@ from controllers.providers.hosted.dnssec.signer import ZoneSigner
 from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntries, build_desired
 from kube.objects import ObjectKey
 from server.answer.matcher import Matcher
-from server.plane.factory import has_native
 from server.sources.hosted.content import PageLines, SnapshotContent, SnapshotHeader
 from server.sources.hosted.store import SnapshotStore
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError
 from tests.controllers.providers.hosted.dnssec.test_signer import DOMAIN, HEADER, NOW, ORIGIN, new_signer
+from tests.support.requirements import require_native
 
 pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
 
@@ -81,8 +81,7 @@ def server(request: pytest.FixtureRequest) -> Server:
         catalog = Catalog()
         matcher = Matcher(catalog)
         return Server(catalog, lambda packet: matcher.answer(packet, "127.0.0.1"))
-    if not has_native():
-        pytest.skip("The Rust extension is not built.")
+    require_native()
     from server.plane.catalog import NativeCatalog
 
     native = NativeCatalog(1232, 0)

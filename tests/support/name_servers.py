@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import os
-import shutil
 import signal
 import subprocess
 import time
@@ -19,6 +18,7 @@ import dns.message
 import dns.query
 import dns.tsig
 
+from tests.support.requirements import require
 from tools.polling import POLL_INTERVAL_S, TIMEOUT_S
 from tools.ports import free_port
 from tools.process import ManagedProcess
@@ -112,11 +112,6 @@ _PROGRAMS = {"nsd": _NSD, "knot": _KNOT, "bind": _BIND}
 KINDS = tuple(_PROGRAMS)
 
 
-def find_binary(kind: str) -> str | None:
-    """Return the path of a server's executable, or None if it is not installed."""
-    return shutil.which(_PROGRAMS[kind].binary, path="/usr/sbin:/usr/bin:/usr/local/sbin:/usr/local/bin")
-
-
 def wait_for(condition: Callable[[], object], process: ManagedProcess) -> None:
     """Wait until a starting or reloading server meets a condition. Fail with its log if it exits or takes too long."""
     deadline = time.monotonic() + TIMEOUT_S
@@ -145,7 +140,7 @@ class ThirdPartyServer:
         self.config_file = folder / "server.conf"
         self.log_file = folder / "log"
         self._program = _PROGRAMS[kind]
-        binary = find_binary(kind) or self._program.binary
+        binary = require(self._program.binary)
         self.process = ManagedProcess(
             [*prefix, binary, *self._program.arguments, "-c", self.config_file], self.log_file
         )

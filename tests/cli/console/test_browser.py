@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import shutil
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,6 +18,7 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from tests.cli.command import Cli, spawn
 from tests.product.product import Product, Up
 from tests.support.objects import manifest, record_set, to_yaml, zone_class
+from tests.support.requirements import require
 from tools.polling import poll_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_process, pytest.mark.asyncio(loop_scope="module")]
@@ -80,8 +80,7 @@ async def recorded(cli: Cli, value: str, count: int) -> None:
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def browser() -> AsyncIterator[Browser]:
-    if (chromium := shutil.which("chromium")) is None:
-        pytest.skip("chromium is not on PATH")
+    chromium = require("chromium")
     arguments = ["--disable-gpu", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
     async with (
         async_playwright() as playwright,

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from server.protocol.keyring import KeyFileError, KeyStore, parse_key_name, parse_keys, read_keys
+from tests.support.requirements import require
 from zonemodel.protocol.tsig import TsigAlgorithm, TsigKey
 
 SECRET = "c2VjcmV0IG9mIHRyYW5zZmVycw=="
@@ -51,7 +52,7 @@ def test_double_slash_in_secret_is_not_comment(form: str, secret: str) -> None:
 
 
 def test_tsig_keygen_output_is_parsed() -> None:
-    text = subprocess.run(["/usr/sbin/tsig-keygen", "made.test"], capture_output=True, text=True, check=True).stdout
+    text = subprocess.run([require("tsig-keygen"), "made.test"], capture_output=True, text=True, check=True).stdout
     (key,) = parsed(text)
     assert key.name == parse_key_name("made.test")
     assert len(key.secret) == 32

@@ -9,21 +9,21 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from server.plane.factory import has_native
 from server.transfer.message_writer import TransferEncoder, pack
 from server.transfer.record import zone_records
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.validation import validate_zone
 from server.zone.version import Zone
 from tests.server.zone_strategy import APEX, zones
+from tests.support.requirements import require_native
 from zonemodel.name import WireName, to_wire
 from zonemodel.protocol.message_reader import read_message
 from zonemodel.protocol.record import Record
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import read_zone_file
 
-if not has_native():
-    pytest.skip("the native data plane is not built", allow_module_level=True)
+# ruff: noqa: E402
+require_native()
 
 from server.plane.catalog import bulk_load_file
 from server.plane.native import NativeTransferEncoder

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -10,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from standalone.up.dns.linux import landlock_version
+from tests.support.requirements import skip_missing
 from tools.process import ROOT
 
 ATTACKER = """
@@ -89,12 +89,13 @@ def has_scoped_landlock() -> bool:
         return False
 
 
-@pytest.mark.skipif(not has_scoped_landlock(), reason="needs the Landlock of Linux 6.12")
 @pytest.mark.parametrize(
     ("zone_file", "possible"),
     [("", {WRITE_CACHE}), ("zones/a.zone", {WRITE_CACHE, READ_HOME}), ("a.zone", {WRITE_CACHE, READ_HOME, READ_TOKEN})],
 )
 def test_name_server_reaches_only_its_own_files(tmp_path: Path, zone_file: str, possible: set[str]) -> None:
+    if not has_scoped_landlock():
+        skip_missing("Landlock with scopes", "Use Linux 6.12 or later.", is_optional=True)
     (tmp_path / "data/snapshots").mkdir(parents=True)
     (tmp_path / "data/token").touch()
     (tmp_path / "credentials").touch()
@@ -105,7 +106,6 @@ def test_name_server_reaches_only_its_own_files(tmp_path: Path, zone_file: str, 
     assert ("can read the data directory" in output) == (READ_TOKEN in possible)
 
 
-@pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="needs systemd")
 def test_documented_systemd_unit_has_a_low_exposure(tmp_path: Path) -> None:
     unit = tmp_path / "dns-api.service"
     unit.write_text((ROOT / "docs/guides/standalone.md").read_text().split("```ini\n")[1].split("```")[0])

@@ -21,6 +21,7 @@ import dns.tsig
 import dns.update
 
 from tests.support.name_servers import HOST, ThirdPartyServer, wait_for
+from tests.support.requirements import require
 from tools.ports import free_port
 from tools.process import ManagedProcess
 
@@ -146,7 +147,7 @@ class PowerDns(Server):
             "webserver-port": self._api_port,
             "security-poll-suffix": "",
         }
-        return ["/usr/sbin/pdns_server", *(f"--{name}={value}" for name, value in settings.items())]
+        return [str(require("pdns_server")), *(f"--{name}={value}" for name, value in settings.items())]
 
     def start(self) -> None:
         (self.folder / "pdns.conf").touch()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 from dataclasses import replace
 from pathlib import Path
@@ -12,6 +11,7 @@ import pytest
 from controllers.providers.hosted.dnssec.bind import format_key_files
 from controllers.providers.hosted.dnssec.keys import KeyState, Role, generate_key, load_private_key
 from operations.zones.key_store import read_bind_key
+from tests.support.requirements import require
 
 
 @pytest.mark.parametrize("algorithm", [8, 13, 14, 15, 16])
@@ -24,11 +24,10 @@ def test_exported_key_is_read_back_and_signs_with_bind(algorithm: int, tmp_path:
     stem = f"Kz.test.+{algorithm:03}+{key.tag:05}"
     domain, imported, imported_pem = read_bind_key(str(tmp_path / stem))
     assert (domain, imported.dnskey, imported_pem) == ("z.test", key.dnskey, pem)
-    if shutil.which("dnssec-signzone"):
-        (tmp_path / "z.test").write_text(
-            f"$TTL 60\n@ SOA ns.test. ns.test. 1 1 1 1 1\n@ NS ns.test.\n$INCLUDE {stem}.key\n"
-        )
-        subprocess.run(["dnssec-signzone", "-z", "z.test", stem], cwd=tmp_path, check=True, capture_output=True)
+    (tmp_path / "z.test").write_text(
+        f"$TTL 60\n@ SOA ns.test. ns.test. 1 1 1 1 1\n@ NS ns.test.\n$INCLUDE {stem}.key\n"
+    )
+    subprocess.run([require("dnssec-signzone"), "-z", "z.test", stem], cwd=tmp_path, check=True, capture_output=True)
 
 
 @pytest.mark.parametrize(
