@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
-# Only the sub-make of `setup` runs in parallel. Otherwise another goal could build the same target at the same time.
+# Only the sub-makes of the set-up run in parallel. Otherwise another goal could build the same target at the same time.
 ifndef PARALLEL_SETUP
 .NOTPARALLEL:
 endif
@@ -10,16 +10,17 @@ endif
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
-# The tests run on the Python version of the images. Set TEST_ENV=.venv to run them on $(PYTHON) instead.
+# The tests run on the Python version of the images if it could be downloaded. Set TEST_ENV=.venv to run them on $(PYTHON).
 IMAGE_ENV := $(VENV)/image-python
-TEST_ENV ?= $(IMAGE_ENV)
-TEST_PYTHON := $(TEST_ENV)/bin/python
+WANTED_ENV := $(or $(TEST_ENV),$(IMAGE_ENV))
+TEST_ENV ?= $(shell test -e $(IMAGE_ENV)/.python && echo $(IMAGE_ENV) || echo $(VENV))
+TEST_PYTHON = $(TEST_ENV)/bin/python
 # Use one worker per core and at most four, because each imports the product and collects every test.
 # A module stays on one worker, because its tests can share an installation.
-PYTEST := $(TEST_PYTHON) -m pytest -q -n auto --maxprocesses=4 --dist loadfile
+PYTEST = $(TEST_PYTHON) -m pytest -q -n auto --maxprocesses=4 --dist loadfile
 # `make lint` runs tests/rules. Modules that are slow as a whole would be imported only to be deselected.
 SLOW_MODULES = $(shell grep -rlE --include='test_*.py' '^pytestmark = .*mark\.slow' tests)
-FAST_TESTS = tests --ignore=tests/rules $(SLOW_MODULES:%=--ignore=%)
+FAST_TESTS = $(or $(TESTS),tests --ignore=tests/rules) $(SLOW_MODULES:%=--ignore=%)
 CRATES := server/native bench/generator
 UV := $(BIN)/uv
 PIP_INSTALL := $(UV) pip install --quiet --constraints constraints.txt --build-constraints constraints.txt
@@ -32,8 +33,7 @@ NATIVE_SOURCES := server/_native.pyi $(shell find server/native -name target -pr
 HAS_NATIVE := compgen -G 'server/_native*.so' >/dev/null
 # Stamp files. Installing or upgrading Rust renames PRODUCT, which rebuilds the extension.
 PRODUCT := $(VENV)/.product$(CARGO_VERSION)
-DEV := $(VENV)/.dev
-SYSTEM := $(VENV)/.system
+DEV := $(VENV)/.extra-dev
 API ?= 127.0.0.1:6443
 DNS ?= 127.0.0.1:5353
 DATA ?= .dns-api
@@ -50,20 +50,42 @@ test-%: export PYTHONHASHSEED ?= $(or $(DNS_API_SEED),0)
 # A seed also shuffles the modules of `make test`, and the tests in each. xdist would otherwise sort the modules by size.
 SHUFFLE := $(if $(DNS_API_SEED),-p randomly --randomly-seed=$(DNS_API_SEED) --no-loadscope-reorder)
 
-.PHONY: help setup tools lock upgrade run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format manifests clean
+.PHONY: help setup setup-test try-setup-test native system-packages tools fast-system-packages fast-tools
+.PHONY: lock upgrade run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format manifests clean
 
 help: ## List the available targets
 	@grep -hE '^[a-z0-9 -]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{n = split($$1, t, " "); for (i = 1; i <= n; i++) printf "%-18s %s\n", t[i], $$2}'
 
-# The downloads run while cargo builds the extension. $(DEV) comes first, because uv locks .venv during that build.
-setup: $(DEV) ## Install everything that development needs, including system packages
-	@$(MAKE) --no-print-directory --silent --jobs=3 PARALLEL_SETUP=1 $(PRODUCT) $(SYSTEM) tools $(filter $(IMAGE_ENV)/%,$(TEST_ENV)/.ready)
+PARALLEL := --no-print-directory --silent --jobs=3 PARALLEL_SETUP=1
+
+# The downloads run while cargo builds the extension. Python packages come first, because uv locks .venv during that build.
+setup: $(DEV) $(VENV)/.extra-download ## Install everything that development needs, including system packages
+	@$(MAKE) $(PARALLEL) native system-packages tools $(filter $(IMAGE_ENV)/%,$(WANTED_ENV)/.extra-test-slow)
+
+# The fast tests need only Python packages. This is a separate step, because TEST_ENV depends on the outcome of the first.
+setup-test: try-setup-test
+	@$(MAKE) $(PARALLEL) $(PRODUCT) $(TEST_ENV)/.extra-test
+
+try-setup-test: $(VENV)/.extra-download
+	@$(MAKE) $(PARALLEL) --keep-going native fast-system-packages fast-tools $(filter $(IMAGE_ENV)/%,$(WANTED_ENV)/.python) || \
+		echo "warning: Continuing without what could not be installed. The tests that need it are skipped, and the next run tries again." >&2
+
+native: $(PRODUCT)
 	@if [[ -n "$(CARGO_VERSION)" ]] && ! $(HAS_NATIVE); then rm $(PRODUCT); \
 		echo "error: The Rust extension failed to build. For details, run: cargo build --locked --manifest-path server/native/Cargo.toml" >&2; \
 		exit 1; fi
 
+system-packages: ## Install the Debian packages that the tests use; sudo can ask for a password
+	@tools/system-packages docs/system-packages.txt
+
+fast-system-packages:
+	@tools/system-packages --optional <(sed '/stops reading here/q' docs/system-packages.txt)
+
 tools: $(DEV) ## Install kubectl, helm, a control plane and actionlint; binaries in DNS_API_TOOLS take precedence
-	@$(BIN)/python tools/conda_tools.py $(BIN) $(TEST_ENV)/bin
+	@$(BIN)/python tools/conda_tools.py $(BIN) $(WANTED_ENV)/bin
+
+fast-tools: $(VENV)/.extra-download
+	@$(BIN)/python tools/conda_tools.py --only kubectl --only helm $(BIN) $(WANTED_ENV)/bin
 
 $(UV): constraints.txt
 	@echo "==> Python environment in $(VENV)"
@@ -77,24 +99,19 @@ $(PRODUCT): pyproject.toml setup.py $(UV) $(NATIVE_SOURCES)
 	@$(INSTALL) --reinstall-package dns-api --editable '.[standalone]'
 	@touch $@
 
-$(DEV): pyproject.toml $(UV)
-	@echo "==> development packages"
-	@$(INSTALL) --requirements pyproject.toml --extra dev
+$(VENV)/.extra-%: pyproject.toml $(UV)
+	@echo "==> $* packages"
+	@$(INSTALL) --requirements pyproject.toml --extra $*
 	@touch $@
 
-$(IMAGE_ENV)/.python: tools/conda_tools.py | tools
+$(IMAGE_ENV)/.python: tools/conda_tools.py | $(VENV)/.extra-download
 	@$(BIN)/python tools/conda_tools.py --python $(IMAGE_ENV)
 	@touch $@
 
 # CARGO=false skips a second Rust build: the extension in the checkout uses the stable ABI.
-$(IMAGE_ENV)/.ready: pyproject.toml constraints.txt $(IMAGE_ENV)/.python | $(PRODUCT)
-	@echo "==> test packages in $(IMAGE_ENV)"
-	@CARGO=false $(PIP_INSTALL) --python $(IMAGE_ENV)/bin/python --editable '.[test]'
-	@touch $@
-
-$(SYSTEM): docs/system-packages.txt | $(UV)
-	@echo "==> system packages"
-	@tools/system-packages $<
+$(IMAGE_ENV)/.extra-%: pyproject.toml constraints.txt $(IMAGE_ENV)/.python | $(PRODUCT)
+	@echo "==> $* packages in $(IMAGE_ENV)"
+	@CARGO=false $(PIP_INSTALL) --python $(IMAGE_ENV)/bin/python --editable '.[$*]'
 	@touch $@
 
 lock: $(UV) ## Update constraints.txt after editing pyproject.toml, keeping existing pins
@@ -109,9 +126,9 @@ run: $(PRODUCT) ## Run dns-api with the example zone; does not need root
 		"      To build it, install Rust $$(sed -n 's/^rust-version = "\(.*\)"/\1/p' server/native/Cargo.toml) or later and a C linker, then run: make --always-make run"
 	@$(BIN)/dns-api up --api $(API) --dns $(DNS) --data-dir $(DATA) -f examples/hosted
 
-test: setup ## Run the fast tests, or those in TESTS; DNS_API_SEED=random shuffles them
+test: setup-test ## Run the fast tests, or those in TESTS; DNS_API_SEED=random shuffles them
 	@echo "==> tests"
-	@$(PYTEST) $(SHUFFLE) $(or $(TESTS),$(FAST_TESTS))
+	@$(PYTEST) $(SHUFFLE) $(FAST_TESTS)
 
 # Every worker collects its own tests, so pass only the files that contain slow ones.
 SLOW_FILES = $(sort $(shell grep -rlF --include='test_*.py' mark.slow tests))
@@ -119,9 +136,9 @@ SLOW_FILES = $(sort $(shell grep -rlF --include='test_*.py' mark.slow tests))
 SLOW_WORKERS ?= 4
 PYTEST_SLOW = $(TEST_PYTHON) -m pytest -q --timeout=900 --durations=15 $(or $(TESTS),$(SLOW_FILES))
 
-test-slow: setup ## Run the slow tests and a short fuzz run (some need real zones in DNS_API_DATA)
+test-slow: setup ## Run the slow tests and a short fuzz run, or a part such as SHARD=2/8
 	@echo "==> slow tests"
-	@$(PYTEST_SLOW) -m 'slow and not endurance' -n $(SLOW_WORKERS) --dist loadgroup
+	@$(PYTEST_SLOW) -m 'slow and not endurance' -n $(SLOW_WORKERS) --dist loadgroup $(SHARD:%=--shard=%)
 
 test-endurance: setup ## Run every test with full iteration counts, including the endurance tests
 	@echo "==> endurance tests"
@@ -146,7 +163,7 @@ PLANE_INDEPENDENT := test_broken_dnssec test_fuzz test_guided_fuzz test_native_b
 	test_native_udp test_persistent test_tcp_turns test_zone_index transfer/test_diff transfer/test_native_packing \
 	transfer/test_notifier transfer/test_tsig
 
-test-pure: setup ## Run the name server tests without the native data plane
+test-pure: setup-test ## Run the name server tests without the native data plane
 	@echo "==> name server tests in pure Python"
 	@DNS_API_PURE_PYTHON=1 $(PYTEST) -m 'not slow or pure_python' tests/server $(PLANE_INDEPENDENT:%=--ignore=tests/server/%.py)
 
@@ -214,7 +231,7 @@ lint: setup ## Check style, types and import layers
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@echo "==> actionlint"
-	@$(BIN)/actionlint
+	@$(BIN)/actionlint .github/workflows/*.yaml
 	@echo "==> mypy"
 	@$(BIN)/mypy
 	@if [[ -n "$(CARGO_VERSION)" ]]; then $(MAKE) --no-print-directory lint-native; else echo "==> no cargo: Rust is not checked"; fi
@@ -230,10 +247,11 @@ lint-native: # Lint and test the Rust code
 	@RUSTFLAGS="-C link-arg=-Wl,--unresolved-symbols=ignore-all" cargo test --quiet --locked \
 		--manifest-path server/native/Cargo.toml --target-dir server/native/target/test
 
-format: setup ## Format the code
+format: $(UV) ## Format the code
+	@$(INSTALL) ruff
 	@$(BIN)/ruff check --fix .
 	@$(BIN)/ruff format .
-	@if [[ -n "$(CARGO_VERSION)" ]]; then for crate in $(CRATES); do cargo fmt --manifest-path $$crate/Cargo.toml; done; fi
+	@if cargo fmt --version &>/dev/null; then for crate in $(CRATES); do cargo fmt --manifest-path $$crate/Cargo.toml; done; fi
 
 manifests: setup ## Regenerate crds/, config/, the chart's derived files and the runbooks
 	@$(BIN)/python -m controllers.manifests crds

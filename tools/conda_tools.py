@@ -11,6 +11,8 @@ import argparse
 import asyncio
 import os
 import sys
+import urllib.error
+import urllib.request
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
@@ -28,13 +30,24 @@ PACKAGES: Final = {
 RELEASE_PACKAGES: Final = ("crane==0.21.6", PACKAGES["helm"])
 PYTHON: Final = "python==3.13.16 *_cp313"
 """The interpreter for the tests. Its minor version must match BASE_IMAGE in the Dockerfile."""
+CHANNEL: Final = "conda-forge"
+CONNECT_TIMEOUT_S: Final = 5
+
+
+def check_reachable(url: str) -> None:
+    """Raise OSError unless the server responds. Behind a firewall that drops packets, rattler retries for minutes."""
+    try:
+        urllib.request.urlopen(urllib.request.Request(url, method="HEAD"), timeout=CONNECT_TIMEOUT_S).close()
+    except urllib.error.HTTPError as response:
+        response.close()
 
 
 async def download(specs: Sequence[str], prefix: Path) -> None:
     """Install the packages and their dependencies into the prefix."""
     import rattler  # Slow to import, and most runs download nothing.
 
-    records = await rattler.solve(["conda-forge"], specs, virtual_packages=rattler.VirtualPackage.detect())
+    check_reachable(rattler.Channel(CHANNEL).base_url)
+    records = await rattler.solve([CHANNEL], specs, virtual_packages=rattler.VirtualPackage.detect())
     await rattler.install(records, prefix, show_progress=False)
 
 
@@ -49,24 +62,26 @@ def download_or_exit(specs: Sequence[str], prefix: Path, alternative: str) -> No
         sys.exit(f"error: Cannot install from conda-forge: {error}\n{alternative}")
 
 
-def install(prefix: Path, bin_dir: Path, override_dir: Path | None) -> None:
-    """Link every binary into `bin_dir`, downloading those that are neither overridden nor up to date."""
+def install(prefix: Path, bin_dir: Path, override_dir: Path | None, names: Sequence[str] = tuple(PACKAGES)) -> None:
+    """Link the binaries into `bin_dir`, and download those that are neither overridden nor up to date."""
     overrides = {name: override_dir / name for name in PACKAGES if override_dir and (override_dir / name).is_file()}
     if override_dir and not overrides:
         sys.exit(f"error: DNS_API_TOOLS={override_dir} contains none of {', '.join(PACKAGES)}. Correct or unset it.")
-    specs = sorted({spec for name, spec in PACKAGES.items() if name not in overrides})
-    download_or_exit(specs, prefix, "To use your own binaries, set DNS_API_TOOLS.")
+    # Link first, so that the overrides work even if the download of the others fails.
     bin_dir.mkdir(parents=True, exist_ok=True)
-    for name in PACKAGES:
+    for name in names:
         link, target = bin_dir / name, overrides.get(name, prefix / "bin" / name).resolve()
         if link.resolve() != target:
             link.unlink(missing_ok=True)
             link.symlink_to(target)
+    specs = sorted({PACKAGES[name] for name in names if name not in overrides})
+    download_or_exit(specs, prefix, "To use your own binaries, set DNS_API_TOOLS.")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bin_dirs", nargs="*", type=Path, help="Directories to link the binaries into.")
+    parser.add_argument("--only", action="append", choices=PACKAGES, help="Install this binary instead of all.")
     parser.add_argument("--python", type=Path, metavar="PREFIX", help="Install the tests' interpreter there.")
     parser.add_argument("--release", type=Path, metavar="PREFIX", help="Install the tools of tools/release there.")
     args = parser.parse_args()
@@ -76,7 +91,7 @@ def main() -> None:
         download_or_exit([PYTHON], args.python.absolute(), "To test with your own Python, set TEST_ENV=.venv.")
     override = os.environ.get("DNS_API_TOOLS")
     for bin_dir in args.bin_dirs:
-        install(PREFIX, bin_dir, Path(override).expanduser() if override else None)
+        install(PREFIX, bin_dir, Path(override).expanduser() if override else None, args.only or tuple(PACKAGES))
 
 
 if __name__ == "__main__":

@@ -19,9 +19,9 @@ CLOUD = ("manager", "route53", "cloudflare")
 EXTRAS = {
     "controllers": CLOUD,
     "standalone": CLOUD,
-    "tests": (*CLOUD, "dnstap", "test"),
+    "tests": (*CLOUD, "dnstap", "test", "test-slow"),
     "bench": CLOUD,
-    "tools": (*CLOUD, "test"),
+    "tools": (*CLOUD, "download", "test"),
 }
 OURS = {*PACKAGES, "tests", "bench", "tools"}
 # Transitive dependencies that are part of a declared library's public API.
@@ -91,7 +91,7 @@ def test_every_optional_dependency_has_an_install_hint() -> None:
     extras = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]["optional-dependencies"]
     providers = distributions_by_module()
     hinted = {(extra, canonical(name)) for module, extra in EXTRA_BY_MODULE.items() for name in providers[module]}
-    runtime_extras = extras.keys() - {"dev", "docs", "interop", "lint", "test"}
+    runtime_extras = extras.keys() - {"dev", "docs", "download", "interop", "lint", "test", "test-slow"}
     runtime_extras -= {provider.name for provider in REGISTRATIONS if provider.libraries}  # `enable` gives the hint.
     optional = {(extra, requirement_name(line)) for extra in runtime_extras for line in extras[extra]}
     assert {name for _, name in optional - hinted} <= {"dns-api"}, "extend EXTRA_BY_MODULE"

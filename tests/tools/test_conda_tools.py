@@ -46,6 +46,19 @@ def test_changed_pin_needs_a_download(prefix: Path, tmp_path: Path, monkeypatch:
         conda_tools.install(prefix, tmp_path, None)
 
 
+def test_selected_binaries_need_no_other_package(prefix: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(conda_tools.PACKAGES, "etcd", "etcd==99")
+    conda_tools.install(prefix, tmp_path / "bin", None, ["helm"])
+    assert [each.name for each in (tmp_path / "bin").iterdir()] == ["helm"]
+
+
+def test_override_is_linked_although_the_download_fails(prefix: Path, tmp_path: Path) -> None:
+    (prefix / "helm").touch()
+    with pytest.raises(SystemExit, match="conda-forge: offline"):
+        conda_tools.install(tmp_path / "empty", tmp_path, prefix)
+    assert (tmp_path / "helm").resolve() == prefix / "helm"
+
+
 def test_pinned_python_matches_the_images() -> None:
     (version,) = re.findall(r"^ARG BASE_IMAGE=\S+/python:(\d+\.\d+)-", (ROOT / "Dockerfile").read_text(), re.MULTILINE)
     assert conda_tools.PYTHON.startswith(f"python=={version}.")

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
+
+from tests.support.requirements import find_program
 
 SCRIPT = Path(__file__).parents[2] / "tools" / "system-packages"
 INSTALLED = "bash"
@@ -16,7 +17,8 @@ COMMANDS = {
     "dpkg-query": f'[ "$4" = {INSTALLED} ] && echo "install ok installed" || exit 1',
     "apt-get": 'echo "apt-get $*" >>"$LOG"; [ "$1" = install ] && cat "$POLICY_RC_D" >>"$LOG"; exit "${FAULT:-0}"',
     "systemctl": 'echo "systemctl $*" >>"$LOG"',
-    "sudo": 'exec "$@"',
+    "id": "echo 1000",
+    "sudo": 'if [ "$1" = --non-interactive ]; then shift; [ -z "$PASSWORD" ] || exit 1; fi; exec "$@"',
 }
 
 
@@ -28,24 +30,33 @@ def machine(tmp_path: Path) -> Path:
         program = tmp_path / "bin" / name
         program.write_text(f"#!/bin/bash\n{body}\n")
         program.chmod(0o755)
+    link_basic_programs(tmp_path / "bin")
     (tmp_path / "log").touch()
     return tmp_path
 
 
+def link_basic_programs(folder: Path) -> None:
+    """The host's PATH would also have the programs that the script is to install."""
+    for name in ("bash", "cat", "chmod", "env", "grep", "rm", "sed", "tee", "true"):
+        program = find_program(name)
+        assert program is not None
+        (folder / name).symlink_to(program)
+
+
 def install(machine: Path, *packages: str, exit_code: int = 0) -> int:
-    return run(machine, packages, f"{machine / 'bin'}:{os.environ['PATH']}", exit_code).returncode
+    return run(machine, packages, FAULT=str(exit_code)).returncode
 
 
-def run(machine: Path, packages: Sequence[str], path: str, exit_code: int = 0) -> subprocess.CompletedProcess[str]:
+def run(machine: Path, packages: Sequence[str], *options: str, **variables: str) -> subprocess.CompletedProcess[str]:
     listed = machine / "packages.txt"
     listed.write_text("# some packages\n" + "".join(f"{package}\n" for package in packages))
     environment = os.environ | {
-        "PATH": path,
+        "PATH": str(machine / "bin"),
         "LOG": str(machine / "log"),
         "POLICY_RC_D": str(machine / "policy-rc.d"),
-        "FAULT": str(exit_code),
+        **variables,
     }
-    return subprocess.run([SCRIPT, listed], env=environment, capture_output=True, text=True, check=False)
+    return subprocess.run([SCRIPT, *options, listed], env=environment, capture_output=True, text=True, check=False)
 
 
 def logged_commands(machine: Path) -> list[str]:
@@ -78,15 +89,28 @@ def test_existing_policy_rc_d_is_preserved(machine: Path) -> None:
 
 
 def test_policy_rc_d_is_removed_when_installation_fails(machine: Path) -> None:
-    assert install(machine, "knot", exit_code=100) == 100
+    assert install(machine, "knot", exit_code=100) == 1
     assert not (machine / "policy-rc.d").exists()
 
 
-def test_non_debian_system_warns_and_succeeds(tmp_path: Path) -> None:
-    for name in ("bash", "env", "grep", "sed"):
-        program = shutil.which(name)
-        assert program is not None
-        (tmp_path / name).symlink_to(program)
-    done = run(tmp_path, ["knot", "nsd"], str(tmp_path))
+def test_optional_installation_explains_sudo_and_asks_for_no_password(machine: Path) -> None:
+    done = run(machine, ["knot"], "--optional", PASSWORD="secret")
     assert done.returncode == 0
-    assert "install the equivalents of: knot nsd" in done.stderr
+    assert "Calling sudo" in done.stdout
+    assert "make system-packages" in done.stderr
+    assert logged_commands(machine) == []
+
+
+def test_optional_installation_survives_a_failure_of_apt(machine: Path) -> None:
+    done = run(machine, ["knot"], "--optional", FAULT="100")
+    assert (done.returncode, done.stderr) == (0, "warning: apt-get failed. Continuing without: knot\n")
+
+
+@pytest.mark.parametrize(
+    ("absent", "advice"), [("apt-get", "install the equivalents of: knot nsd"), ("sudo", "apt-get install knot nsd")]
+)
+def test_system_that_cannot_install_packages_warns_and_succeeds(machine: Path, absent: str, advice: str) -> None:
+    (machine / "bin" / absent).unlink()
+    done = run(machine, ["knot", "nsd"])
+    assert done.returncode == 0
+    assert advice in done.stderr
