@@ -21,9 +21,10 @@ import structlog
 from hypothesis import HealthCheck, settings
 
 from kube.event_loop import EventLoop
-from tests.cpu_report import CpuReport
+from tests.cpu_report import SHARD_NUMBER, CpuReport
 from tests.effort import SEED, effort
-from tests.isolation import has_real_control_plane, isolated, shares_installation
+from tests.isolation import has_real_control_plane, isolated
+from tests.shards import CI_SHARD_COUNT, Shard, find_group, shard_number
 from tests.simulation.world import active_world
 from tests.support import requirements
 
@@ -47,6 +48,10 @@ os.environ["DNS_API_RESOLV_CONF"] = os.devnull
 MEMORY_FILE_SYSTEM = "/dev/shm"
 MIN_FREE_BYTES = 4 * 2**30
 REPORTED_LOG_ENTRIES = 50
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--shard", type=Shard.parse, metavar="NUMBER/COUNT", help="Run only one part of the tests.")
 
 
 @pytest.hookimpl(tryfirst=True)  # Hypothesis reads its option in the same hook.
@@ -109,18 +114,16 @@ def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.Tes
 
 @pytest.hookimpl(tryfirst=True)  # xdist 3.8 reads the groups in the same hook.
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """With `--dist loadgroup`, keep a module on one worker, so that its fixtures and caches are built once.
-
-    The simulator's modules are the exception. Some take minutes, and their tests start their own clusters.
-    """
+    """Select the tests of `--shard`. With `--dist loadgroup`, tell xdist which ones stay on one worker."""
+    if shard := config.getoption("shard"):
+        items[:] = [item for item in items if shard_number(item, shard.count) == shard.number]
     if not config.getoption("loadgroup", default=False):
         return
     for item in items:
-        if item.get_closest_marker("xdist_group"):
-            continue
-        module_path = item.nodeid.partition("::")[0]
-        if shares_installation(item) or not module_path.startswith("tests/simulation/"):
-            item.add_marker(pytest.mark.xdist_group(module_path))
+        item.stash[SHARD_NUMBER] = shard_number(item, CI_SHARD_COUNT)
+        group = find_group(item)
+        if group is not None and not item.get_closest_marker("xdist_group"):
+            item.add_marker(pytest.mark.xdist_group(group))
 
 
 @pytest.fixture

@@ -12,6 +12,8 @@ from typing import Final
 import pytest
 
 REPORTED_MODULES: Final = 10
+SHARD_NUMBER: Final = pytest.StashKey[int]()
+"""The shard of CI that runs a test. Only the slow tests have one."""
 
 
 class CpuReport:
@@ -20,22 +22,27 @@ class CpuReport:
     def __init__(self) -> None:
         self._charged_s = 0.0
         self._by_module_s: dict[str, float] = defaultdict(float)
+        self._by_shard_s: dict[int, float] = defaultdict(float)
 
     def pytest_collection_finish(self) -> None:
         self._charged_s = _used_cpu_s()
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_makereport(self) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         report = yield
         used_s = _used_cpu_s()
         # An xdist worker sends all attributes of a report to the process that prints the summary.
         vars(report)["cpu_s"] = used_s - self._charged_s
+        vars(report)["shard"] = item.stash.get(SHARD_NUMBER, None)
         self._charged_s = used_s
         return report
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         # The report of a crashed worker has no measurement.
-        self._by_module_s[report.fspath] += getattr(report, "cpu_s", 0.0)
+        cpu_s = getattr(report, "cpu_s", 0.0)
+        self._by_module_s[report.fspath] += cpu_s
+        if shard := getattr(report, "shard", None):
+            self._by_shard_s[shard] += cpu_s
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         if len(self._by_module_s) < 2:
@@ -45,6 +52,9 @@ class CpuReport:
         ranking = sorted(self._by_module_s.items(), key=lambda item: item[1], reverse=True)
         for module, cpu_s in ranking[:REPORTED_MODULES]:
             terminalreporter.write_line(f"{cpu_s:7.1f} s  {module}")
+        if self._by_shard_s:
+            shards = (f"{number}: {cpu_s:.0f} s" for number, cpu_s in sorted(self._by_shard_s.items()))
+            terminalreporter.write_line(f"CPU time by shard: {', '.join(shards)}")
 
 
 def _used_cpu_s() -> float:

@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  merge_group:
   workflow_call:
 
 permissions:
@@ -14,28 +15,53 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
+  # Together, these jobs are `.ci/run`. tests/tools/test_ci_script.py checks that none is missing.
   test:
+    name: ${{ matrix.stage }} (${{ matrix.test-env }})
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 40
     strategy:
       fail-fast: false
       matrix:
-        test-env: [.venv, .venv/image-python] # the oldest supported Python version and the one in the images
+        stage: [fast, pure, slow 1/8, slow 2/8, slow 3/8, slow 4/8, slow 5/8, slow 6/8, slow 7/8, slow 8/8]
+        # The Python version of the images, and the oldest supported one. A pull request runs only the fast tests on both.
+        test-env: ${{ fromJSON(github.event_name == 'pull_request' && '[".venv/image-python"]' || '[".venv/image-python", ".venv"]') }}
+        include:
+          - {stage: fast, test-env: .venv}
+          - {stage: lint, test-env: .venv}
+          - {stage: kube, test-env: .venv}
     env:
+      STAGE: ${{ matrix.stage }}
       TEST_ENV: ${{ matrix.test-env }}
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # The upgrade tests run an earlier commit.
+          fetch-depth: 0 # The upgrade tests start from the latest release tag.
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
+      # The environments are rebuilt from these caches, so a stale one cannot change what is tested.
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/uv
+            ~/.cache/rattler
+            ~/.cargo/registry
+            server/native/target
+            bench/generator/target
+            .mypy_cache
+          key: ${{ env.CACHE }}-${{ hashFiles('constraints.txt', 'tools/conda_tools.py', '*/*/Cargo.lock') }}
+          restore-keys: ${{ env.CACHE }}-
+        env:
+          CACHE: ${{ startsWith(matrix.stage, 'slow') && 'slow' || matrix.stage }}-${{ matrix.test-env == '.venv' && 'host' || 'image' }}
       - name: Allow unprivileged user namespaces, which tools/with-netns needs
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run
+      - run: xargs .ci/run <<<"$STAGE"
 
+  # The remaining jobs take too long for a pull request. They run in the merge queue, on main and before a release.
   wheel:
+    if: github.event_name != 'pull_request'
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
@@ -45,6 +71,7 @@ jobs:
       - run: make test-wheel TEST_ENV=.venv
 
   pods:
+    if: github.event_name != 'pull_request'
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
@@ -64,6 +91,7 @@ jobs:
         run: kubectl -n dns-api-system logs --selector app.kubernetes.io/name=dns-api --prefix --tail=200
 
   images:
+    if: github.event_name != 'pull_request'
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:

@@ -6,9 +6,14 @@ import os
 import subprocess
 from pathlib import Path
 
+import pytest
+import yaml
+
+from tests.shards import CI_SHARD_COUNT
 from tools.process import ROOT
 
 FAKE_MAKE = """#!/bin/sh
+echo "require=$DNS_API_REQUIRE_ALL $*" >>"$(dirname "$0")/calls"
 for target; do
     case " $FAILING_TESTS " in *" $target "*) echo "1 failed, 2 passed in 3.00s ($target)"; exit 2;; esac
     case " $FAILING_CHECKS " in *" $target "*) exit 2;; esac
@@ -17,7 +22,7 @@ done
 """
 
 
-def run_ci(folder: Path, failing_tests: str = "", failing_checks: str = "") -> tuple[int, list[str]]:
+def run_ci(folder: Path, *arguments: str, failing_tests: str = "", failing_checks: str = "") -> tuple[int, list[str]]:
     """Return the exit status and the lines of output."""
     make = folder / "make"
     make.write_text(FAKE_MAKE)
@@ -27,7 +32,9 @@ def run_ci(folder: Path, failing_tests: str = "", failing_checks: str = "") -> t
         "FAILING_TESTS": failing_tests,
         "FAILING_CHECKS": failing_checks,
     }
-    result = subprocess.run([ROOT / ".ci" / "run"], env=environment, capture_output=True, text=True, check=False)
+    result = subprocess.run(
+        [ROOT / ".ci" / "run", *arguments], env=environment, capture_output=True, text=True, check=False
+    )
     return result.returncode, result.stdout.splitlines()
 
 
@@ -58,3 +65,30 @@ def test_failure_without_a_summary_fails_the_run(tmp_path: Path) -> None:
     status, lines = run_ci(tmp_path, failing_checks="lint")
     assert status == 1
     assert lines[-2].startswith("==> FAILED: Lint")
+
+
+def words_passed_to_make(folder: Path, *stages: str) -> list[str]:
+    for stage in stages:
+        assert run_ci(folder, *stage.split())[0] == 0
+    words = (folder / "calls").read_text().split()
+    (folder / "calls").unlink()
+    return words
+
+
+def test_jobs_of_the_workflow_cover_every_stage_and_shard(tmp_path: Path) -> None:
+    workflow = yaml.safe_load((ROOT / ".github/workflows/ci.yaml").read_text())
+    matrix = workflow["jobs"]["test"]["strategy"]["matrix"]
+    stages = {*matrix["stage"], *(job["stage"] for job in matrix["include"])}
+    shards = {f"SHARD={number}/{CI_SHARD_COUNT}" for number in range(1, CI_SHARD_COUNT + 1)}
+
+    everything = set(words_passed_to_make(tmp_path, ""))
+    side_by_side = set(words_passed_to_make(tmp_path, *stages))
+
+    # The target of each stage installs what it needs.
+    assert side_by_side == everything - {"setup", "SHARD="} | shards
+    assert "require=1" in everything
+
+
+@pytest.mark.parametrize("arguments", ["fats", "fast 1/8", "slow 1/8 2/8"])
+def test_unknown_stage_or_surplus_argument_runs_nothing(tmp_path: Path, arguments: str) -> None:
+    assert run_ci(tmp_path, *arguments.split()) == (2, [])
