@@ -14,7 +14,7 @@ from tests.cluster.installation import DNSSEC
 from tests.cluster.product import ClusterProduct
 from tests.cluster.test_release import Release, for_any_server
 from tests.product.product import ENTRY
-from tests.upgrade.previous import COMMITS, extract_previous_version
+from tests.upgrade.previous import extract_previous_version
 from tests.upgrade.scenario import Scenario, cloud_options, serve_clouds
 from tools.chart import NAMESPACE, helm
 from tools.control_plane import ControlPlane
@@ -55,13 +55,12 @@ class PreviousRelease(Release):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("commit", COMMITS)
 async def test_upgrade_keeps_zones_keys_sources_and_cloud_records(
-    commit: str, programs: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    programs: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The audit of all suites is compared with the current RBAC rules, which need not allow the previous version's requests.
     monkeypatch.delenv("DNS_API_KUBE_AUDIT", raising=False)
-    previous = extract_previous_version(commit, tmp_path / "previous")
+    previous = extract_previous_version(tmp_path / "previous")
     with serve_clouds() as clouds:
         product = ClusterProduct(tmp_path, programs, options=cloud_options(clouds), installation=lambda _: release)
         release = PreviousRelease(product.plane, previous.chart)

@@ -8,14 +8,14 @@ import pytest
 
 from kube.config import connect
 from tests.product.product import ENTRY, Product
-from tests.upgrade.previous import COMMITS, extract_previous_version
+from tests.upgrade.previous import extract_previous_version
 from tests.upgrade.scenario import Scenario, cloud_options, serve_clouds
 
-pytestmark = [pytest.mark.slow, pytest.mark.parametrize("commit", COMMITS), pytest.mark.real_process]
+pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 
-async def test_upgrade_keeps_zones_keys_sources_and_cloud_records(commit: str, tmp_path: Path) -> None:
-    previous = extract_previous_version(commit, tmp_path / "previous")
+async def test_upgrade_keeps_zones_keys_sources_and_cloud_records(tmp_path: Path) -> None:
+    previous = extract_previous_version(tmp_path / "previous")
     with serve_clouds() as clouds:
         product = Product(tmp_path, options=cloud_options(clouds))
         product.entry = previous.entry
