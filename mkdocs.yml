@@ -122,6 +122,7 @@ nav:
   - development/writing-a-provider.md
   - development/simulator.md
   - development/cloud-fakes.md
+  - development/test-data.md
   - development/real-kubernetes.md
   - development/real-pods.md
   - development/zone-store.md

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 from pathlib import Path
 from typing import Any
 from unittest.mock import ANY
@@ -21,6 +20,7 @@ from tests.cli.command import Cli, Result
 from tests.operations.test_zone_import import HEAD, TARGET, ZONES, imported, specs
 from tests.ownership.primary import KINDS, ZONE, ZONE_TEXT, run_primary
 from tests.server.transfer.daemon import ALGORITHM, KEY_NAME, SECRET
+from tests.support.data import ZONE_NAMES, find_zone_file
 from tests.support.name_servers import HOST
 from zonemodel.records import CORE_TYPES
 from zonemodel.zonefile.codec import read_zone_file
@@ -392,15 +392,15 @@ def test_missing_file_is_reported() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA is not set")
-def test_real_zones_are_imported_except_the_root() -> None:
-    for path in sorted((Path(os.environ["DNS_API_DATA"]) / "zones").glob("*.zone")):
-        zone = read_zone_file(path, None)
-        if zone.origin == b"\0":
-            assert "cannot import zone .: " in run(path).stderr
-            continue
-        found = import_zone(zone, TARGET)
-        apex_sets = sum(each.owner == zone.origin and each.rdtype in {2, 6} for each in zone.rrsets)
-        assert len(zone.rrsets) == len(found.record_sets) + len(found.skipped) + apex_sets
-        names = [each["metadata"]["name"] for each in found.record_sets]
-        assert len(set(names)) == len(names)
+@pytest.mark.parametrize("name", ZONE_NAMES)
+def test_real_zones_are_imported_except_the_root(name: str) -> None:
+    path = find_zone_file(name)
+    zone = read_zone_file(path, None)
+    if zone.origin == b"\0":
+        assert "cannot import zone .: " in run(path).stderr
+        return
+    found = import_zone(zone, TARGET)
+    apex_sets = sum(each.owner == zone.origin and each.rdtype in {2, 6} for each in zone.rrsets)
+    assert len(zone.rrsets) == len(found.record_sets) + len(found.skipped) + apex_sets
+    names = [each["metadata"]["name"] for each in found.record_sets]
+    assert len(set(names)) == len(names)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import importlib
 import json
-import os
 from collections import defaultdict
 from pathlib import Path
 
@@ -21,10 +20,10 @@ from tests.interop.check_clients import DHCP, DHCP_SETTINGS, dig, wait_until_reg
 from tests.interop.kea import run_kea
 from tests.readme.shell import code_blocks
 from tests.readme.test_readme import run_up
+from tests.support.data import ZONE_NAMES, find_zone_file
 from tools.polling import poll_until
 from zonemodel.name import Fqdn
 
-ZONES = sorted(Path(os.environ.get("DNS_API_DATA", "missing"), "zones").glob("*.zone"))
 INGRESS = {
     "apiVersion": "networking.k8s.io/v1",
     "kind": "Ingress",
@@ -65,9 +64,10 @@ def test_dig_follows_a_command_an_ingress_an_import_and_kea(tmp_path: Path) -> N
         wait_until_registered(shell, leases)
 
 
-@pytest.mark.parametrize("path", ZONES, ids=lambda path: path.stem)
-def test_pointers_agree_with_octodns_except_for_wildcards_and_glue(path: Path) -> None:
+@pytest.mark.parametrize("zone_name", ZONE_NAMES)
+def test_pointers_agree_with_octodns_except_for_wildcards_and_glue(zone_name: str) -> None:
     """The records are placed below a common domain, because neither program manages the root."""
+    path = find_zone_file(zone_name)
     origin = "." if "root" in path.stem else path.stem.split("-")[-1]
     source = dns.zone.from_file(str(path), origin, check_origin=False)
     record, zone, arpa = (importlib.import_module(f"octodns.{name}") for name in ("record", "zone", "processor.arpa"))
@@ -110,4 +110,5 @@ def test_pointers_agree_with_octodns_except_for_wildcards_and_glue(path: Path) -
             counts[
                 "equal" if len(listed) == len(served) == 1 else "several" if served else "cut" if hosts else "wildcard"
             ] += 1
+    assert counts
     print(path.stem, dict(counts))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -26,6 +25,7 @@ from operations.imports.importer import import_zone
 from operations.read.manifests import Manifest
 from tests.standalone.insecure import InsecureApiServer
 from tests.support import objects
+from tests.support.data import find_zone_file
 from tests.support.objects import PROVIDER, manifest, new_namespace
 from zonemodel.hosted_zone import SOA, HostedZoneSpec, NameServer
 from zonemodel.name import WireName, to_wire
@@ -117,13 +117,10 @@ def test_round_trip_preserves_all_supported_records(name: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA is not set")
-def test_round_trip_preserves_real_zones() -> None:
-    for path in sorted((Path(os.environ["DNS_API_DATA"]) / "zones").glob("*.zone")):
-        if (
-            read_zone_file(path, None).origin != b"\0" and "4592" not in path.name
-        ):  # The RFC 4592 zone has no valid MNAME.
-            assert_round_trip(path)
+@pytest.mark.parametrize("name", ["corp.example", "rfc-2308-example", "rfc-6672-example.com", "rfc-9471-test"])
+def test_round_trip_preserves_real_zones(name: str) -> None:
+    """Root zones cannot be imported, and the zone of RFC 4592 has no valid MNAME."""
+    assert_round_trip(find_zone_file(name))
 
 
 def test_soa_and_ns_come_from_the_zone_class() -> None:

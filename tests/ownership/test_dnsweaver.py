@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import itertools
 import json
-import os
 from pathlib import Path
 
 import dns.asyncquery
@@ -29,9 +28,9 @@ from tests.ownership.fake_zone import ZONE, FakeBackend, run, run_until
 from tests.ownership.primary import ZONE_TEXT, is_update, lossy, run_primary
 from tests.ownership.test_command import document
 from tests.support.name_servers import HOST
+from tests.support.requirements import require_data
 from zonemodel.name import Fqdn
 
-FIXTURE = Path(os.environ.get("DNS_API_DATA", "missing"), "dnsweaver", "ownership-v1.json")
 ADDRESS = Member(MemberType.A, "192.0.2.1")
 WWW = build_entry(PROD, Fqdn(f"www.{ZONE}"), ADDRESS)
 LONG = ".".join(["x" * 58] * 4)
@@ -77,9 +76,8 @@ def test_unversioned_entry_affects_only_its_name() -> None:
     assert check_zone_deletion(view)
 
 
-@pytest.mark.skipif(not FIXTURE.is_file(), reason="DNS_API_DATA has no dnsweaver fixture")
 def test_fixture_of_dnsweaver_is_read_and_continued() -> None:
-    fixture = json.loads(FIXTURE.read_text())
+    fixture = json.loads(require_data("dnsweaver/ownership-v1.json").read_text())
     backend, owner = FakeBackend(), OwnerID("fixture")
     for record in fixture["records"]:
         backend.content.put(record["hostname"], record["target"].encode())

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import secrets
 from contextlib import suppress
 from pathlib import Path
@@ -18,11 +17,11 @@ from tests.cli.test_zone_import import documents, run
 from tests.effort import effort
 from tests.product.product import Up
 from tests.standalone.kubectl.command import Command
+from tests.support.data import DATA
 from tools.polling import poll_until
 
 pytestmark = pytest.mark.real_process
 
-MIGRATION = Path(os.environ.get("DNS_API_DATA", "/nonexistent")) / "migration"
 LABELS = st.text("ab0_", min_size=1, max_size=4)
 STRINGS = st.binary(max_size=20).map(lambda data: '"' + "".join(f"\\{octet:03}" for octet in data) + '"')
 TTLS = st.integers(1, 2**31 - 1)
@@ -71,12 +70,11 @@ def assert_survives(product: Up, kubectl: Command, path: Path) -> None:
     assert split_serial(transfer()) == (serial, expected)
 
 
-@pytest.mark.skipif(not MIGRATION.is_dir(), reason="migration zones not found in DNS_API_DATA")
 @pytest.mark.parametrize("domain", ["office.example", "2.0.192.in-addr.arpa"])
 @pytest.mark.slow
 @pytest.mark.cluster
 def test_migration_zone_is_served_unchanged(product: Up, kubectl: Command, domain: str) -> None:
-    assert_survives(product, kubectl, MIGRATION / f"{domain}.zone")
+    assert_survives(product, kubectl, DATA / "migration" / f"{domain}.zone")
 
 
 @pytest.mark.slow

@@ -1,8 +1,7 @@
-"""Serve and import the real zone files in $DNS_API_DATA/zones."""
+"""Serve and import the example zones and the real root zone."""
 
 from __future__ import annotations
 
-import os
 import subprocess
 import sys
 from pathlib import Path
@@ -20,24 +19,19 @@ from tests.product.harness import Object
 from tests.product.product import ROOT, Up
 from tests.product.real_zone import PROBE, AnswerChecker, RealZone
 from tests.product.server_process import run_server
+from tests.support.data import ZONE_NAMES, find_zone_file
 
-DATA = os.environ.get("DNS_API_DATA", "")
-FILES = sorted(Path(DATA).glob("zones/*.zone")) if DATA else []
 IMPORTED = "corp.example"
 LIMIT_S = 300.0
 PARTIAL_IMPORT = 3
 """Exit code of an import that skipped records."""
 
-pytestmark = [
-    pytest.mark.real_process,
-    pytest.mark.slow,
-    pytest.mark.timeout(600),
-    pytest.mark.skipif(not FILES, reason="no files match $DNS_API_DATA/zones/*.zone"),
-]
+pytestmark = [pytest.mark.real_process, pytest.mark.slow, pytest.mark.timeout(600)]
 
 
-@pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
-def test_served_zone_matches_zone_file(path: Path, tmp_path: Path) -> None:
+@pytest.mark.parametrize("zone_name", ZONE_NAMES)
+def test_served_zone_matches_zone_file(zone_name: str, tmp_path: Path) -> None:
+    path = find_zone_file(zone_name)
     zone = RealZone(path)
     with run_server(tmp_path, "--zonefile", str(path)) as server:
         checker = AnswerChecker(zone, server.dns)
@@ -51,7 +45,7 @@ def test_served_zone_matches_zone_file(path: Path, tmp_path: Path) -> None:
 
 
 async def test_imported_zone_matches_zone_file(own_product: Up, tmp_path: Path) -> None:
-    path = next(path for path in FILES if path.stem == IMPORTED)
+    path = find_zone_file(IMPORTED)
     async with connect(own_product.kubeconfig) as client:
         harness = await new_harness(own_product, client)
         claims = imported(path, harness.namespace, tmp_path / "manifests.yaml")

@@ -1,11 +1,8 @@
-"""Tests against answers on which other name servers agree, read from the directory in DNS_API_DATA."""
+"""Tests against answers on which other name servers agree."""
 
 from __future__ import annotations
 
-import json
-import os
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import dns.flags
@@ -17,21 +14,15 @@ import pytest
 
 from server.config import ZoneFile
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
+from tests.support.data import read_yaml
 
-FILE = Path(os.environ.get("DNS_API_DATA", "/nonexistent")) / "auth_vectors.json"
-
-pytestmark = pytest.mark.skipif(not FILE.is_file(), reason="auth_vectors.json not found in DNS_API_DATA")
-
-
-def vectors() -> dict[str, Any]:
-    found: dict[str, Any] = json.loads(FILE.read_text()) if FILE.is_file() else {"zones": {}, "queries": []}
-    return found
+VECTORS = read_yaml("peer-answers.yaml")
 
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ThreadedServer]:
     folder = tmp_path_factory.mktemp("zones")
-    for name, text in vectors()["zones"].items():
+    for name, text in VECTORS["zones"].items():
         (folder / name).write_text(text)
     files = tuple(ZoneFile(path, path.name) for path in sorted(folder.iterdir()))
     with run_in_thread(config(zone_files=files)) as found:
@@ -49,18 +40,14 @@ def lines(section: list[dns.rrset.RRset]) -> set[str]:
     return found
 
 
-@pytest.mark.parametrize(
-    "case", vectors()["queries"], ids=lambda case: f"{case['case']} {case['qname'][-30:]} {case['qtype']}"
-)
+@pytest.mark.parametrize("case", VECTORS["queries"], ids=lambda case: f"{case['qname'][-30:]} {case['qtype']}")
 def test_answer_matches_reference_server_consensus(case: dict[str, Any], server: ThreadedServer) -> None:
-    edns = {} if case["edns_size"] is None else {"use_edns": 0, "payload": case["edns_size"]}
-    reply = server.target.query(case["qname"], case["qtype"], tcp=case["transport"] == "tcp", **edns)
+    reply = server.target.query(case["qname"], case["qtype"])
     assert dns.rcode.to_text(reply.rcode()) == case["rcode"]
     assert bool(reply.flags & dns.flags.AA) is case["aa"]
-    assert bool(reply.flags & dns.flags.TC) is case["tc"]
-    if case["answer"] is not None:
-        assert lines(reply.answer) == set(case["answer"])
-    if case["authority"] is not None and not (case["answer"] and case["aa"] and not case["authority"]):
+    assert not reply.flags & dns.flags.TC
+    assert lines(reply.answer) == set(case["answer"])
+    is_authority_optional = case["answer"] and case["aa"] and not case["authority"]
+    if not is_authority_optional:
         assert lines(reply.authority) == set(case["authority"])
-    if case["additional"]:
-        assert lines(reply.additional) >= set(case["additional"])
+    assert lines(reply.additional) >= set(case["additional"])

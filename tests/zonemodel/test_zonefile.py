@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 import dns.rdatatype
@@ -11,6 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.effort import effort
+from tests.support.data import ZONE_NAMES, find_zone_file
 from zonemodel.name import WireName, from_labels, to_wire
 from zonemodel.records import RecordBodies, encode_bodies
 from zonemodel.records.mx import MXBody, MXRecord
@@ -421,10 +421,7 @@ def test_sample_record_types_round_trip(sample: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA is not set")
-def test_real_zones_round_trip() -> None:
-    paths = sorted((Path(os.environ["DNS_API_DATA"]) / "zones").glob("*.zone"))
-    assert paths
-    for path in paths:
-        zone = read_zone_file(path, None)
-        assert sets_of(parse_zone_text(format_zone_file(zone), None, "written")) == sets_of(zone), path.name
+@pytest.mark.parametrize("name", ZONE_NAMES)
+def test_real_zones_round_trip(name: str) -> None:
+    zone = read_zone_file(find_zone_file(name), None)
+    assert sets_of(parse_zone_text(format_zone_file(zone), None, "written")) == sets_of(zone)

@@ -1,17 +1,18 @@
-"""Exchanges with Route 53 and Cloudflare that other projects recorded. See docs/development/cloud-fakes.md."""
+"""Exchanges with Route 53 and Cloudflare that other projects recorded. See docs/development/test-data.md."""
 
 from __future__ import annotations
 
 import gzip
 import json
-import os
 from dataclasses import dataclass
 from pathlib import Path
 
-import pytest
+from tests.support.requirements import require_data
 
-FOLDER = Path(os.environ.get("DNS_API_DATA", "missing"), "cloud-recordings")
-needs_recordings = pytest.mark.skipif(not FOLDER.is_dir(), reason="DNS_API_DATA has no cloud-recordings")
+
+def find_recording(name: str) -> Path:
+    """Return the path of a file, or skip the test."""
+    return require_data("cloud-recordings") / name
 
 
 @dataclass(frozen=True)
@@ -29,6 +30,6 @@ class Exchange:
 
 def read_exchanges(*names: str) -> list[Exchange]:
     lines = (
-        line for name in names for line in gzip.decompress((FOLDER / f"{name}.jsonl.gz").read_bytes()).splitlines()
+        line for name in names for line in gzip.decompress(find_recording(f"{name}.jsonl.gz").read_bytes()).splitlines()
     )
     return [Exchange(**json.loads(line)) for line in lines]

@@ -1,4 +1,4 @@
-"""The settings of real installations, from DNS_API_DATA: external-dns fills the zones, and the trial must agree with it.
+"""The settings of real installations: external-dns fills the zones, and the trial must agree with it.
 
 Route 53 is moto, Cloudflare is our fake, and one stand-in webhook takes the place of every other service. The workloads
 are invented: each kind, with and without the annotations that the installation uses, on a public and an internal Gateway.
@@ -33,6 +33,7 @@ from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.interop.external_dns import workloads as make
 from tests.interop.external_dns.scenario import TIMEOUT_S, Cluster, install_source_crds, run_moto
+from tests.support.data import read_yaml
 from tests.support.name_servers import wait_for
 from tests.support.objects import new_namespace
 from tools.chart import CHART, NAMESPACE, Manifest, helm
@@ -40,8 +41,7 @@ from tools.process import ManagedProcess
 
 pytestmark = pytest.mark.real_process
 
-DATA = Path(os.environ.get("DNS_API_DATA", "")) / "existing-zones" / "installations.jsonl"
-INSTALLATIONS = [json.loads(line) for line in DATA.read_text().splitlines()] if DATA.exists() else []
+INSTALLATIONS = read_yaml("external-dns-installations.yaml")
 LEGACY, NEW = "external-dns.alpha.kubernetes.io/", "external-dns.kubernetes.io/"
 PUBLIC, INTERNAL = "envoy-external", "envoy-internal"
 PROTOCOLS = {"HTTPRoute": "HTTP", "GRPCRoute": "HTTP", "TLSRoute": "TLS", "TCPRoute": "TCP", "UDPRoute": "UDP"}

@@ -18,9 +18,7 @@ from tests.controllers.providers.cloudflare.fake.errors import (
     ApiError,
 )
 from tests.controllers.providers.cloudflare.fake.record import Record, apply_patch, check_conflict, validate_record
-from tests.controllers.providers.recordings import FOLDER, Exchange, needs_recordings, read_exchanges
-
-pytestmark = needs_recordings
+from tests.controllers.providers.recordings import Exchange, find_recording, read_exchanges
 
 COMPARED_FIELDS = ("type", "name", "content", "priority", "ttl", "proxied", "proxiable", "comment", "tags")
 
@@ -68,7 +66,8 @@ def test_client_reads_every_record(exchanges: list[Exchange]) -> None:
 
 
 def test_client_reads_the_data_of_every_supported_type() -> None:
-    pages = [json.loads(each.read_text()) for each in FOLDER.glob("cloudflare-dns_records-page-*.json")]
+    files = [find_recording(f"cloudflare-dns_records-page-{number}.json") for number in (1, 2, 3)]
+    pages = [json.loads(each.read_text()) for each in files]
     supported = [each for page in pages for each in page["result"] if each["type"] in CODECS]
     assert supported
     # These files were edited by hand, and some of their IDs are malformed.

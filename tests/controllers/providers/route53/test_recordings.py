@@ -24,14 +24,12 @@ from controllers.providers.route53.session import CredentialChain, SessionCache
 from kube.objects import ObjectKey
 from kube.ratelimit import RateLimiter, RateLimitPolicy
 from kube.timestamp import utc_now
-from tests.controllers.providers.recordings import FOLDER, Exchange, needs_recordings, read_exchanges
+from tests.controllers.providers.recordings import Exchange, find_recording, read_exchanges
 from tests.controllers.providers.route53.fake import server, xml
 from tests.controllers.providers.route53.fake.errors import AwsError
 from tests.controllers.providers.route53.fake.name import parse_name
 from tests.controllers.providers.route53.fake.zone import HostedZone, Wire, parse_record_set
 from tests.controllers.providers.route53.harness import ACCOUNT, KEY_ID, SECRET
-
-pytestmark = needs_recordings
 
 DOMAIN = "fullcr1stal.tk"
 
@@ -111,7 +109,7 @@ def test_fake_gives_the_recorded_responses() -> None:
 
 
 def test_weighted_aliases_of_the_snapshots_are_manageable() -> None:
-    snapshots = json.loads((FOLDER / "localstack-route53-recordset.json").read_text())
+    snapshots = json.loads(find_recording("localstack-route53-recordset.json").read_text())
     listings = [listing for each in snapshots.values() for listing in each["recorded-content"].values()]
     members = [each for listing in listings for each in listing["ResourceRecordSets"] if "SetIdentifier" in each]
     assert members
