@@ -28,7 +28,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # The upgrade tests run an earlier commit.
+          fetch-depth: 0 # The upgrade tests need the latest release tag.
           persist-credentials: false
       - uses: actions/setup-go@v6
         if: contains(matrix.targets, 'interop')
