@@ -152,10 +152,10 @@ def _setting_option(registration: ProviderRegistration, setting: ProviderFlag) -
     return _option(f"{registration.name}_{setting.name}", setting.default, setting.help)
 
 
-def _option(name: str, default: Any, text: str) -> inspect.Parameter:
+def _option(name: str, default: Any, text: str, *, minimum: int | None = None) -> inspect.Parameter:
     flag = _flag(name)
     flags = f"{flag}/--no-{flag.removeprefix('--')}" if isinstance(default, bool) else flag
-    return _parameter(name, default, typer.Option(flags, envvar=name.upper(), help=text))
+    return _parameter(name, default, typer.Option(flags, envvar=name.upper(), help=text, min=minimum))
 
 
 def _parameter(name: str, default: Any, option: Any) -> inspect.Parameter:
@@ -173,7 +173,8 @@ def _app_options(default_sources: frozenset[str]) -> Iterator[inspect.Parameter]
     text = "Seconds to keep the records of a removed hostname, so that another source can take it over."
     yield _option("endpoint_deletion_delay", DELETION_DELAY_S, text)
     text = "Maximum number of hostnames that the sources of one namespace can publish. Lowering it deletes nothing."
-    yield _option("endpoint_max_hostnames", MAX_HOSTNAMES_PER_NAMESPACE, text)
+    # Zero looks like "unlimited", but would refuse every new hostname.
+    yield _option("endpoint_max_hostnames", MAX_HOSTNAMES_PER_NAMESPACE, text, minimum=1)
     yield from (
         _option(f"{source.name}_source_enabled", source.name in default_sources, source.help) for source in SOURCES
     )

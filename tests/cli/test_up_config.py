@@ -39,6 +39,7 @@ CHECKED = ("record", "set", "www.home.example", "A", "10.0.0.71", "--health-chec
         ("rate-limit-exempt = []", "remove the setting"),
         ("udp-payload = 100", "udp-payload: must be at least 512"),
         ("rate-limit = 1.5", "rate-limit: must be an integer"),
+        ("endpoint-max-hostnames = 0", "endpoint-max-hostnames: must be at least 1"),
         ('log-level = "loud"', "log-level: "),
         ('dns = "53"', "dns: must be HOST:PORT"),
         ('health-check-networks = ["lan"]', 'health-check-networks: "lan" must be an address'),

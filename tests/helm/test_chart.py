@@ -10,6 +10,7 @@ from collections.abc import Iterator
 import pytest
 import yaml
 
+from controllers.apps.endpoint.limit import MAX_HOSTNAMES_PER_NAMESPACE
 from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
 from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.registry import REGISTRATIONS
@@ -232,6 +233,7 @@ def test_custom_certificate_does_not_need_cert_manager() -> None:
         (("webhook.certManager.enabled=false",), "webhook.tls: secretName and caBundle are required"),
         (("providers.bind.enabled=true",), "additional properties 'bind' not allowed"),
         (("manager.replicas=0",), "minimum"),
+        (("endpoint.maxHostnamesPerNamespace=0",), "maxHostnamesPerNamespace': minimum"),
         (("manager.log.level=loud",), "value must be one of"),
         (("providers.hosted.server.port=99999",), "maximum"),
         (("providers.hosted.server.watchNamespace=Not_A_Name",), "does not match pattern"),
@@ -254,6 +256,11 @@ def test_custom_certificate_does_not_need_cert_manager() -> None:
 )
 def test_invalid_values_are_rejected_by_name(settings: tuple[str, ...], message: str) -> None:
     assert message in render_error(*settings)
+
+
+def test_unset_hostname_limit_is_the_default_of_the_flag() -> None:
+    manager = container(render("endpoint.maxHostnamesPerNamespace=null"), "manager")
+    assert f"--endpoint-max-hostnames={MAX_HOSTNAMES_PER_NAMESPACE}" in manager["args"]
 
 
 def test_every_value_is_in_the_schema() -> None:

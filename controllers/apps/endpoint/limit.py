@@ -34,8 +34,8 @@ class HostnameLimit:
     @property
     def message(self) -> str:
         return (
-            f"The namespace has reached its limit of {self._maximum:,} hostnames, "
-            f"in which a hostname counts once for every {VALUES_PER_HOSTNAME} targets or records."
+            f"The namespace has reached its limit of {self._maximum:,} hostnames. "
+            f"A hostname with more than {VALUES_PER_HOSTNAME} targets or records counts several times."
         )
 
     def find_excess(self, endpoint: EndpointRecordSet) -> list[str]:

@@ -52,8 +52,8 @@ _TAKEOVER_FIX: Final = (
 _FIXES: Final[dict[str, str]] = {
     EndpointReason.INVALID_HOSTNAME: "Correct the hostname or its target.",
     EndpointReason.TOO_MANY_HOSTNAMES: (
-        "Remove hostnames, or split those of one object across several. "
-        "The operator can raise the limit of a namespace with endpoint.maxHostnamesPerNamespace."
+        "Remove hostnames. At a namespace's limit, you can also ask the operator to raise "
+        "endpoint.maxHostnamesPerNamespace (--endpoint-max-hostnames). At an object's limit, split the object."
     ),
     EndpointReason.ROUTE_NOT_ACCEPTED: "Check the route's status, and that the Gateway's controller is running.",
     EndpointReason.NO_MATCHING_LISTENER: "Correct the route, or ask the Gateway's owner for a listener that allows it.",

@@ -37,7 +37,7 @@
 - --{{ trimSuffix "Source" $key | lower }}-source-enabled={{ $source.enabled }}
 {{- end }}
 {{- end }}
-- --endpoint-max-hostnames={{ int .Values.endpoint.maxHostnamesPerNamespace }}
+- --endpoint-max-hostnames={{ .Values.endpoint.maxHostnamesPerNamespace | default 5000 | int }}
 {{- range .Values.endpoint.istioNamespaces }}
 - --istio-namespace={{ . }}
 {{- end }}
