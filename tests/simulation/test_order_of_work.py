@@ -10,6 +10,7 @@ from typing import Any, Final
 
 import pytest
 
+from controllers.api.endpoint_group import HOSTNAME_ANNOTATION
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS
 from controllers.apps.endpoint import controller as endpoint_controller
 from controllers.apps.endpoint import inputs as endpoint_inputs
@@ -28,7 +29,7 @@ from kube.objects import ObjectKey
 from standalone.store.record import Event
 from tests.simulation import cluster as simulated
 from tests.simulation.fleet import Cost, Fleet, run_fleet
-from tests.simulation.site import OTHER_TEAM, SHOP
+from tests.simulation.site import OTHER_TEAM, SHOP, Site
 from tests.simulation.test_orphans import SETTLE_S, run_tracked_zone
 from tests.simulation.test_tracked_zone import NEW, OLD, expose, ingress, records_at, wait_for_records
 
@@ -234,9 +235,48 @@ def test_namespace_gets_only_its_limit_and_keeps_what_it_has(
         cluster.remove_managers()
         expose(site, "new", OLD)
         expose(site, "www", NEW)
+        (www,) = (each for each in cluster.list(RECORD_SETS) if each["spec"]["name"] == "www")
+        cluster.patch(www, {"metadata": {"annotations": {HOSTNAME_ANNOTATION: None}}})
         cluster.restore_managers()
         wait_for_records(site, "www", f"A {NEW}", timeout_s=SETTLE_S)
         assert published(SHOP) == ["large", "www"]
 
         cluster.delete(ingress("large"))
         assert (published(SHOP), records_at(site, "new")) == (["new", "www"], {f"A {OLD}"})
+
+
+def generated_names(site: Site) -> list[str]:
+    return sorted(each["spec"]["name"] for each in site.cluster.list(RECORD_SETS))
+
+
+def test_hostname_counts_until_its_record_sets_are_gone(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=1))
+    with run_tracked_zone("route53", admission=False) as (site, _):
+        cluster = site.cluster
+        expose(site, "www", OLD)
+        wait_for_records(site, "www", f"A {OLD}")
+        # Another source takes the hostname over during the deletion delay.
+        cluster.delete(ingress("www"))
+        cluster.world.sleep(1)
+        expose(site, "more", OLD)
+        cluster.world.sleep(1)
+        expose(site, "www", NEW)
+        cluster.world.sleep(SETTLE_S)
+        assert (generated_names(site), records_at(site, "www")) == (["www"], {f"A {NEW}"})
+
+
+def test_sources_that_share_a_hostname_get_the_last_place(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=1))
+    with run_tracked_zone("route53", admission=False) as (site, _):
+        cluster = site.cluster
+        for label in ("old", "www"):
+            expose(site, label, OLD)
+            cluster.world.sleep(2)
+        cluster.delete(ingress("old"))
+        wait_for_records(site, "old", timeout_s=SETTLE_S)
+        cluster.world.poll_until(lambda: not generated_names(site), lambda: "no RecordSets", SETTLE_S)
+        # This one finds the place free, but the older one writes the RecordSets.
+        rules = [{"host": f"www.{site.domain}"}]
+        metadata = ingress("canary")["metadata"] | {"annotations": {"external-dns.alpha.kubernetes.io/target": OLD}}
+        cluster.apply(ingress("canary") | {"metadata": metadata, "spec": {"rules": rules}})
+        wait_for_records(site, "www", f"A {OLD}", timeout_s=2 * SETTLE_S)

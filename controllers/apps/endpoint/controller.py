@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
@@ -228,9 +228,8 @@ class EndpointController:
         endpoint = inputs.live_endpoint
         if endpoint is not None and self._awaits_other_sources(endpoint, inputs):
             return Requeue(BACKLOG_RETRY_S)
-        if endpoint is None:
-            self._limit.forget(key)
-        plans, delays_s = await self._plan(endpoint, inputs) if endpoint is not None else ({}, [])
+        excess = set(self._limit.find_excess(inputs))
+        plans, delays_s = await self._plan(endpoint, inputs, excess) if endpoint is not None else ({}, [])
         frozen = find_frozen(inputs, plans)
         deletable = without_frozen(inputs, frozen)
         kept = self._delay.remaining_s(key, removed_hostnames(deletable), self._context.clock())
@@ -295,7 +294,9 @@ class EndpointController:
                     ENDPOINT_RECORD_SETS, patch, namespace=meta.namespace, name=meta.name
                 )
 
-    async def _plan(self, endpoint: EndpointRecordSet, inputs: EndpointInputs) -> tuple[Plans, list[float]]:
+    async def _plan(
+        self, endpoint: EndpointRecordSet, inputs: EndpointInputs, excess: Collection[str]
+    ) -> tuple[Plans, list[float]]:
         """Return the plans of each hostname, and the retry delays in seconds for failed conversions."""
         delays_s: list[float] = []
         turn = partial(self._context.scheduler.turn, group=endpoint.meta.namespace, member=endpoint.meta.name)
@@ -329,7 +330,6 @@ class EndpointController:
                 previous += (each for each in old.desired if each.existing is not None or is_answering)
             return [replace(first, previous=tuple(previous)), *others]
 
-        excess = set(self._limit.find_excess(endpoint))
         admitted = [each for each in endpoint.spec.hostnames if each not in excess]
         # Conversion requests wait in one queue, which a few endpoints with many hostnames must not fill.
         generated = await map_concurrently(plan_all_zones, admitted, MAX_CONCURRENT_HOSTNAMES)

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Final
 
 from controllers.api.endpoint import EndpointRecordSet, HostnameSpec
-from controllers.apps.endpoint.inputs import HOSTNAME_INDEX, NAMESPACE_INDEX, EndpointInformers
+from controllers.apps.endpoint.inputs import HOSTNAME_INDEX, NAMESPACE_INDEX, EndpointInformers, EndpointInputs
 from controllers.apps.shared.context import AppContext
 from kube.objects import ObjectKey
 
@@ -38,29 +38,33 @@ class HostnameLimit:
             f"A hostname with more than {VALUES_PER_HOSTNAME} targets or records counts several times."
         )
 
-    def find_excess(self, endpoint: EndpointRecordSet) -> list[str]:
+    def find_excess(self, inputs: EndpointInputs) -> list[str]:
         """Count an endpoint's hostnames, and return those that do not fit. A hostname with RecordSets always does."""
-        usage, name = self._usage_of(endpoint.meta.namespace), endpoint.meta.name
-        generated, new = self._split(endpoint)
-        usage[name] = _weigh(generated)
+        usage, name = self._usage_of(inputs.key.namespace), inputs.key.name
+        endpoint = inputs.live_endpoint
+        generated, new = self._split(endpoint, inputs.by_hostname) if endpoint is not None else ([], [])
+        usage[name] = _weigh(generated) + _count_removed(inputs)
+        if endpoint is None and not usage[name]:
+            self._forget(inputs.key)
         if not new:
             return []
         room, excess = self._maximum - usage.total(), []
         for each in new:
             weight = _weigh([each])
-            if weight <= room:
-                room -= weight
-                usage[name] += weight
-            else:
+            if weight > room:
                 excess.append(each.hostname)
+                continue
+            room -= weight
+            # Another source of the hostname must not take the room that the writer of its RecordSets needs.
+            if inputs.is_writer(each.hostname):
+                usage[name] += weight
         return excess
 
-    def forget(self, key: ObjectKey) -> None:
-        """Stop counting a deleted endpoint."""
-        usage = self._usage.get(key.namespace, Counter())
-        usage.pop(key.name, None)
+    def _forget(self, key: ObjectKey) -> None:
+        usage = self._usage[key.namespace]
+        del usage[key.name]
         if not usage:
-            self._usage.pop(key.namespace, None)
+            del self._usage[key.namespace]
 
     def _usage_of(self, namespace: str) -> Counter[str]:
         if namespace not in self._usage:
@@ -69,16 +73,32 @@ class HostnameLimit:
             self._usage[namespace] = Counter({each.meta.name: _weigh(self._split(each)[0]) for each in endpoints})
         return self._usage[namespace]
 
-    def _split(self, endpoint: EndpointRecordSet) -> tuple[list[HostnameSpec], list[HostnameSpec]]:
-        """Return the hostnames for which the namespace has RecordSets, and the others."""
+    def _split(
+        self, endpoint: EndpointRecordSet, known: Container[str | None] = ()
+    ) -> tuple[list[HostnameSpec], list[HostnameSpec]]:
+        """Return the hostnames for which the namespace has RecordSets, and the others.
+
+        The `known` hostnames have some, even if those lack the annotation that the index is built from.
+        """
         generated: list[HostnameSpec] = []
         new: list[HostnameSpec] = []
         for each in endpoint.spec.by_hostname.values():
             record_sets = self._context.record_sets.keys_by_index(
                 HOSTNAME_INDEX, (endpoint.meta.namespace, each.hostname)
             )
-            (generated if record_sets else new).append(each)
+            (generated if record_sets or each.hostname in known else new).append(each)
         return generated, new
+
+
+def _count_removed(inputs: EndpointInputs) -> int:
+    """Count the hostnames that an endpoint no longer lists, but that still have RecordSets.
+
+    Any source of the namespace can take them over, so their room is not free yet.
+    """
+    listed = inputs.live_endpoint.spec.by_hostname if inputs.live_endpoint is not None else {}
+    removed = (record_sets for hostname, record_sets in inputs.by_hostname.items() if hostname not in listed)
+    # A RecordSet in another namespace may have forged labels.
+    return sum(any(each.meta.namespace == inputs.namespace for each in record_sets) for record_sets in removed)
 
 
 def _weigh(hostnames: Iterable[HostnameSpec]) -> int:
