@@ -21,7 +21,8 @@ from standalone.store.record import Record
 
 _SET = re.compile(r"(?P<key>\S+)\s+(?P<operator>in|notin)\s*\((?P<values>[^()]*)\)")
 _EQUALITY = re.compile(r"(?P<key>[^=!]++)(?P<operator>==|!=|=)\s*+(?P<value>[^=!]*+)")
-_TERM = re.compile(r"((?:\([^()]*+\)|[^,])*+),")
+# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
+_TERM = re.compile(r"((?:\([^()]*+\)|[^,]|(?!))*+),")
 MAX_TERMS = 64
 """Each term is evaluated for every object of a list, and for every event of a watch."""
 

@@ -31,10 +31,11 @@ _CACHED_RECORDS: Final = 256
 """One change parses each of its records about ten times, in admission and in every controller that it passes."""
 _MAX_CACHED_LENGTH: Final = 256
 
-_TOKEN: Final = re.compile(r'(?:"(?:[^"\\]|\\.)*+"|\\.|\S)++')
-_FIELD: Final = re.compile(r'(?:=?"(?:[^"\\]|\\.)*+"?|(?:[^\s"\\()=]|=(?!")|\\.?)++|[()])', re.DOTALL)
+# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
+_TOKEN: Final = re.compile(r'(?:"(?:[^"\\]|\\.|(?!))*+"|\\.|\S|(?!))++')
+_FIELD: Final = re.compile(r'(?:=?"(?:[^"\\]|\\.|(?!))*+"?|(?:[^\s"\\()=]|=(?!")|\\.?|(?!))++|[()])', re.DOTALL)
 """A field as dnspython splits it. The quoted value of an SVCB parameter keeps its `=`, because it can be a list."""
-_SINGLE_RECORD: Final = re.compile(r'(?:"(?:[^"\\]|\\.)*+"|\\.|[^"\\;\n])*+')
+_SINGLE_RECORD: Final = re.compile(r'(?:"(?:[^"\\]|\\.|(?!))*+"|\\.|[^"\\;\n]|(?!))*+')
 _ADDRESS_OCTETS: Final = {rdtype.A: 4, rdtype.AAAA: 16}
 _NAME_COUNTS: Final = {rdtype.MB: 1, rdtype.MG: 1, rdtype.MR: 1, rdtype.MINFO: 2}
 """Types that consist of compressible names, which dnspython treats as opaque data."""

@@ -35,7 +35,8 @@ _MAX_QUOTED_LENGTH: Final = 100
 _TRAILING_TOKEN: Final = re.compile(r'expected EOL or EOF, got \d+ (".*")')
 _LINE_END: Final = re.compile(r"\r\n|\r|\n")
 _RAW_OCTET: Final = re.compile(r"\\\\|\\?([\udc80-\udcff])")
-_BALANCED_QUOTES: Final = re.compile(r'(?:\\.?|[^";]|"(?:\\.|[^"])*+")*+(?:;.*)?')
+# `|(?!)` never matches. Before Python 3.11.5, a possessive group without it can keep a partial match (gh-106052).
+_BALANCED_QUOTES: Final = re.compile(r'(?:\\.?|[^";]|"(?:\\.|[^"]|(?!))*+"|(?!))*+(?:;.*)?')
 _RDATA_SYNTAX: Final = {
     "A": "one IPv4 address such as 192.0.2.1",
     "AAAA": "one IPv6 address such as 2001:db8::1",
