@@ -71,7 +71,8 @@ def test_flag_overrides_the_file_with_a_warning(tmp_path: Path) -> None:
 def test_file_that_others_can_write_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, flag: str, mode: int, members: list[str], code: int
 ) -> None:
-    monkeypatch.setattr("grp.getgrgid", lambda _: Mock(gr_name=tmp_path.owner(), gr_mem=members))
+    monkeypatch.setattr("pwd.getpwuid", lambda _: Mock(pw_name="owner"))  # In a container, the user can have no name.
+    monkeypatch.setattr("grp.getgrgid", lambda _: Mock(gr_name="owner", gr_mem=members))
     (tmp_path / "config.toml").touch()
     (tmp_path / "config.toml").chmod(mode)
     result = Cli({}).run("up", "--check", flag.format(tmp_path))

@@ -20,6 +20,9 @@ import pytest
 
 from tools.conda_tools import PACKAGES as PINNED_PROGRAMS
 
+# Report a skip at the caller's line. xdist would merge skipped modules that have the same line and reason.
+__tracebackhide__ = True
+
 REQUIRE_ALL: Final = "DNS_API_REQUIRE_ALL"
 DEBIAN_PACKAGES: Final = {
     "bind9": ("named", "tsig-keygen"),

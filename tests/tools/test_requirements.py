@@ -39,6 +39,7 @@ MODULE = "from tests.support.requirements import require\nrequire('go')"
 def run_tests(folder: Path, **variables: str) -> list[str]:
     (folder / "test_some.py").write_text(TESTS)
     (folder / "test_module.py").write_text(MODULE)
+    (folder / "test_other_module.py").write_text(MODULE)
     environment = {"PATH": str(folder), "PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", **variables}
     plugins = ["-p", "tests.support.requirements", "-p", "xdist.plugin", "-n", "1"]
     command = [sys.executable, "-m", "pytest", "-q", "-rN", "--tb=no", "-W", "ignore", *plugins]
@@ -48,11 +49,11 @@ def run_tests(folder: Path, **variables: str) -> list[str]:
 
 def test_run_ends_with_the_number_of_skips_and_what_to_install(tmp_path: Path) -> None:
     heading, program, data, summary = run_tests(tmp_path)[-4:]
-    assert "skipped 5 tests and 1 whole module" in heading
-    assert program == "Install Go. Missing for 4 tests and 1 whole module: go"
+    assert "skipped 5 tests and 2 whole modules" in heading
+    assert program == "Install Go. Missing for 4 tests and 2 whole modules: go"
     assert data.startswith("Set DNS_API_DATA")
-    assert summary.startswith("1 failed, 6 skipped in ")
+    assert summary.startswith("1 failed, 7 skipped in ")
 
 
 def test_ci_skips_only_the_data_that_no_package_has(tmp_path: Path) -> None:
-    assert run_tests(tmp_path, DNS_API_REQUIRE_ALL="1")[-1].startswith("3 failed, 1 skipped, 3 errors in ")
+    assert run_tests(tmp_path, DNS_API_REQUIRE_ALL="1")[-1].startswith("3 failed, 1 skipped, 4 errors in ")
