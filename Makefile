@@ -178,9 +178,11 @@ test-gitops: setup ## Check status with kstatus and the Argo CD health check (ne
 	@$(BIN)/python -m pytest -q tests/controllers/core/check_gitops.py
 
 .PHONY: test-interop
+# external-dns is built first, because that can outlast the timeout of a test.
 test-interop: setup ## Run the acceptance checks against third-party programs, or those in TESTS (needs Go)
 	@tools/system-packages tests/interop/system-packages.txt
 	@$(INSTALL) --requirements pyproject.toml --extra interop
+	@$(if $(TESTS),,$(BIN)/python -m bench.external_dns)
 	@$(BIN)/python -m pytest -v --timeout=1800 $(or $(TESTS),tests/interop/check_*.py)
 
 # setuptools prints such a line for every file, and cargo for every command. Each compiled crate and every error remain.
