@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import pytest
 
-from controllers.api.endpoint_group import HOSTNAME_ANNOTATION
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, HOSTNAME_ANNOTATION
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS
 from controllers.apps.endpoint import controller as endpoint_controller
 from controllers.apps.endpoint import inputs as endpoint_inputs
@@ -210,6 +210,10 @@ def test_other_tasks_run_while_a_provider_plans_a_whole_zone(fleet: Fleet, monke
     assert longest == {"_plan_item": 1, "check": 1, "compute_entries": 1}
 
 
+def addresses(count: int, first: int = 0) -> str:
+    return ",".join(f"192.0.2.{number}" for number in range(first, first + count))
+
+
 def test_namespace_gets_only_its_limit_and_keeps_what_it_has(
     work: Counter[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -222,7 +226,7 @@ def test_namespace_gets_only_its_limit_and_keeps_what_it_has(
             own = (each for each in cluster.list(RECORD_SETS) if each["metadata"]["namespace"] == namespace)
             return sorted(each["spec"]["name"] for each in own)
 
-        expose(site, "large", OLD, target=",".join(f"192.0.2.{number}" for number in range(11)))
+        expose(site, "large", OLD, target=addresses(11))
         assert published(SHOP) == ["large"]
         expose(site, "www", OLD, hostname=",".join(f"x{number}.{site.domain}" for number in range(200)))
         expose(site, "blog", OLD, OTHER_TEAM)
@@ -265,13 +269,14 @@ def test_hostname_counts_until_its_record_sets_are_gone(monkeypatch: pytest.Monk
         assert (generated_names(site), records_at(site, "www")) == (["www"], {f"A {NEW}"})
 
 
-def test_sources_that_share_a_hostname_get_the_last_place(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=1))
+def test_sources_that_share_a_hostname_get_the_last_places(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=2))
     with run_tracked_zone("route53", admission=False) as (site, _):
         cluster = site.cluster
-        for label in ("old", "www"):
-            expose(site, label, OLD)
-            cluster.world.sleep(2)
+        expose(site, "old", OLD, target=addresses(11))
+        cluster.world.sleep(2)
+        expose(site, "www", OLD)
+        cluster.world.sleep(2)
         cluster.delete(ingress("old"))
         wait_for_records(site, "old", timeout_s=SETTLE_S)
         cluster.world.poll_until(lambda: not generated_names(site), lambda: "no RecordSets", SETTLE_S)
@@ -280,3 +285,65 @@ def test_sources_that_share_a_hostname_get_the_last_place(monkeypatch: pytest.Mo
         metadata = ingress("canary")["metadata"] | {"annotations": {"external-dns.alpha.kubernetes.io/target": OLD}}
         cluster.apply(ingress("canary") | {"metadata": metadata, "spec": {"rules": rules}})
         wait_for_records(site, "www", f"A {OLD}", timeout_s=2 * SETTLE_S)
+
+
+def test_published_hostnames_grow_to_twice_the_limit(work: Counter[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=3))
+    with run_tracked_zone("route53", admission=False) as (site, _):
+        cluster, labels = site.cluster, ("api", "blog", "www")
+
+        def settle() -> list[int]:
+            cluster.world.sleep(SETTLE_S)
+            return [len(records_at(site, label)) for label in labels]
+
+        def states() -> dict[str, str]:
+            endpoints = cluster.list(ENDPOINT_RECORD_SETS)
+            return {each["metadata"]["name"].split("-")[0]: each["status"]["state"] for each in endpoints}
+
+        for label in labels:
+            expose(site, label, OLD)
+        assert settle() == [1, 1, 1]
+        expose(site, "api", OLD, target=addresses(40))
+        assert settle() == [40, 1, 1]
+        expose(site, "blog", OLD, target=addresses(11))
+        assert settle() == [40, 1, 1]
+        assert states() == {"api": "Live", "blog": "Frozen", "www": "Live"}
+        assert any("maxHostnamesPerNamespace" in str(each) and "blog" in str(each) for each in cluster.list(EVENTS))
+
+        # What has not grown follows its source, and a restart admits nothing more.
+        cluster.remove_managers()
+        expose(site, "api", OLD, target=addresses(40, first=100))
+        expose(site, "www", NEW)
+        cluster.restore_managers()
+        assert settle() == [40, 1, 1]
+        assert ("A 192.0.2.100" in records_at(site, "api"), records_at(site, "www")) == (True, {f"A {NEW}"})
+
+        work.clear()
+        for number in range(FEW):
+            rules = [{"host": f"www.{site.domain}"}]
+            copy = ingress(f"copy{number}")
+            copy["metadata"]["annotations"] = {"external-dns.alpha.kubernetes.io/target": addresses(1, first=number)}
+            cluster.apply(copy | {"spec": {"rules": rules}})
+        assert (settle(), work["planned"]) == ([40, 1, 1], 0)
+        assert (states()["www"], states()["copy0"]) == ("Frozen", "Refused")
+
+        # A frozen hostname outlives the source that wrote it, and is removed with the last one.
+        cluster.delete(ingress("www"))
+        assert settle() == [40, 1, 1]
+        for number in range(FEW):
+            cluster.delete(ingress(f"copy{number}"))
+        wait_for_records(site, "www", timeout_s=SETTLE_S)
+        assert settle() == [40, 11, 0]
+        assert states() == {"api": "Live", "blog": "Live"}
+
+
+def test_records_that_a_failure_keeps_count_against_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=3))
+    with run_tracked_zone("route53", admission=False) as (site, _):
+        expose(site, "large", OLD, target=addresses(30))
+        site.cluster.world.sleep(SETTLE_S)
+        expose(site, "large", OLD, target=f"large.{site.domain}")  # A hostname cannot be its own target.
+        site.cluster.world.sleep(1)
+        expose(site, "more", OLD)
+        site.cluster.world.sleep(SETTLE_S)
+        assert (len(records_at(site, "large")), generated_names(site)) == (30, ["large"])

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext, suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
@@ -111,6 +111,7 @@ from kube.timestamp import format_time, parse_time
 
 WORKERS: Final = 16
 MAX_CONCURRENT_HOSTNAMES: Final = 4
+FEW_HOSTNAMES: Final = 4
 BACKLOG_RETRY_S: Final = 2.0
 DENIED_RETRY_S: Final = 60.0
 REJECTED_RETRY_S: Final = 60.0
@@ -219,16 +220,18 @@ class EndpointController:
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Sync the RecordSets of an EndpointRecordSet and update its status."""
-        # This reconcile may not see what the last one has created, so those events count again.
-        self._first_record_sets.pop(key, None)
-        inputs = gather(self._context, self._informers, key, self._namespace)
-        if key in self._informers.endpoints.undecodable:
-            # The object still exists, so keep its records. Its deletion may cause no event.
-            return Requeue(REJECTED_RETRY_S)
-        endpoint = inputs.live_endpoint
-        if endpoint is not None and self._awaits_other_sources(endpoint, inputs):
-            return Requeue(BACKLOG_RETRY_S)
-        excess = set(self._limit.find_excess(inputs))
+        async with self._turn_to_gather(key):
+            # This reconcile may not see what the last one has created, so those events count again.
+            self._first_record_sets.pop(key, None)
+            inputs = gather(self._context, self._informers, key, self._namespace)
+            if key in self._informers.endpoints.undecodable:
+                # The object still exists, so keep its records. Its deletion may cause no event.
+                return Requeue(REJECTED_RETRY_S)
+            endpoint = inputs.live_endpoint
+            if endpoint is not None and self._awaits_other_sources(endpoint, inputs):
+                return Requeue(BACKLOG_RETRY_S)
+            excess = self._find_excess(inputs)
+        inputs = _leave_to_writers(inputs, excess)
         plans, delays_s = await self._plan(endpoint, inputs, excess) if endpoint is not None else ({}, [])
         frozen = find_frozen(inputs, plans)
         deletable = without_frozen(inputs, frozen)
@@ -250,6 +253,21 @@ class EndpointController:
         elif inputs.endpoint is not None and not inputs.by_hostname:
             await self._remove_go_finalizer(inputs.endpoint.meta)
         return Requeue(min(delays_s)) if delays_s else None
+
+    def _turn_to_gather(self, key: ObjectKey) -> AbstractAsyncContextManager[None]:
+        """Gathering reads every source of every hostname, which takes long only for an endpoint with many hostnames."""
+        endpoint = self._informers.endpoints.get(key)
+        if endpoint is None or len(endpoint.spec.hostnames) <= FEW_HOSTNAMES:
+            return nullcontext()  # Waiting would spread the writes of a burst over more compositions.
+        return self._context.scheduler.turn(group=key.namespace, member=key.name)
+
+    def _find_excess(self, inputs: EndpointInputs) -> dict[str, HostnamePlan]:
+        """Return a failed plan for each hostname that does not fit into the namespace's limit."""
+        plans = {}
+        for hostname in sorted(self._limit.find_excess(inputs)):
+            message = self._limit.explain(is_published=hostname in inputs.by_hostname)
+            plans[hostname] = HostnamePlan(hostname, None).with_failure(EndpointReason.TOO_MANY_HOSTNAMES, message)
+        return plans
 
     async def _report(
         self, endpoint: EndpointRecordSet, inputs: EndpointInputs, plans: Plans, frozen: Sequence[FrozenRecordSet]
@@ -295,7 +313,7 @@ class EndpointController:
                 )
 
     async def _plan(
-        self, endpoint: EndpointRecordSet, inputs: EndpointInputs, excess: Collection[str]
+        self, endpoint: EndpointRecordSet, inputs: EndpointInputs, excess: Mapping[str, HostnamePlan]
     ) -> tuple[Plans, list[float]]:
         """Return the plans of each hostname, and the retry delays in seconds for failed conversions."""
         delays_s: list[float] = []
@@ -333,9 +351,13 @@ class EndpointController:
         admitted = [each for each in endpoint.spec.hostnames if each not in excess]
         # Conversion requests wait in one queue, which a few endpoints with many hostnames must not fill.
         generated = await map_concurrently(plan_all_zones, admitted, MAX_CONCURRENT_HOSTNAMES)
-        # The status names only some of the excess, so that it stays small too.
-        refusal = EndpointFailure(EndpointReason.TOO_MANY_HOSTNAMES, self._limit.message)
-        generated += [[HostnamePlan(each, None, failure=refusal)] for each in sorted(excess)[:MAX_SKIPPED_HOSTNAMES]]
+        # A hostname without a plan would lose its RecordSets. The status names only some others, so that it stays small.
+        kept = [each for each in excess if each in inputs.by_hostname]
+        refused = [each for each in excess if each not in inputs.by_hostname]
+        for hostname in kept:
+            async with turn():
+                inputs.placements(hostname)  # Later steps ask for all of them at once, to see whether a Zone drops it.
+        generated += [[excess[each]] for each in (*kept, *refused[:MAX_SKIPPED_HOSTNAMES])]
         return {each[0].hostname: each for each in generated}, delays_s
 
     def _retry_after_s(self, request: HostnameRequest, converted: EndpointFailure) -> float:
@@ -490,6 +512,12 @@ class EndpointController:
             yield from (key for key, _ in self._informers.endpoints.items())
         yield from self._informers.endpoints.keys_by_index(NAMESPACE_INDEX, change.key.name)
         yield from self._sharing_weights(self._informers.endpoints.by_index(NAMESPACE_INDEX, change.key.name))
+
+
+def _leave_to_writers(inputs: EndpointInputs, excess: Container[str | None]) -> EndpointInputs:
+    """Hide the RecordSets of the excess that another endpoint writes, so that only one source spends work on them."""
+    own = {name: each for name, each in inputs.by_hostname.items() if name not in excess or inputs.is_writer(name)}
+    return replace(inputs, by_hostname=own)
 
 
 def _find_first_record_sets(inputs: EndpointInputs, plans: Plans) -> set[ObjectKey]:

@@ -8,17 +8,41 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Container, Iterable
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.endpoint import EndpointRecordSet, HostnameSpec
-from controllers.apps.endpoint.inputs import HOSTNAME_INDEX, NAMESPACE_INDEX, EndpointInformers, EndpointInputs
+from controllers.api.endpoint import HostnameSpec
+from controllers.api.record_set import RecordSet
+from controllers.apps.endpoint.inputs import (
+    HOSTNAME_INDEX,
+    NAMESPACE_INDEX,
+    EndpointInformers,
+    EndpointInputs,
+    record_key,
+)
 from controllers.apps.shared.context import AppContext
 from kube.objects import ObjectKey
+from zonemodel.records import record_values
 
 MAX_HOSTNAMES_PER_NAMESPACE: Final = 5000
 VALUES_PER_HOSTNAME: Final = 10
 """A hostname with more targets or records counts several times."""
+GROWTH_FACTOR: Final = 2
+"""Published hostnames can grow to this multiple of the limit, so that they follow their sources in a full namespace."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Size:
+    """How many times a hostname counts in all of its sources together, and in its RecordSets."""
+
+    requested: int
+    generated: int
+
+    @property
+    def count(self) -> int:
+        """The RecordSets can be larger than the request, because a failure or a removal leaves them in place."""
+        return max(self.requested, self.generated)
 
 
 class HostnameLimit:
@@ -29,78 +53,97 @@ class HostnameLimit:
         self._informers = informers
         self._maximum = maximum
         self._usage: dict[str, Counter[str]] = {}
-        """By namespace, and then by the name of the EndpointRecordSet."""
+        """By namespace, and then by hostname."""
+        self._counted: dict[ObjectKey, Collection[str]] = {}
+        """The hostnames that each endpoint listed or owned when it was last counted."""
 
-    @property
-    def message(self) -> str:
-        return (
-            f"The namespace has reached its limit of {self._maximum:,} hostnames. "
-            f"A hostname with more than {VALUES_PER_HOSTNAME} targets or records counts several times."
-        )
+    def explain(self, *, is_published: bool) -> str:
+        """Return why a hostname does not fit."""
+        if is_published:
+            problem = f"The namespace asks for over {GROWTH_FACTOR} times its limit of {self._maximum:,} hostnames."
+        else:
+            problem = f"The namespace has reached its limit of {self._maximum:,} hostnames."
+        return f"{problem} A hostname counts in each source, and for every {VALUES_PER_HOSTNAME} targets or records."
 
-    def find_excess(self, inputs: EndpointInputs) -> list[str]:
-        """Count an endpoint's hostnames, and return those that do not fit. A hostname with RecordSets always does."""
-        usage, name = self._usage_of(inputs.key.namespace), inputs.key.name
-        endpoint = inputs.live_endpoint
-        generated, new = self._split(endpoint, inputs.by_hostname) if endpoint is not None else ([], [])
-        usage[name] = _weigh(generated) + _count_removed(inputs)
-        if endpoint is None and not usage[name]:
-            self._forget(inputs.key)
-        if not new:
-            return []
-        room, excess = self._maximum - usage.total(), []
-        for each in new:
-            weight = _weigh([each])
-            if weight > room:
-                excess.append(each.hostname)
-                continue
-            room -= weight
-            # Another source of the hostname must not take the room that the writer of its RecordSets needs.
-            if inputs.is_writer(each.hostname):
-                usage[name] += weight
+    def find_excess(self, inputs: EndpointInputs) -> set[str]:
+        """Count an endpoint's hostnames, and return those that do not fit.
+
+        A hostname that has RecordSets fits unless it asks for more than they have, and the room for growth is used up.
+        """
+        usage = self._usage_of(inputs)
+        listed = inputs.live_endpoint.spec.by_hostname if inputs.live_endpoint is not None else {}
+        sizes = self._recount(inputs, usage)
+
+        excess, total = set(), usage.total()
+        can_grow = total <= GROWTH_FACTOR * self._maximum
+        for hostname in listed:
+            size = sizes[hostname]
+            if hostname in usage:
+                if size.requested > size.generated and not can_grow:
+                    excess.add(hostname)
+            elif total + size.count <= self._maximum:
+                usage[hostname] = size.count
+                total += size.count
+            else:
+                excess.add(hostname)
+        if inputs.endpoint is None and not usage:
+            del self._usage[inputs.key.namespace]
         return excess
 
-    def _forget(self, key: ObjectKey) -> None:
-        usage = self._usage[key.namespace]
-        del usage[key.name]
-        if not usage:
-            del self._usage[key.namespace]
+    def _recount(self, inputs: EndpointInputs, usage: Counter[str]) -> dict[str, _Size]:
+        """Update the usage of an endpoint's hostnames. Those that it lists without RecordSets must be admitted again."""
+        current = tuple(inputs.members)
+        sizes = {}
+        for hostname in {*self._counted.pop(inputs.key, ()), *current}:
+            # The inputs also have the RecordSets that lack the annotation from which the index is built.
+            size = sizes[hostname] = self._measure(inputs, hostname, inputs.record_sets_for(hostname))
+            is_admitted_elsewhere = hostname in usage and hostname not in inputs.members and size.requested > 0
+            if size.generated:
+                usage[hostname] = size.count
+            elif not is_admitted_elsewhere:
+                del usage[hostname]
+        if current:
+            self._counted[inputs.key] = current
+        return sizes
 
-    def _usage_of(self, namespace: str) -> Counter[str]:
-        if namespace not in self._usage:
-            # After a restart, a new endpoint is reconciled before those that already use the room.
-            endpoints = self._informers.endpoints.by_index(NAMESPACE_INDEX, namespace)
-            self._usage[namespace] = Counter({each.meta.name: _weigh(self._split(each)[0]) for each in endpoints})
-        return self._usage[namespace]
+    def _usage_of(self, inputs: EndpointInputs) -> Counter[str]:
+        namespace = inputs.key.namespace
+        if namespace in self._usage:
+            return self._usage[namespace]
+        # After a restart, a new endpoint is reconciled before those that already use the room.
+        usage = self._usage[namespace] = Counter()
+        for endpoint in self._informers.endpoints.by_index(NAMESPACE_INDEX, namespace):
+            self._counted.setdefault(endpoint.key, endpoint.spec.hostnames)
+            for hostname in endpoint.spec.hostnames:
+                has_record_sets = self._context.record_sets.keys_by_index(HOSTNAME_INDEX, (namespace, hostname))
+                if has_record_sets and hostname not in usage and (size := self._measure(inputs, hostname)).generated:
+                    usage[hostname] = size.count
+        return usage
 
-    def _split(
-        self, endpoint: EndpointRecordSet, known: Container[str | None] = ()
-    ) -> tuple[list[HostnameSpec], list[HostnameSpec]]:
-        """Return the hostnames for which the namespace has RecordSets, and the others.
-
-        The `known` hostnames have some, even if those lack the annotation that the index is built from.
-        """
-        generated: list[HostnameSpec] = []
-        new: list[HostnameSpec] = []
-        for each in endpoint.spec.by_hostname.values():
-            record_sets = self._context.record_sets.keys_by_index(
-                HOSTNAME_INDEX, (endpoint.meta.namespace, each.hostname)
-            )
-            (generated if record_sets or each.hostname in known else new).append(each)
-        return generated, new
-
-
-def _count_removed(inputs: EndpointInputs) -> int:
-    """Count the hostnames that an endpoint no longer lists, but that still have RecordSets.
-
-    Any source of the namespace can take them over, so their room is not free yet.
-    """
-    listed = inputs.live_endpoint.spec.by_hostname if inputs.live_endpoint is not None else {}
-    removed = (record_sets for hostname, record_sets in inputs.by_hostname.items() if hostname not in listed)
-    # A RecordSet in another namespace may have forged labels.
-    return sum(any(each.meta.namespace == inputs.namespace for each in record_sets) for record_sets in removed)
+    def _measure(self, inputs: EndpointInputs, hostname: str, known: Sequence[RecordSet] = ()) -> _Size:
+        index_key = (inputs.key.namespace, hostname)
+        sources = self._informers.endpoints.by_index(HOSTNAME_INDEX, index_key)
+        requested = sum(_count_requested(each.spec.by_hostname[hostname]) for each in sources)
+        found = known or self._context.record_sets.by_index(HOSTNAME_INDEX, index_key)
+        # A RecordSet in another namespace may have forged labels. It must not use up this namespace's room.
+        own = [each for each in found if each.meta.namespace == inputs.namespace]
+        is_left_from_earlier_setting = bool(known and requested and not own)
+        return _Size(requested, 1 if is_left_from_earlier_setting else _count_generated(own))
 
 
-def _weigh(hostnames: Iterable[HostnameSpec]) -> int:
-    counts = (len(each.targets or ()) + sum(len(records.rdata) for records in each.records) for each in hostnames)
-    return sum(max(1, math.ceil(count / VALUES_PER_HOSTNAME)) for count in counts)
+def _count_requested(spec: HostnameSpec) -> int:
+    return _count(len(spec.targets or ()) + sum(len(records.rdata) for records in spec.records))
+
+
+def _count_generated(record_sets: Iterable[RecordSet]) -> int:
+    """Return the count in the Zone that has most of the hostname's records, or 0 without RecordSets."""
+    by_zone: Counter[ObjectKey] = Counter()
+    for each in record_sets:
+        zone, _ = record_key(each)
+        spec = each.spec
+        by_zone[zone] += len(spec.rdata if spec.rdata is not None else record_values(spec.type, spec))
+    return max(map(_count, by_zone.values()), default=0)
+
+
+def _count(values: int) -> int:
+    return max(1, math.ceil(values / VALUES_PER_HOSTNAME))

@@ -52,7 +52,7 @@ _TAKEOVER_FIX: Final = (
 _FIXES: Final[dict[str, str]] = {
     EndpointReason.INVALID_HOSTNAME: "Correct the hostname or its target.",
     EndpointReason.TOO_MANY_HOSTNAMES: (
-        "Remove hostnames. At a namespace's limit, you can also ask the operator to raise "
+        "Remove hostnames or targets. At a namespace's limit, you can also ask the operator to raise "
         "endpoint.maxHostnamesPerNamespace (--endpoint-max-hostnames). At an object's limit, split the object."
     ),
     EndpointReason.ROUTE_NOT_ACCEPTED: "Check the route's status, and that the Gateway's controller is running.",
