@@ -347,3 +347,83 @@ def test_records_that_a_failure_keeps_count_against_the_limit(monkeypatch: pytes
         expose(site, "more", OLD)
         site.cluster.world.sleep(SETTLE_S)
         assert (len(records_at(site, "large")), generated_names(site)) == (30, ["large"])
+
+
+def test_members_of_a_routing_policy_count_against_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=2))
+    with run_tracked_zone("route53", admission=False) as (site, _):
+
+        def request(label: str, members: int, target: str = "lb.example.net") -> list[str]:
+            hostname = f"{label}.{site.domain}"
+            routing = {"sets": [{"id": f"member-{number}", "weight": 1} for number in range(members)]}
+            spec = {
+                "hostnames": [hostname],
+                "targets": [{"type": "Hostname", "value": target}],
+                "overrides": [{"hostname": hostname, "options": {"routing": routing}}],
+            }
+            kind = {"apiVersion": ENDPOINT_RECORD_SETS.api_version, "kind": ENDPOINT_RECORD_SETS.kind}
+            site.cluster.apply(kind | {"metadata": {"namespace": SHOP, "name": label}, "spec": spec})
+            site.cluster.world.sleep(5)
+            return generated_names(site)
+
+        assert request("large", 21) == []
+        assert request("large", 20) == ["large"]
+        assert request("large", 1, target=f"large.{site.domain}") == ["large"]  # The failure keeps all members.
+        assert request("more", 1) == ["large"]
+
+
+def test_records_that_are_being_replaced_give_no_room_to_grow(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=2))
+    with run_tracked_zone("route53", admission=False) as (site, _):
+        cluster = site.cluster
+
+        def request_ipv6(count: int) -> int:
+            expose(site, "www", OLD, target=",".join(f"2001:db8::{number + 1}" for number in range(count)))
+            cluster.world.sleep(5)
+            return sum(len(each["spec"].get("aaaa", {}).get("addresses", ())) for each in cluster.list(RECORD_SETS))
+
+        for label in ("large", "www"):
+            expose(site, label, OLD)
+            wait_for_records(site, label, f"A {OLD}")
+        expose(site, "large", OLD, target=addresses(50))
+        cluster.world.sleep(5)
+        (www,) = (each for each in cluster.list(RECORD_SETS) if each["spec"]["name"] == "www")
+        cluster.patch(www, {"metadata": {"finalizers": [*www["metadata"].get("finalizers", ()), "example.com/slow"]}})
+        assert (request_ipv6(10), request_ipv6(20)) == (10, 10)
+
+
+def test_record_set_with_invalid_records_does_not_stop_its_hostname() -> None:
+    with run_tracked_zone("route53", admission=False) as (site, _):
+        expose(site, "www", OLD)
+        wait_for_records(site, "www", f"A {OLD}")
+        (www,) = site.cluster.list(RECORD_SETS)
+        metadata = {key: www["metadata"][key] for key in ("namespace", "labels", "annotations")} | {"name": "invalid"}
+        spec = {key: www["spec"][key] for key in ("zoneRef", "provider", "name", "ttl")}
+        spec |= {"type": "SRV", "srv": {"records": [{"priority": 0, "weight": 0, "port": 1, "target": "a..b"}]}}
+        site.cluster.apply({"apiVersion": www["apiVersion"], "kind": www["kind"], "metadata": metadata, "spec": spec})
+        expose(site, "www", NEW)
+        wait_for_records(site, "www", f"A {NEW}")
+
+
+def test_source_that_is_deleted_before_its_turn_leaves_no_usage(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=2))
+    reconcile = endpoint_controller.EndpointController.reconcile
+
+    async def delay(controller: endpoint_controller.EndpointController, key: ObjectKey) -> object:
+        if key.name.startswith("late"):
+            await asyncio.sleep(30)
+        return await reconcile(controller, key)
+
+    monkeypatch.setattr(endpoint_controller.EndpointController, "reconcile", delay)
+    with run_tracked_zone("route53", admission=False) as (site, _):
+        cluster = site.cluster
+        annotations = {"external-dns.alpha.kubernetes.io/target": OLD}
+        for name in ("early", "late"):
+            metadata = ingress(name)["metadata"] | {"annotations": annotations}
+            cluster.apply(ingress(name) | {"metadata": metadata, "spec": {"rules": [{"host": "outside.example.org"}]}})
+            cluster.world.sleep(2)
+        for name in ("early", "late"):
+            cluster.delete(ingress(name))
+            cluster.world.sleep(2)
+        expose(site, "www", OLD)
+        wait_for_records(site, "www", f"A {OLD}", timeout_s=2 * SETTLE_S)

@@ -12,8 +12,9 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.endpoint import HostnameSpec
-from controllers.api.record_set import RecordSet
+from controllers.api.endpoint import EndpointRouting, HostnameSpec
+from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.routing import ROUTING
 from controllers.apps.endpoint.inputs import (
     HOSTNAME_INDEX,
     NAMESPACE_INDEX,
@@ -23,7 +24,8 @@ from controllers.apps.endpoint.inputs import (
 )
 from controllers.apps.shared.context import AppContext
 from kube.objects import ObjectKey
-from zonemodel.records import record_values
+from zonemodel.records import body_field, record_values
+from zonemodel.records.structured import RecordsBody
 
 MAX_HOSTNAMES_PER_NAMESPACE: Final = 5000
 VALUES_PER_HOSTNAME: Final = 10
@@ -56,6 +58,8 @@ class HostnameLimit:
         """By namespace, and then by hostname."""
         self._counted: dict[ObjectKey, Collection[str]] = {}
         """The hostnames that each endpoint listed or owned when it was last counted."""
+        self._ceilings: dict[tuple[str, str], int] = {}
+        """By namespace and hostname, the count of a published hostname when it last had room to grow."""
 
     def explain(self, *, is_published: bool) -> str:
         """Return why a hostname does not fit."""
@@ -79,7 +83,7 @@ class HostnameLimit:
         for hostname in listed:
             size = sizes[hostname]
             if hostname in usage:
-                if size.requested > size.generated and not can_grow:
+                if not self._may_follow((inputs.key.namespace, hostname), size, can_grow=can_grow):
                     excess.add(hostname)
             elif total + size.count <= self._maximum:
                 usage[hostname] = size.count
@@ -90,6 +94,15 @@ class HostnameLimit:
             del self._usage[inputs.key.namespace]
         return excess
 
+    def _may_follow(self, key: tuple[str, str], size: _Size, *, can_grow: bool) -> bool:
+        """Return whether a hostname that has RecordSets gets what its sources ask for."""
+        if can_grow:
+            self._ceilings[key] = size.count
+            return True
+        # Old and new RecordSets exist together during a change of the type. Their sum must not justify a larger request.
+        ceiling = self._ceilings.setdefault(key, size.generated)
+        return size.requested <= min(size.generated, ceiling)
+
     def _recount(self, inputs: EndpointInputs, usage: Counter[str]) -> dict[str, _Size]:
         """Update the usage of an endpoint's hostnames. Those that it lists without RecordSets must be admitted again."""
         current = tuple(inputs.members)
@@ -97,14 +110,19 @@ class HostnameLimit:
         for hostname in {*self._counted.pop(inputs.key, ()), *current}:
             # The inputs also have the RecordSets that lack the annotation from which the index is built.
             size = sizes[hostname] = self._measure(inputs, hostname, inputs.record_sets_for(hostname))
-            is_admitted_elsewhere = hostname in usage and hostname not in inputs.members and size.requested > 0
             if size.generated:
                 usage[hostname] = size.count
-            elif not is_admitted_elsewhere:
+            elif hostname in inputs.members or not self._is_counted(inputs.key.namespace, hostname):
                 del usage[hostname]
+                self._ceilings.pop((inputs.key.namespace, hostname), None)
         if current:
             self._counted[inputs.key] = current
         return sizes
+
+    def _is_counted(self, namespace: str, hostname: str) -> bool:
+        """Return whether a source will release a hostname. One that is deleted before its first reconcile does not."""
+        sources = self._informers.endpoints.keys_by_index(HOSTNAME_INDEX, (namespace, hostname))
+        return any(hostname in self._counted.get(each, ()) for each in sources)
 
     def _usage_of(self, inputs: EndpointInputs) -> Counter[str]:
         namespace = inputs.key.namespace
@@ -132,7 +150,10 @@ class HostnameLimit:
 
 
 def _count_requested(spec: HostnameSpec) -> int:
-    return _count(len(spec.targets or ()) + sum(len(records.rdata) for records in spec.records))
+    targets, routing = spec.targets or (), spec.options.routing or EndpointRouting()
+    in_sets = sum(len(each.targets or targets) for each in routing.sets or ())
+    records = sum(len(each.rdata) for each in spec.records)
+    return _count(max(len(targets), in_sets) + len(routing.backup or ()) + records)
 
 
 def _count_generated(record_sets: Iterable[RecordSet]) -> int:
@@ -140,9 +161,31 @@ def _count_generated(record_sets: Iterable[RecordSet]) -> int:
     by_zone: Counter[ObjectKey] = Counter()
     for each in record_sets:
         zone, _ = record_key(each)
-        spec = each.spec
-        by_zone[zone] += len(spec.rdata if spec.rdata is not None else record_values(spec.type, spec))
+        in_members, backups = _count_routed_values(each.spec)
+        by_zone[zone] += max(_count_records(each.spec), in_members) + backups
     return max(map(_count, by_zone.values()), default=0)
+
+
+def _count_records(spec: RecordSetSpec) -> int:
+    """Count without parsing the records, which is slow and fails for a RecordSet that has bypassed admission."""
+    if spec.rdata is not None:
+        return len(spec.rdata)
+    body = getattr(spec, body_field(spec.type, spec))
+    return len(body.records if isinstance(body, RecordsBody) else record_values(spec.type, spec))
+
+
+def _count_routed_values(spec: RecordSetSpec) -> tuple[int, int]:
+    """Return the number of values in the members of any routing policy, and of backups. The options may be malformed."""
+    routing = (spec.options or {}).get(ROUTING)
+    if not isinstance(routing, dict):
+        return 0, 0
+    members = (each for policy in routing.values() for each in _items(policy) if isinstance(each, dict))
+    in_members = sum(len(_items(each.get("values"))) or 1 for each in members)  # An alias has no values.
+    return in_members, len(_items(routing.get("backup")))
+
+
+def _items(value: object) -> Sequence[object]:
+    return value if isinstance(value, list) else ()
 
 
 def _count(values: int) -> int:
