@@ -37,7 +37,10 @@ def has_native() -> bool:
     try:
         from server import _native
     except ImportError as error:
-        log.warning("Using the slower Python data plane because the native data plane is not built.", reason=str(error))
+        log.warning(
+            "Using the slower Python data plane because the Rust extension is not built; install Rust and reinstall.",
+            reason=str(error),
+        )
         return False
     library = Path(_native.__file__)
     if getattr(_native, "STUBS", None) != library.with_name("_native.pyi").read_text(encoding="utf-8"):

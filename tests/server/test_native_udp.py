@@ -219,4 +219,4 @@ def test_missing_extension_falls_back_to_python_and_warns_once() -> None:
     )
     done = subprocess.run([sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
-    assert (done.stdout + done.stderr).count("the native data plane is not built") == 1
+    assert (done.stdout + done.stderr).count("the Rust extension is not built") == 1
