@@ -24,6 +24,7 @@ jobs:
     env:
       DNS_API_SEED: ${{ inputs.seed || 'random' }}
       DNS_API_EXTERNAL_DNS_VERSION: newest
+      DNS_API_REQUIRE_ALL: "1" # As in .ci/run, a missing program fails its tests.
       TARGETS: ${{ matrix.targets }}
     steps:
       - uses: actions/checkout@v5
