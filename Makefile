@@ -84,7 +84,7 @@ fast-system-packages:
 tools: $(DEV) ## Install kubectl, helm, a control plane and actionlint; binaries in DNS_API_TOOLS take precedence
 	@$(BIN)/python tools/conda_tools.py $(BIN) $(WANTED_ENV)/bin
 
-fast-tools: $(VENV)/.extra-download
+fast-tools: $(VENV)/.extra-download ## Install only kubectl and helm
 	@$(BIN)/python tools/conda_tools.py --only kubectl --only helm $(BIN) $(WANTED_ENV)/bin
 
 $(UV): constraints.txt
