@@ -6,6 +6,7 @@ snapshot. The next gets eight ninths of the rest, and so on, so the largest is r
 
 from __future__ import annotations
 
+import asyncio
 import math
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Sequence
@@ -43,7 +44,7 @@ class EntryChange:
         return bool(Counter(each.layout for each in self.added) - Counter(each.layout for each in self.removed))
 
 
-def find_excess(
+async def find_excess(
     state: ZoneState, owner: OwnerID, changes: Sequence[EntryChange], limit_bytes: int
 ) -> list[EntryChange]:
     """Return the changes whose entries must not be added. What they remove is still removed.
@@ -66,6 +67,7 @@ def find_excess(
         over = {key: shares[key[0]] for key in requests if shares[key[0]] > _factor(grows=key[1]) * room}
         if not over:
             break
+        await asyncio.sleep(0)  # Each measurement encodes a nearly full snapshot, which takes a large part of a second.
         # Halving takes few measurements. If it refuses too much, the next revision admits more.
         largest = max(over, key=lambda key: (over[key], key[1]))
         group = requests.pop(largest)

@@ -284,7 +284,7 @@ class SnapshotSyncer:
         for key, entries in wanted.items():
             published = self.memory.get_published(key)
             changes[key] = EntryChange(entries - published, published - entries)
-        excess = set(find_excess(state, self.memory.owner, list(changes.values()), self.backend.txt_value_bytes))
+        excess = set(await find_excess(state, self.memory.owner, list(changes.values()), self.backend.txt_value_bytes))
         full = SnapshotTooLargeError("the snapshot is nearly full, and this namespace has one of the largest shares")
         failures: dict[RecordKey, OwnershipError] = {key: full for key, each in changes.items() if each in excess}
         try:

@@ -17,7 +17,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 from types import SimpleNamespace
 from typing import Any, Final, NamedTuple, cast
-from unittest.mock import patch
+from unittest.mock import AsyncMock, patch
 
 from controllers.api.condition import ConditionResult, Reason
 from controllers.providers.shared.lifecycle.abilities import (
@@ -154,7 +154,7 @@ def _replacing_snapshots(replay: _Replay) -> Iterator[None]:
     with (
         patch.object(snapshot, "assemble_state", replay.read_listed),
         patch.object(snapshot, "refresh_state", replay.read_again),
-        patch.object(snapshot, "find_excess", lambda *_: ()),
+        patch.object(snapshot, "find_excess", AsyncMock(return_value=())),
         patch.object(snapshot, "Publisher", lambda *_: replay),
     ):
         yield
