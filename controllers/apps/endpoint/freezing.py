@@ -107,7 +107,7 @@ def _freeze(
     else:
         return None
     # A RecordSet that only waits for the name has no records to keep, and must not inherit the name.
-    if not inputs.context.is_published(existing):
+    if not inputs.is_published(existing):
         return None
     return FrozenRecordSet(existing, hostname, zone, current, endpoints)
 

@@ -29,6 +29,7 @@ from controllers.api.source_history import current_settings
 from controllers.api.ttl import default_ttl_s
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import PRIVATE_NETWORKS, SourceSettings, is_in_networks
+from controllers.api.zone_unit import is_published, items_of
 from controllers.apps.endpoint.selection import (
     Claim,
     Placement,
@@ -109,6 +110,7 @@ class EndpointInputs:
     seen_domains: dict[str, list[Zone]] = field(default_factory=dict)
     seen_settings: dict[ObjectKey, SourceSettings] = field(default_factory=dict)
     seen_addresses: dict[str, bool] = field(default_factory=dict)
+    seen_names: dict[tuple[ObjectKey, str], set[str]] = field(default_factory=dict)
 
     @property
     def live_endpoint(self) -> EndpointRecordSet | None:
@@ -128,6 +130,18 @@ class EndpointInputs:
         if address not in self.seen_addresses:
             self.seen_addresses[address] = is_in_networks(address, PRIVATE_NETWORKS)
         return self.seen_addresses[address]
+
+    def is_published(self, record_set: RecordSet) -> bool:
+        """Do the same as `AppContext.is_published`, without scanning the whole zone for each of many hostnames."""
+        zone, _ = record_key(record_set)
+        parts = []
+        for unit in self.context.units_of(zone):
+            version = (unit.key, unit.meta.resource_version)
+            if version not in self.seen_names:
+                self.seen_names[version] = {each.record_set_name for each in unit.spec.record_sets}
+            if record_set.meta.name in self.seen_names[version]:
+                parts.append(unit)
+        return is_published(record_set, items_of(parts))
 
     def is_requested(self, hostname: str) -> bool:
         """Return whether a source in this namespace asks for a hostname, even if it has no address for it."""

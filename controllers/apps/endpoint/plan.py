@@ -560,7 +560,7 @@ def _answering_parents(plan: HostnamePlan, inputs: EndpointInputs) -> Iterator[Z
             continue
         name = plan.hostname.removesuffix(f".{zone.spec.domain_name}")
         at_name = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, (zone.key, name))
-        is_held = any(not each.deleting and inputs.context.is_published(each) for each in at_name)
+        is_held = any(not each.deleting and inputs.is_published(each) for each in at_name)
         if is_held and not inputs.placement(plan.hostname, zone).is_vacant:
             yield zone
 
@@ -572,7 +572,7 @@ def removed_hostnames(inputs: EndpointInputs) -> Iterator[str]:
             zone = inputs.zone_for(each)
             if each.deleting or zone is None or zone.deleting:
                 continue
-            if inputs.is_unwanted(hostname, each) and inputs.context.is_published(each):
+            if inputs.is_unwanted(hostname, each) and inputs.is_published(each):
                 yield hostname
                 break
 
@@ -628,7 +628,7 @@ def _may_leave_terminating(
     is_released = is_kept or accepted is None or accepted.status is ConditionStatus.FALSE
     if not is_released:
         return False
-    return all(map(_is_settled, plans)) or not inputs.context.is_published(existing)
+    return all(map(_is_settled, plans)) or not inputs.is_published(existing)
 
 
 def _is_settled(plan: HostnamePlan) -> bool:
@@ -643,7 +643,7 @@ def _is_served_below(existing: RecordSet, plans: Sequence[HostnamePlan], inputs:
     units = inputs.context.units_of(record_key(existing)[0])
     above = ancestors(units[0].spec.zone.domain_name) if units else ()
     is_child = any(plan.zone is not None and plan.zone.spec.domain_name in above for plan in plans)
-    return is_child and inputs.context.is_published(existing)
+    return is_child and inputs.is_published(existing)
 
 
 def is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[HostnamePlan], inputs: EndpointInputs) -> bool:
@@ -657,7 +657,7 @@ def is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[Hostname
         return False
     if zone is not None and find_zone_rejection(zone) is not None:
         # A rejected Zone keeps serving the records that it already has, and may be accepted again.
-        return not inputs.context.is_published(existing)
+        return not inputs.is_published(existing)
     if all(_obstructs_delegation(existing, plan, inputs) for plan in plans):
         return True  # The delegation is generated once the child has the name, and replaces it in one step.
     return all(plan.programmed and not awaits_delegation(plan.zone, zone, inputs) for plan in plans)
@@ -690,7 +690,7 @@ def _obstructs_delegation(existing: RecordSet, plan: HostnamePlan, inputs: Endpo
         return False
     at_cut = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
     own = {each.key for each in inputs.record_sets_for(plan.hostname)}
-    if any(each.key not in own and inputs.context.is_published(each) for each in at_cut):
+    if any(each.key not in own and inputs.is_published(each) for each in at_cut):
         return False
     from_child = (each for each in at_cut if each.meta.namespace == plan.zone.meta.namespace)
     return any(derivation_of(each) is DELEGATION and has_conflict(each) for each in from_child)

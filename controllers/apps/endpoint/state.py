@@ -220,12 +220,12 @@ def _is_left_out(state: Publication) -> bool:
 
 def find_answering(desired: GeneratedRecordSet, plan: HostnamePlan, inputs: EndpointInputs) -> RecordSet | None:
     """Return the RecordSet of the name's holder if `desired` waits for the name, and is an equal request."""
-    existing, context = desired.existing, inputs.context
+    existing = desired.existing
     # The core controller reports a conflict only after it has checked grants and evictions.
     if existing is None or not desired.up_to_date or not has_conflict(existing):
         return None
-    at_name = context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
-    held = [each for each in at_name if not has_conflict(each) and context.is_published(each)]
+    at_name = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
+    held = [each for each in at_name if not has_conflict(each) and inputs.is_published(each)]
     # Clients would reach other targets through an address type that only the holder has.
     other_types = {each.spec.type for each in held if not each.deleting} - {each.spec.type for each in plan.desired}
     wants_all_traffic = desired.spec.type in CONVERTED_TYPES and not weighted_members(desired.spec.options)
@@ -334,5 +334,5 @@ def _explain_condition(state: HostnameState, condition: Condition) -> Publicatio
 
 
 def _refused_or_frozen(record_sets: Iterable[RecordSet], inputs: EndpointInputs) -> HostnameState:
-    has_old_records = any(inputs.context.is_published(each) for each in record_sets if not each.deleting)
+    has_old_records = any(inputs.is_published(each) for each in record_sets if not each.deleting)
     return HostnameState.FROZEN if has_old_records else HostnameState.REFUSED

@@ -179,7 +179,7 @@ def _published_form(request: HostnameRequest, inputs: EndpointInputs) -> _Form:
     published = []
     for each in inputs.record_sets_for(request.spec.hostname):
         is_in_zone = record_key(each)[0] == request.zone.key and not each.deleting
-        if is_in_zone and weighted_members(each.spec.options) and inputs.context.is_published(each):
+        if is_in_zone and weighted_members(each.spec.options) and inputs.is_published(each):
             published.append(each.spec)
     return _form_of(published)
 

@@ -389,7 +389,7 @@ def _is_dropped_family(existing: RecordSet, plans: Sequence[HostnamePlan], input
     """
     for kept in filter(None, (each.existing for plan in plans for each in plan.desired)):
         is_other_family = {existing.spec.type, kept.spec.type} == {RecordType.A, RecordType.AAAA}
-        if is_other_family and record_key(kept) == record_key(existing) and inputs.context.is_published(kept):
+        if is_other_family and record_key(kept) == record_key(existing) and inputs.is_published(kept):
             return True
     return False
 
