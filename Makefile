@@ -167,6 +167,10 @@ test-pure: setup-test ## Run the name server tests without the native data plane
 	@echo "==> name server tests in pure Python"
 	@DNS_API_PURE_PYTHON=1 $(PYTEST) -m 'not slow or pure_python' tests/server $(PLANE_INDEPENDENT:%=--ignore=tests/server/%.py)
 
+.PHONY: test-bare
+test-bare: ## Run `make test` in a copy of the sources, without Rust and the programs from conda-forge
+	@tools/bare make test
+
 .PHONY: test-cloud
 # With one provider, the tests that are only for others have no parameters.
 test-cloud: setup ## Run the conformance suite in your own account: PROVIDER=route53 or cloudflare, ZONE=an empty zone

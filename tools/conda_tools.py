@@ -2,7 +2,7 @@
 
 The packages go to `.tools` in the checkout. Their binaries are linked into each Python environment, where tests and
 benchmarks look for them. To use other builds, set `DNS_API_TOOLS` to a directory: each binary in it replaces the
-pinned binary of the same name.
+pinned binary of the same name. `DNS_API_CONDA_CHANNEL` can give the URL of a mirror.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ PACKAGES: Final = {
 RELEASE_PACKAGES: Final = ("crane==0.21.6", PACKAGES["helm"])
 PYTHON: Final = "python==3.13.16 *_cp313"
 """The interpreter for the tests. Its minor version must match BASE_IMAGE in the Dockerfile."""
-CHANNEL: Final = "conda-forge"
+CHANNEL: Final = os.environ.get("DNS_API_CONDA_CHANNEL", "conda-forge")
 CONNECT_TIMEOUT_S: Final = 5
 
 

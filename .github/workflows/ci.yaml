@@ -15,7 +15,7 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  # Together, these jobs are `.ci/run`. tests/tools/test_ci_script.py checks that none is missing.
+  # Together, these jobs are `.ci/run full`. tests/tools/test_ci_script.py checks that none is missing.
   test:
     name: ${{ matrix.stage }} (${{ matrix.test-env }})
     runs-on: ubuntu-24.04
@@ -30,6 +30,7 @@ jobs:
           - {stage: fast, test-env: .venv}
           - {stage: lint, test-env: .venv}
           - {stage: kube, test-env: .venv}
+          - {stage: bare, test-env: .venv}
     env:
       STAGE: ${{ matrix.stage }}
       TEST_ENV: ${{ matrix.test-env }}

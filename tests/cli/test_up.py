@@ -22,6 +22,7 @@ import pytest
 import yaml
 
 from server.config import Address
+from server.plane.factory import has_native
 from standalone.up.install import query_address
 from tests.cli.command import ROOT, TIMEOUT_S, Cli, Process, run_process, spawn, with_defaults
 from tests.product.product import Product
@@ -76,7 +77,8 @@ def test_demo_prints_a_working_dig_command(tmp_path: Path, environment: dict[str
         process.send_signal(signal.SIGINT)
         assert process.wait() == 0
         assert process.stdout.read_all().endswith("Stopping.")
-        assert process.stderr.read_all() == ""
+        warnings = process.stderr.read_all().splitlines()
+        assert ["slower Python data plane" in line for line in warnings] == ([] if has_native() else [True]), warnings
 
 
 @pytest.mark.slow

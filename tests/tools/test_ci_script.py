@@ -46,7 +46,7 @@ def test_fast_tests_run_first_and_their_summary_ends_the_output(tmp_path: Path) 
 
 
 def test_every_stage_runs_and_every_failure_is_listed(tmp_path: Path) -> None:
-    status, lines = run_ci(tmp_path, failing_tests="test test-pure")
+    status, lines = run_ci(tmp_path, "full", failing_tests="test test-pure")
     assert status == 1
     assert "3 passed in 3.00s (test-slow)" in lines
     assert lines[-3:] == [
@@ -81,12 +81,28 @@ def test_jobs_of_the_workflow_cover_every_stage_and_shard(tmp_path: Path) -> Non
     stages = {*matrix["stage"], *(job["stage"] for job in matrix["include"])}
     shards = {f"SHARD={number}/{CI_SHARD_COUNT}" for number in range(1, CI_SHARD_COUNT + 1)}
 
-    everything = set(words_passed_to_make(tmp_path, ""))
+    everything = set(words_passed_to_make(tmp_path, "full"))
     side_by_side = set(words_passed_to_make(tmp_path, *stages))
 
     # The target of each stage installs what it needs.
     assert side_by_side == everything - {"setup", "SHARD="} | shards
     assert "require=1" in everything
+
+
+def test_short_run_selects_only_slow_tests_that_exist(tmp_path: Path) -> None:
+    words = words_passed_to_make(tmp_path, "")
+    selected = [word.removeprefix("TESTS=").partition("::")[0] for word in words if "tests/" in word]
+    assert "tests/helm" in selected
+    assert [path for path in selected if not (ROOT / path).exists()] == []
+    assert {"test", "lint", "test-docs", "test-kube-short"} <= set(words)
+
+
+@pytest.mark.slow
+@pytest.mark.requires("git")
+def test_bare_copy_has_neither_rust_nor_build_outputs() -> None:
+    script = "command -v cargo rustc; printenv DNS_API_REQUIRE_ALL; ls -d Makefile .tools server/*.so"
+    done = subprocess.run([ROOT / "tools/bare", "bash", "-c", script], capture_output=True, text=True, check=False)
+    assert done.stdout.split() == ["Makefile"]
 
 
 @pytest.mark.parametrize("arguments", ["fats", "fast 1/8", "slow 1/8 2/8"])
