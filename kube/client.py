@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 import math
 import ssl
-from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, nullcontext
+from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import partial
@@ -19,6 +19,7 @@ from kube.decoding import UNREADABLE_REASON, Document, UnreadableObject, decode_
 from kube.errors import KubeError, ResponseTooLarge, Unavailable, Unreadable
 from kube.http_transport import HttpTransport
 from kube.objects import ObjectKey, ResourceRef, dump_json
+from kube.own_writes import UnseenWrites, Write
 from kube.transport import ClientConfig, ConfigLoader, Transport, TransportFactory, WarningHandler, config_with_token
 
 if TYPE_CHECKING:
@@ -234,6 +235,7 @@ class Client:
         self._warn = warn
         self._transport: Transport | None = None
         self._loaded: ClientConfig | None = None
+        self._caches: dict[tuple[str, str], list[UnseenWrites]] = {}
         self.failure_log = FailureLog()
 
     async def __aenter__(self) -> Self:
@@ -273,6 +275,17 @@ class Client:
     def ssl_context(self) -> ssl.SSLContext | None:
         """The context that verifies the API server, or None if it uses the system's roots or no TLS."""
         return self._require_transport().ssl_context
+
+    @contextmanager
+    def reporting_writes(self, ref: ResourceRef, cache: UnseenWrites) -> Iterator[None]:
+        """During the block, tell `cache` of each write to a resource, in any API version. Then end its waits."""
+        caches = self._caches.setdefault((ref.group, ref.plural), [])
+        caches.append(cache)
+        try:
+            yield
+        finally:
+            caches.remove(cache)
+            cache.release(cache.snapshot())
 
     async def get_raw(self, path: str, *, accept: str | None = None) -> dict[str, Any]:
         """GET a non-resource path such as `/version`. Raises ResourceNotServed on 404."""
@@ -437,7 +450,11 @@ class Client:
         """
         query = self._build_write_query(dry_run, manager, field_validation)
         query["force"] = "true" if force else "false"
-        return await self._send("PATCH", ref.path(*ObjectKey.parse(obj), subresource), query, obj, _APPLY_PATCH)
+        key = ObjectKey.parse(obj)
+        response = await self._send("PATCH", ref.path(*key, subresource), query, obj, _APPLY_PATCH)
+        if not dry_run:
+            self._report_write(ref, key, response)
+        return response
 
     async def delete(
         self,
@@ -462,7 +479,10 @@ class Client:
             options["propagationPolicy"] = str(propagation)
         if dry_run:
             options["dryRun"] = ["All"]
-        return await self._send("DELETE", ref.path(namespace, name), {}, options, _JSON)
+        response = await self._send("DELETE", ref.path(namespace, name), {}, options, _JSON)
+        if not dry_run:
+            self._report_write(ref, ObjectKey(namespace, name), response, is_delete=True)
+        return response
 
     async def watch(
         self,
@@ -526,7 +546,14 @@ class Client:
         field_validation: str | None = None,
     ) -> dict[str, Any]:
         query = self._build_write_query(dry_run, field_manager, field_validation)
-        return await self._send(method, ref.path(namespace, name, subresource), query, body, media_type)
+        response = await self._send(method, ref.path(namespace, name, subresource), query, body, media_type)
+        if not dry_run:
+            self._report_write(ref, ObjectKey(namespace, name), response)
+        return response
+
+    def _report_write(self, ref: ResourceRef, key: ObjectKey, response: Manifest, *, is_delete: bool = False) -> None:
+        for cache in self._caches.get((ref.group, ref.plural), ()):
+            cache.expect(Write.parse(key, response, is_delete=is_delete))
 
     def _build_write_query(
         self, dry_run: bool, field_manager: str | None, field_validation: str | None

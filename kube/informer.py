@@ -21,6 +21,7 @@ from kube.decoding import UNREADABLE_REASON, UnreadableObject
 from kube.errors import Forbidden, Gone, KubeError, NotFound, ResourceNotServed, Unavailable
 from kube.fairness import TimeSlice
 from kube.objects import ObjectKey, ResourceRef
+from kube.own_writes import UnseenWrites, Write
 from kube.ratelimit import Backoff
 
 T = TypeVar("T")
@@ -277,6 +278,7 @@ class Informer(ObjectCache[T]):
         self._interrupt: asyncio.Timeout | None = None
         self._waiting = False
         self._latest_version = ""
+        self._unseen = UnseenWrites(self._shows)
         self._client = client
         self._ref = ref
         self._next_versions = cycle((*other_versions, ref.version))
@@ -350,6 +352,20 @@ class Informer(ObjectCache[T]):
             return math.inf
         return self._loop.time() - self._last_contact
 
+    def _shows(self, write: Write) -> bool:
+        """Return whether the cache includes a write, or cannot tell when it will."""
+        options = self._list_options
+        if options["namespace"] not in ("", write.key.namespace):
+            return True
+        cached = self._store.version(write.key)
+        if write.version is None:
+            return cached is None or cached.uid != write.uid
+        has_selector = options["label_selector"] or options["field_selector"]
+        if has_selector and cached is None:
+            return True  # Only the server knows whether the object matches. If it does not, no event comes.
+        # Versions that are not numbers have no order, so neither is older.
+        return not _is_older(self._latest_version, write.version)
+
     def invalidate(self) -> None:
         """End the current watch or backoff and list again. The cache stays readable."""
         self.listed.clear()
@@ -384,16 +400,20 @@ class Informer(ObjectCache[T]):
 
     async def run(self) -> None:
         """List and watch until cancelled, retrying API errors with backoff."""
-        while True:
-            interrupt = asyncio.timeout(None)
-            try:
-                async with interrupt as self._interrupt:
-                    await self._run_with_backoff()
-            except TimeoutError:
-                if not interrupt.expired():
-                    raise
-            finally:
-                self._interrupt = None
+        with self._client.reporting_writes(self._ref, self._unseen):
+            while True:
+                await self._run_until_invalidated()
+
+    async def _run_until_invalidated(self) -> None:
+        interrupt = asyncio.timeout(None)
+        try:
+            async with interrupt as self._interrupt:
+                await self._run_with_backoff()
+        except TimeoutError:
+            if not interrupt.expired():
+                raise
+        finally:
+            self._interrupt = None
 
     async def _run_with_backoff(self) -> None:
         loop = self._loop = asyncio.get_running_loop()
@@ -462,6 +482,7 @@ class Informer(ObjectCache[T]):
 
     async def _relist(self) -> None:
         """Fetch a full list, then replace the cache atomically."""
+        earlier_writes = self._unseen.snapshot()
         listing, version, undecodable = await self._list_all(self._policy.page_limit)
         rolled_back = _is_older(version, self._latest_version) or any(
             _is_older(entry.version.resource_version, cached.resource_version)
@@ -480,6 +501,8 @@ class Informer(ObjectCache[T]):
             self._metrics.RELISTS.labels(self._resource).inc()
         for change in changes:
             self._notify_handlers(change)
+        # A list has every write from before it began, except those that a restore has discarded for good.
+        self._unseen.release(earlier_writes)
         self.synced.set()
         self.listed.set()
         self.attempted.set()
@@ -532,9 +555,10 @@ class Informer(ObjectCache[T]):
     def _handle_event(self, event: WatchEvent) -> None:
         self._check_version_order(event.resource_version)
         self._record_contact()
-        if event.type is not WatchEventType.BOOKMARK:
-            self._store_event(event)
+        key = None if event.type is WatchEventType.BOOKMARK else self._store_event(event)
         self._resume_from = self._latest_version = event.resource_version
+        if key is not None:
+            self._unseen.check(key)
 
     def _check_version_order(self, version: str) -> None:
         """Raise Gone if the resourceVersion decreases, which happens when the server is restored from a backup."""
@@ -542,7 +566,7 @@ class Informer(ObjectCache[T]):
         if _is_older(version, resumed):
             raise Gone(f"{self._resource}: resourceVersion went backwards from {resumed} to {version}")
 
-    def _store_event(self, event: WatchEvent) -> None:
+    def _store_event(self, event: WatchEvent) -> ObjectKey:
         key, object_version = self._identify(event.object)
         previous_error = self._undecodable.pop(key, None)
         change: Change[T] | None = None
@@ -558,6 +582,7 @@ class Informer(ObjectCache[T]):
             self._metrics.UNDECODABLE_OBJECTS.labels(self._resource).set(len(self._undecodable))
         if change is not None:
             self._notify_handlers(change)
+        return key
 
     def _identify(self, obj: Mapping[str, Any]) -> tuple[ObjectKey, ObjectVersion]:
         try:

@@ -12,6 +12,7 @@ from typing import Final, Generic, TypeVar
 
 import structlog
 
+from kube import own_writes
 from kube.errors import KubeError
 from kube.objects import ObjectKey
 from kube.ratelimit import Backoff
@@ -159,11 +160,21 @@ class WorkQueue(Generic[K]):
         self._processing.add(key)
         return key
 
-    def done(self, key: K, *, cooldown_s: float = 0.0) -> None:
-        """Finish processing a key. `get` does not return it again for `cooldown_s`, unless it may skip that."""
+    def done(self, key: K, *, cooldown_s: float = 0.0, writes: own_writes.OwnWrites | None = None) -> None:
+        """Finish processing a key, and give its place to the next one.
+
+        `get` does not return it again until the informers show its `writes`, and for `cooldown_s` after that. Only the
+        cooldown can be skipped.
+        """
         self._admit_next(_namespace_of(key))
         self._started_background.discard(key)
         self._start_background()
+        if writes is None:
+            self._cool_down(key, cooldown_s)
+        else:
+            writes.call_when_cached(lambda: self._cool_down(key, cooldown_s))
+
+    def _cool_down(self, key: K, cooldown_s: float) -> None:
         if cooldown_s > 0:
             self._cooldowns[key] = asyncio.get_running_loop().call_later(cooldown_s, self._release, key)
             self._try_skip_cooldown(key)
@@ -215,6 +226,7 @@ class WorkQueue(Generic[K]):
 class WorkerPool(WorkQueue[K]):
     """A work queue that calls `handler` for each key and retries failures with backoff.
 
+    A call sees the API writes of the previous one for its key (see `kube.own_writes`).
     Exceptions other than `expected_errors` are logged with a traceback.
     """
 
@@ -241,13 +253,14 @@ class WorkerPool(WorkQueue[K]):
         while True:
             key = await self.get()
             try:
-                await self._handler(key)
+                with own_writes.collect() as writes:
+                    await self._handler(key)
             except Exception as error:  # noqa: BLE001 - one failing key must not stop the others
                 self._handle_error(key, error)
             else:
                 self.forget(key)
             finally:
-                self.done(key)
+                self.done(key, writes=writes)
             await asyncio.sleep(0)  # get() does not yield to the event loop while there is a backlog
 
     def _handle_error(self, key: K, error: Exception) -> None:

@@ -12,6 +12,7 @@ from typing import Final, Generic, Protocol, TypeVar
 import structlog
 
 from controllers.runtime import metrics
+from kube import own_writes
 from kube.errors import (
     AlreadyExists,
     Conflict,
@@ -77,7 +78,9 @@ class Controller(Generic[K]):
 
     One namespace can occupy `workers` workers. A few more serve the other namespaces meanwhile.
 
-    After a reconcile, its key waits `batch_delay_s`, so that the events of a burst share the next one. An idle key
+    After a reconcile, its key waits until the informers show what it wrote (see `kube.own_writes`).
+
+    The key then waits `batch_delay_s`, so that the events of a burst share the next one. An idle key
     is reconciled at once, and so are its next `follow_ups` events. A lone change therefore never waits.
 
     Set `replaces_requeues` if every reconcile returns the time of all work that is still due. It then cancels the
@@ -171,11 +174,12 @@ class Controller(Generic[K]):
         if self._replaces_requeues:
             self.queue.cancel_delay(key)
         try:
-            await self._reconcile_once(key)
+            with own_writes.collect() as writes:
+                await self._reconcile_once(key)
         finally:
             self._active.dec()
             self._duration.observe(loop.time() - started)
-            self.queue.done(key, cooldown_s=self._batch_delay_s)
+            self.queue.done(key, cooldown_s=self._batch_delay_s, writes=writes)
 
     async def _reconcile_once(self, key: K) -> None:
         """Reconcile a key, logging any error and scheduling its retry."""
