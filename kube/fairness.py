@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Hashable, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Iterable
 from contextlib import asynccontextmanager
+from functools import partial
 from typing import Final, TypeVar
 from weakref import WeakValueDictionary
 
@@ -41,6 +42,29 @@ class TimeSlice:
         return collected
 
 
+class Turn:
+    """A running turn of a FairScheduler."""
+
+    def __init__(self, wait: Callable[[], Awaitable[None]]) -> None:
+        self._wait = wait
+        self._started_s = system.cpu_time()
+
+    @property
+    def cpu_s(self) -> float:
+        """The CPU time of the process since the turn began, without its pauses."""
+        return system.cpu_time() - self._started_s
+
+    @asynccontextmanager
+    async def pause(self) -> AsyncIterator[None]:
+        """Leave the turn for a request, so that it is not charged for other tasks. Then wait in line again."""
+        paused_s = system.cpu_time()
+        try:
+            yield
+            await self._wait()
+        finally:
+            self._started_s += system.cpu_time() - paused_s
+
+
 class FairScheduler:
     """Turns on the event loop for many concurrent computations, each of bounded cost.
 
@@ -55,19 +79,22 @@ class FairScheduler:
         self._rest_until: dict[Hashable, float] = {}
 
     @asynccontextmanager
-    async def turn(self, group: Hashable, member: Hashable) -> AsyncIterator[None]:
+    async def turn(self, group: Hashable, member: Hashable) -> AsyncIterator[Turn]:
         """Wait for a turn, and charge the block's CPU time to `group`. A block that awaits does not hold up others."""
+        await self._wait(group, member)
+        turn = Turn(partial(self._wait, group, member))
+        try:
+            yield turn
+        finally:
+            self._charge(group, turn.cpu_s)
+
+    async def _wait(self, group: Hashable, member: Hashable) -> None:
         # asyncio locks are first come, first served. Each member has one waiter at its group's lock, and each group has
         # one at the start lock, which makes both levels round-robin.
         async with self._lock(group, member), self._lock(group):
             await self._rest(group)
             async with self._start:
                 await asyncio.sleep(0)
-        started_s = system.cpu_time()
-        try:
-            yield
-        finally:
-            self._charge(group, system.cpu_time() - started_s)
 
     def _lock(self, *path: Hashable) -> asyncio.Lock:
         return self._locks.setdefault(path, asyncio.Lock())

@@ -220,6 +220,9 @@ class ObjectCache(Generic[T]):
         """Iterate over the cache in arbitrary order. Do not await during iteration."""
         return self._store.items()
 
+    def values(self) -> Iterator[T]:
+        return (value for _, value in self.items())
+
     def by_index(self, name: str, value: Hashable) -> list[T]:
         """Return the objects with the given index value, in arbitrary order."""
         return self._store.by_index(name, value)

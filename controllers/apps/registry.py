@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.endpoint import EndpointRecordSet
-from controllers.apps.endpoint import controller as endpoint
+from controllers.apps.endpoint import hostname_controller as endpoint
 from controllers.apps.endpoint.conversion_client import CONVERSION_TIMEOUT_S
 from controllers.apps.endpoint.limit import MAX_HOSTNAMES_PER_NAMESPACE
 from controllers.apps.include import controller as include

@@ -81,7 +81,7 @@ def test_runs_catch_an_owner_that_takes_all_entries_for_its_own(monkeypatch: pyt
             "wait_with_unusable_request",
             "holder_decides_the_answer",
         ),
-        ("apps.endpoint.plan.is_replaced", True, "add_child", "requested_name_resolves"),
+        ("apps.endpoint.retention.is_replaced", True, "add_child", "requested_name_resolves"),
     ],
 )
 def test_contested_zone_catches_a_planted_fault(function: str, result: bool, step: str, promise: str) -> None:

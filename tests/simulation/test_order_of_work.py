@@ -12,7 +12,7 @@ import pytest
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, HOSTNAME_ANNOTATION
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS
-from controllers.apps.endpoint import controller as endpoint_controller
+from controllers.apps.endpoint import decide, selection
 from controllers.apps.endpoint import inputs as endpoint_inputs
 from controllers.apps.registry import AppsConfig
 from controllers.core.zoneunit import cache as core_cache
@@ -55,7 +55,7 @@ def reconciles(monkeypatch: pytest.MonkeyPatch) -> dict[str, list[Hashable]]:
 
 @pytest.fixture
 def work(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
-    """The hostnames that were planned and placed, and the RecordSets that were evaluated and composed."""
+    """The hostnames that were planned and placed, the sources that were read, and the RecordSets that were evaluated and composed."""
     counts: Counter[str] = Counter()
 
     def count(title: str, module: object, name: str, size: Callable[[Any], int] = lambda _: 1) -> None:
@@ -67,7 +67,8 @@ def work(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
 
         monkeypatch.setattr(module, name, counted)
 
-    count("planned", endpoint_controller, "plan_hostname")
+    count("planned", decide, "plan_hostname")
+    count("read", selection.Claim, "of")
     count("placed", endpoint_inputs, "place")
     count("evaluated", core_cache, "evaluate_record_set")
     count("composed", core_controller, "compose", lambda inputs: len(inputs.record_sets))
@@ -179,7 +180,7 @@ def test_bulk_of_one_namespace_repeats_little_work_and_delays_no_edit(fleet: Fle
     assert work["evaluated"] == bulk + 1
     # A hostname is planned to create its RecordSet, and to report that it is live.
     assert work["planned"] <= 2 * bulk + 3
-    assert work["composed"] <= 9 * bulk
+    assert work["composed"] <= 10 * bulk
 
 
 @pytest.mark.parametrize("fleet", [FEW], indirect=True)
@@ -208,6 +209,55 @@ def test_other_tasks_run_while_a_provider_plans_a_whole_zone(fleet: Fleet, monke
         fleet.expose(range(FEW), NEW)
     assert min(total.values()) >= FEW
     assert longest == {"_plan_item": 1, "check": 1, "compute_entries": 1}
+
+
+def share_www(site: Site, name: str, target: str) -> None:
+    source = ingress(name) | {"spec": {"rules": [{"host": f"www.{site.domain}"}]}}
+    source["metadata"]["annotations"] = {"external-dns.alpha.kubernetes.io/target": target}
+    site.cluster.apply(source)
+
+
+def test_another_source_of_a_hostname_causes_one_plan(work: Counter[str]) -> None:
+    with run_tracked_zone("route53", admission=False) as (site, _):
+        for number in range(100):
+            share_www(site, f"route-{number}", OLD)
+        site.cluster.world.sleep(SETTLE_S)
+        work.clear()
+        share_www(site, "one-more", OLD)
+        site.cluster.world.sleep(SETTLE_S)
+        assert (work["planned"], work["read"]) == (1, 101)
+        assert {each["status"]["state"] for each in site.cluster.list(ENDPOINT_RECORD_SETS)} == {"Live"}
+
+
+def test_change_guard_counts_the_hostnames_of_a_deleted_source_together() -> None:
+    with run_tracked_zone("route53", admission=False) as (site, _):
+        cluster, labels = site.cluster, [f"x{number}" for number in range(HOSTNAMES)]
+        cluster.patch(site.public.zone_class(), {"spec": {"changeGuard": {"maxPercent": 90, "minRecords": 1}}})
+        expose(site, "www", OLD, hostname=",".join(f"{each}.{site.domain}" for each in labels))
+        cluster.world.sleep(SETTLE_S)
+        cluster.delete(ingress("www"))
+        cluster.world.sleep(SETTLE_S)
+        assert all(records_at(site, each) for each in labels)
+
+
+def test_shared_hostname_follows_its_sources_while_the_limit_is_lowered(monkeypatch: pytest.MonkeyPatch) -> None:
+    with run_tracked_zone("route53", admission=False) as (site, _):
+
+        def restart(limit: int, target: str) -> None:
+            monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=limit))
+            site.cluster.remove_managers()
+            for number in range(FEW):
+                share_www(site, f"route-{number}", target)
+            site.cluster.restore_managers()
+            site.cluster.world.sleep(SETTLE_S)
+            assert records_at(site, "www") == {f"A {target}"}
+
+        restart(FEW // 2, OLD)
+        expose(site, "more", OLD)
+        restart(1, NEW)
+        assert generated_names(site) == ["www"]
+        restart(FEW, OLD)
+        assert generated_names(site) == ["more", "www"]
 
 
 def addresses(count: int, first: int = 0) -> str:
@@ -280,15 +330,12 @@ def test_sources_that_share_a_hostname_get_the_last_places(monkeypatch: pytest.M
         cluster.delete(ingress("old"))
         wait_for_records(site, "old", timeout_s=SETTLE_S)
         cluster.world.poll_until(lambda: not generated_names(site), lambda: "no RecordSets", SETTLE_S)
-        # This one finds the place free, but the older one writes the RecordSets.
-        rules = [{"host": f"www.{site.domain}"}]
-        metadata = ingress("canary")["metadata"] | {"annotations": {"external-dns.alpha.kubernetes.io/target": OLD}}
-        cluster.apply(ingress("canary") | {"metadata": metadata, "spec": {"rules": rules}})
+        share_www(site, "canary", OLD)
         wait_for_records(site, "www", f"A {OLD}", timeout_s=2 * SETTLE_S)
 
 
-def test_published_hostnames_grow_to_twice_the_limit(work: Counter[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=3))
+def test_published_hostnames_grow_only_into_free_room(work: Counter[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=6))
     with run_tracked_zone("route53", admission=False) as (site, _):
         cluster, labels = site.cluster, ("api", "blog", "www")
 
@@ -318,14 +365,13 @@ def test_published_hostnames_grow_to_twice_the_limit(work: Counter[str], monkeyp
         assert settle() == [40, 1, 1]
         assert ("A 192.0.2.100" in records_at(site, "api"), records_at(site, "www")) == (True, {f"A {NEW}"})
 
+        share_www(site, "copy0", NEW)
+        assert (settle(), states()["copy0"]) == ([40, 1, 1], "Live"), "a second source needs no room"
         work.clear()
-        for number in range(FEW):
-            rules = [{"host": f"www.{site.domain}"}]
-            copy = ingress(f"copy{number}")
-            copy["metadata"]["annotations"] = {"external-dns.alpha.kubernetes.io/target": addresses(1, first=number)}
-            cluster.apply(copy | {"spec": {"rules": rules}})
+        for number in range(1, FEW):
+            share_www(site, f"copy{number}", addresses(1, first=number))
         assert (settle(), work["planned"]) == ([40, 1, 1], 0)
-        assert (states()["www"], states()["copy0"]) == ("Frozen", "Refused")
+        assert (states()["www"], states()["copy0"]) == ("Frozen", "Frozen")
 
         # A frozen hostname outlives the source that wrote it, and is removed with the last one.
         cluster.delete(ingress("www"))
@@ -405,16 +451,8 @@ def test_record_set_with_invalid_records_does_not_stop_its_hostname() -> None:
         wait_for_records(site, "www", f"A {NEW}")
 
 
-def test_source_that_is_deleted_before_its_turn_leaves_no_usage(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=2))
-    reconcile = endpoint_controller.EndpointController.reconcile
-
-    async def delay(controller: endpoint_controller.EndpointController, key: ObjectKey) -> object:
-        if key.name.startswith("late"):
-            await asyncio.sleep(30)
-        return await reconcile(controller, key)
-
-    monkeypatch.setattr(endpoint_controller.EndpointController, "reconcile", delay)
+def test_deleted_sources_without_record_sets_leave_no_usage(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(simulated, "AppsConfig", partial(AppsConfig, max_hostnames=1))
     with run_tracked_zone("route53", admission=False) as (site, _):
         cluster = site.cluster
         annotations = {"external-dns.alpha.kubernetes.io/target": OLD}

@@ -6,7 +6,7 @@ write to DNS.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from itertools import chain
 
@@ -16,8 +16,8 @@ from controllers.api.record_set import RecordSet
 from controllers.api.source_history import find_settings, is_removal_confirmed, selected_by
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import SourceSettings, ZoneSources
-from controllers.apps.endpoint.inputs import EndpointInputs
-from controllers.apps.endpoint.plan import HostnamePlan, Plans, is_replaced
+from controllers.apps.endpoint.inputs import HostnameInputs
+from controllers.apps.endpoint.plan import Plans, is_replaced
 from controllers.apps.endpoint.selection import PUBLISHED, Placement, deciding_zones, is_usable, place
 from kube.objects import ObjectKey
 from zonemodel.records import RecordType
@@ -43,92 +43,60 @@ Annotations = Mapping[str, str | None]
 """Annotations to set. None removes one."""
 
 
-def find_frozen(inputs: EndpointInputs, plans: Plans) -> list[FrozenRecordSet]:
-    """Return the RecordSets that the plans would delete, although their sources still ask for the same."""
-    desired = {each.key for plan in chain.from_iterable(plans.values()) for each in plan.desired}
-    frozen = []
-    for hostname, hostname_plans in plans.items():
-        for existing in inputs.record_sets_for(hostname):
-            if existing.key in desired or existing.deleting:
-                continue
-            if found := _freeze(existing, hostname, hostname_plans, inputs):
-                frozen.append(found)
-    return frozen
-
-
-def without_frozen(inputs: EndpointInputs, frozen: Sequence[FrozenRecordSet]) -> EndpointInputs:
-    """Hide the frozen RecordSets, so that nothing deletes them."""
-    keys = {each.record_set.key for each in frozen}
-    by_hostname = dict(inputs.by_hostname)
-    for hostname in {each.hostname for each in frozen}:
-        by_hostname[hostname] = [each for each in by_hostname[hostname] if each.key not in keys]
-    return replace(inputs, by_hostname=by_hostname)
-
-
 def find_outdated_annotations(
-    inputs: EndpointInputs, plans: Plans, frozen: Sequence[FrozenRecordSet]
+    plans: Plans, frozen: Iterable[FrozenRecordSet]
 ) -> Iterator[tuple[RecordSet, Annotations]]:
     """Yield the RecordSets that keep their records, but are now frozen or selected by other settings."""
     wanted: list[tuple[RecordSet, Annotations]] = []
     for each in frozen:
-        if inputs.is_writer(each.hostname):
-            wanted.append((each.record_set, {FROZEN_BY_ANNOTATION: each.settings.digest}))
-    for plan in chain.from_iterable(each for name, each in plans.items() if inputs.is_writer(name)):
+        wanted.append((each.record_set, {FROZEN_BY_ANNOTATION: each.settings.digest}))
+    for desired in chain.from_iterable(plan.desired for plan in plans):
         # The other RecordSets get their annotations together with their new spec.
-        for desired in plan.desired:
-            if desired.existing is not None and desired.up_to_date:
-                wanted.append(
-                    (desired.existing, {SELECTED_BY_ANNOTATION: desired.selected_by, FROZEN_BY_ANNOTATION: None})
-                )
+        if desired.existing is not None and desired.up_to_date:
+            wanted.append((desired.existing, {SELECTED_BY_ANNOTATION: desired.selected_by, FROZEN_BY_ANNOTATION: None}))
     for existing, values in wanted:
         if any(existing.meta.annotations.get(name) != value for name, value in values.items()):
             yield existing, values
 
 
-def _freeze(
-    existing: RecordSet, hostname: str, plans: Sequence[HostnamePlan], inputs: EndpointInputs
-) -> FrozenRecordSet | None:
+def find_frozen(existing: RecordSet, plans: Plans, inputs: HostnameInputs) -> FrozenRecordSet | None:
+    """Return how a RecordSet that no plan wants is frozen, if its sources still ask for the same."""
     zone = inputs.zone_for(existing)
-    if zone is None or not is_usable(zone):
+    if not inputs.sources or zone is None or not is_usable(zone):
         return None
     current = inputs.settings_of(zone)
     if selected_by(existing) == current.digest or is_removal_confirmed(zone, current):
         return None
     earlier = find_settings(zone, selected_by(existing))
-    if not _is_removed(existing, hostname, zone, earlier, plans, inputs):
+    if not _is_removed(existing, zone, earlier, plans, inputs):
         return None
 
-    before = _place_with(earlier, zone, hostname, inputs) if earlier is not None else None
+    before = _place_with(earlier, zone, inputs) if earlier is not None else None
     if before is None or before.hold is not None:
         # If it is unclear whether the source has changed too, a user decides.
-        endpoints = frozenset(each.key for each in inputs.members[hostname])
-    elif _would_keep(before, inputs.placement(hostname, zone), existing):
+        endpoints = frozenset(each.key for each in inputs.sources)
+    elif _would_keep(before, inputs.placement(zone), existing):
         endpoints = frozenset(key for key, each in before.verdicts.items() if each.reason in PUBLISHED)
     else:
         return None
     # A RecordSet that only waits for the name has no records to keep, and must not inherit the name.
     if not inputs.is_published(existing):
         return None
-    return FrozenRecordSet(existing, hostname, zone, current, endpoints)
+    return FrozenRecordSet(existing, inputs.hostname, zone, current, endpoints)
 
 
 def _is_removed(
-    existing: RecordSet,
-    hostname: str,
-    zone: Zone,
-    earlier: SourceSettings | None,
-    plans: Sequence[HostnamePlan],
-    inputs: EndpointInputs,
+    existing: RecordSet, zone: Zone, earlier: SourceSettings | None, plans: Plans, inputs: HostnameInputs
 ) -> bool:
     """Return whether the plans delete a RecordSet without a successor, either at its name or in a child Zone."""
     for plan in plans:
         if plan.zone is not None and plan.zone.key == zone.key:
             return plan.resolved and not any(_displaces(each.spec.type, existing.spec.type) for each in plan.desired)
-    is_deciding = any(each.zone.key == zone.key for each in inputs.placements(hostname))
+    is_deciding = any(each.zone.key == zone.key for each in inputs.placements())
     if is_deciding or not is_replaced(existing, zone, plans, inputs):
-        return inputs.is_unwanted(hostname, existing)
+        return inputs.is_unwanted(existing)
     # A child Zone serves the name. That is no hand-over if the child belongs to another view, which this Zone covered.
-    return earlier is not None and _would_decide(_with_sources(zone, earlier.sources), hostname, inputs)
+    return earlier is not None and _would_decide(_with_sources(zone, earlier.sources), inputs)
 
 
 def _displaces(new: RecordType, old: RecordType) -> bool:
@@ -137,19 +105,19 @@ def _displaces(new: RecordType, old: RecordType) -> bool:
     return new in (old, RecordType.CNAME)
 
 
-def _would_decide(zone: Zone, hostname: str, inputs: EndpointInputs) -> bool:
+def _would_decide(zone: Zone, inputs: HostnameInputs) -> bool:
     def zones_for_domain(domain: str) -> list[Zone]:
         return [zone if each.key == zone.key else each for each in inputs.zones_for_domain(domain)]
 
-    return any(each.key == zone.key for each in deciding_zones(hostname, zones_for_domain))
+    return any(each.key == zone.key for each in deciding_zones(inputs.hostname, zones_for_domain))
 
 
-def _place_with(settings: SourceSettings, zone: Zone, hostname: str, inputs: EndpointInputs) -> Placement:
+def _place_with(settings: SourceSettings, zone: Zone, inputs: HostnameInputs) -> Placement:
     """Return what a Zone would publish for the sources as they are now, if it still had these settings."""
     views = [_with_sources(zone, settings.sources)]
     if settings.selected_elsewhere:
         views.append(_with_sources(zone, ZoneSources(select=settings.selected_elsewhere)))
-    return place(views[0], views, inputs.claims(hostname))
+    return place(views[0], views, inputs.claims())
 
 
 def _with_sources(zone: Zone, sources: ZoneSources | None) -> Zone:

@@ -8,162 +8,116 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Sequence
 from typing import Final
 
-from controllers.api.endpoint import EndpointRouting, HostnameSpec
-from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.endpoint import EndpointReason, EndpointRecordSet, EndpointRouting, HostnameStatus
+from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import ROUTING
-from controllers.apps.endpoint.inputs import (
-    HOSTNAME_INDEX,
-    NAMESPACE_INDEX,
-    EndpointInformers,
-    EndpointInputs,
-    record_key,
-)
-from controllers.apps.shared.context import AppContext
+from controllers.apps.endpoint.conversion_client import EndpointFailure
+from controllers.apps.endpoint.inputs import HostnameInputs, HostnameKey, record_key
 from kube.objects import ObjectKey
 from zonemodel.records import body_field, record_values
 from zonemodel.records.structured import RecordsBody
 
 MAX_HOSTNAMES_PER_NAMESPACE: Final = 5000
 VALUES_PER_HOSTNAME: Final = 10
-"""A hostname with more targets or records counts several times."""
-GROWTH_FACTOR: Final = 2
-"""Published hostnames can grow to this multiple of the limit, so that they follow their sources in a full namespace."""
-
-
-@dataclass(frozen=True, slots=True)
-class _Size:
-    """How many times a hostname counts in all of its sources together, and in its RecordSets."""
-
-    requested: int
-    generated: int
-
-    @property
-    def count(self) -> int:
-        """The RecordSets can be larger than the request, because a failure or a removal leaves them in place."""
-        return max(self.requested, self.generated)
+SOURCES_PER_HOSTNAME: Final = 2
+"""Every source gets a status entry, so it must count. The second is free, for a canary or a change of the source."""
 
 
 class HostnameLimit:
-    """What each namespace uses of the limit. Create one for each leader term."""
+    """What each hostname counts against its namespace's limit. Create one for each leader term.
 
-    def __init__(self, context: AppContext, informers: EndpointInformers, maximum: int) -> None:
-        self._context = context
-        self._informers = informers
+    A hostname can always keep its count, and can raise it only into free room.
+    """
+
+    def __init__(self, maximum: int, published: Iterable[HostnameInputs]) -> None:
+        """`published` are the hostnames that have RecordSets. They keep their counts even if `maximum` is now lower."""
+        self.failure = EndpointFailure(
+            EndpointReason.TOO_MANY_HOSTNAMES,
+            f"The namespace has reached its limit of {maximum:,} hostnames. A hostname counts once for every "
+            f"{VALUES_PER_HOSTNAME} targets or records, or for every {SOURCES_PER_HOSTNAME} sources.",
+        )
         self._maximum = maximum
-        self._usage: dict[str, Counter[str]] = {}
-        """By namespace, and then by hostname."""
-        self._counted: dict[ObjectKey, Collection[str]] = {}
-        """The hostnames that each endpoint listed or owned when it was last counted."""
-        self._ceilings: dict[tuple[str, str], int] = {}
-        """By namespace and hostname, the count of a published hostname when it last had room to grow."""
+        self._counts: Counter[HostnameKey] = Counter()
+        self._totals: Counter[str] = Counter()
+        self._refused: dict[str, dict[int, set[HostnameKey]]] = {}
+        """By namespace, and then by the room that they need."""
+        admitted_by: dict[ObjectKey, set[str]] = {}
+        for inputs in published:
+            self._set_count(inputs.key, _count_before_restart(inputs, admitted_by))
 
-    def explain(self, *, is_published: bool) -> str:
-        """Return why a hostname does not fit."""
-        if is_published:
-            problem = f"The namespace asks for over {GROWTH_FACTOR} times its limit of {self._maximum:,} hostnames."
-        else:
-            problem = f"The namespace has reached its limit of {self._maximum:,} hostnames."
-        return f"{problem} A hostname counts in each source, and for every {VALUES_PER_HOSTNAME} targets or records."
+    def admit(self, inputs: HostnameInputs) -> bool:
+        """Update a hostname's count, and return whether it can have what its sources ask for."""
+        key, counted = inputs.key, self._counts[inputs.key]
+        for refused in self._refused.get(key.namespace, {}).values():
+            refused.discard(key)
+        requested = _count([_requested_values(each, key.name) for each in inputs.sources])
+        if requested - counted > self._room(key.namespace):
+            self._refused.setdefault(key.namespace, {}).setdefault(requested - counted, set()).add(key)
+            return False
+        # A smaller request frees nothing while a failure or a deletion leaves the larger RecordSets in place.
+        still_used = min(counted, _count_generated(inputs))
+        self._set_count(key, max(requested, still_used))
+        return True
 
-    def find_excess(self, inputs: EndpointInputs) -> set[str]:
-        """Count an endpoint's hostnames, and return those that do not fit.
+    def pop_next(self, namespace: str) -> HostnameKey | None:
+        """Return a refused hostname that would fit now. Call this after each `admit`, so that each wakes the next."""
+        by_need = self._refused.get(namespace, {})
+        for needed, refused in by_need.items():
+            if refused and needed <= self._room(namespace):
+                return refused.pop()
+        if not any(by_need.values()):
+            self._refused.pop(namespace, None)
+        return None
 
-        A hostname that has RecordSets fits unless it asks for more than they have, and the room for growth is used up.
-        """
-        usage = self._usage_of(inputs)
-        listed = inputs.live_endpoint.spec.by_hostname if inputs.live_endpoint is not None else {}
-        sizes = self._recount(inputs, usage)
+    def _room(self, namespace: str) -> int:
+        return max(self._maximum - self._totals[namespace], 0)
 
-        excess, total = set(), usage.total()
-        can_grow = total <= GROWTH_FACTOR * self._maximum
-        for hostname in listed:
-            size = sizes[hostname]
-            if hostname in usage:
-                if not self._may_follow((inputs.key.namespace, hostname), size, can_grow=can_grow):
-                    excess.add(hostname)
-            elif total + size.count <= self._maximum:
-                usage[hostname] = size.count
-                total += size.count
-            else:
-                excess.add(hostname)
-        if inputs.endpoint is None and not usage:
-            del self._usage[inputs.key.namespace]
-        return excess
-
-    def _may_follow(self, key: tuple[str, str], size: _Size, *, can_grow: bool) -> bool:
-        """Return whether a hostname that has RecordSets gets what its sources ask for."""
-        if can_grow:
-            self._ceilings[key] = size.count
-            return True
-        # Old and new RecordSets exist together during a change of the type. Their sum must not justify a larger request.
-        ceiling = self._ceilings.setdefault(key, size.generated)
-        return size.requested <= min(size.generated, ceiling)
-
-    def _recount(self, inputs: EndpointInputs, usage: Counter[str]) -> dict[str, _Size]:
-        """Update the usage of an endpoint's hostnames. Those that it lists without RecordSets must be admitted again."""
-        current = tuple(inputs.members)
-        sizes = {}
-        for hostname in {*self._counted.pop(inputs.key, ()), *current}:
-            # The inputs also have the RecordSets that lack the annotation from which the index is built.
-            size = sizes[hostname] = self._measure(inputs, hostname, inputs.record_sets_for(hostname))
-            if size.generated:
-                usage[hostname] = size.count
-            elif hostname in inputs.members or not self._is_counted(inputs.key.namespace, hostname):
-                del usage[hostname]
-                self._ceilings.pop((inputs.key.namespace, hostname), None)
-        if current:
-            self._counted[inputs.key] = current
-        return sizes
-
-    def _is_counted(self, namespace: str, hostname: str) -> bool:
-        """Return whether a source will release a hostname. One that is deleted before its first reconcile does not."""
-        sources = self._informers.endpoints.keys_by_index(HOSTNAME_INDEX, (namespace, hostname))
-        return any(hostname in self._counted.get(each, ()) for each in sources)
-
-    def _usage_of(self, inputs: EndpointInputs) -> Counter[str]:
-        namespace = inputs.key.namespace
-        if namespace in self._usage:
-            return self._usage[namespace]
-        # After a restart, a new endpoint is reconciled before those that already use the room.
-        usage = self._usage[namespace] = Counter()
-        for endpoint in self._informers.endpoints.by_index(NAMESPACE_INDEX, namespace):
-            self._counted.setdefault(endpoint.key, endpoint.spec.hostnames)
-            for hostname in endpoint.spec.hostnames:
-                has_record_sets = self._context.record_sets.keys_by_index(HOSTNAME_INDEX, (namespace, hostname))
-                if has_record_sets and hostname not in usage and (size := self._measure(inputs, hostname)).generated:
-                    usage[hostname] = size.count
-        return usage
-
-    def _measure(self, inputs: EndpointInputs, hostname: str, known: Sequence[RecordSet] = ()) -> _Size:
-        index_key = (inputs.key.namespace, hostname)
-        sources = self._informers.endpoints.by_index(HOSTNAME_INDEX, index_key)
-        requested = sum(_count_requested(each.spec.by_hostname[hostname]) for each in sources)
-        found = known or self._context.record_sets.by_index(HOSTNAME_INDEX, index_key)
-        # A RecordSet in another namespace may have forged labels. It must not use up this namespace's room.
-        own = [each for each in found if each.meta.namespace == inputs.namespace]
-        is_left_from_earlier_setting = bool(known and requested and not own)
-        return _Size(requested, 1 if is_left_from_earlier_setting else _count_generated(own))
+    def _set_count(self, key: HostnameKey, count: int) -> None:
+        self._totals[key.namespace] += count - self._counts.pop(key, 0)
+        if count:
+            self._counts[key] = count
+        if not self._totals[key.namespace]:
+            del self._totals[key.namespace]
 
 
-def _count_requested(spec: HostnameSpec) -> int:
+def _count_before_restart(inputs: HostnameInputs, admitted_by: dict[ObjectKey, set[str]]) -> int:
+    """Return what the last leader admitted. RecordSets do not show how many sources they have, but the statuses do."""
+    generated = _count_generated(inputs)
+    values = []
+    for source in inputs.sources:
+        if source.key not in admitted_by:
+            admitted_by[source.key] = {each.hostname for each in source.status.hostnames if not _is_excess(each)}
+        if inputs.hostname in admitted_by[source.key]:
+            requested = _requested_values(source, inputs.hostname)
+            may_have_grown = source.status.observed_generation != source.meta.generation
+            values.append(min(requested, generated * VALUES_PER_HOSTNAME) if may_have_grown else requested)
+    return max(generated, _count(values))
+
+
+def _is_excess(entry: HostnameStatus) -> bool:
+    return any(each.reason == EndpointReason.TOO_MANY_HOSTNAMES for each in entry.conditions)
+
+
+def _requested_values(source: EndpointRecordSet, hostname: str) -> int:
+    spec = source.spec.by_hostname[hostname]
     targets, routing = spec.targets or (), spec.options.routing or EndpointRouting()
     in_sets = sum(len(each.targets or targets) for each in routing.sets or ())
     records = sum(len(each.rdata) for each in spec.records)
-    return _count(max(len(targets), in_sets) + len(routing.backup or ()) + records)
+    return max(len(targets), in_sets) + len(routing.backup or ()) + records
 
 
-def _count_generated(record_sets: Iterable[RecordSet]) -> int:
+def _count_generated(inputs: HostnameInputs) -> int:
     """Return the count in the Zone that has most of the hostname's records, or 0 without RecordSets."""
     by_zone: Counter[ObjectKey] = Counter()
-    for each in record_sets:
-        zone, _ = record_key(each)
-        in_members, backups = _count_routed_values(each.spec)
-        by_zone[zone] += max(_count_records(each.spec), in_members) + backups
-    return max(map(_count, by_zone.values()), default=0)
+    for each in inputs.record_sets:
+        # A RecordSet in another namespace may have forged labels. It must not use up this namespace's room.
+        if each.meta.namespace == inputs.namespace:
+            in_members, backups = _count_routed_values(each.spec)
+            by_zone[record_key(each)[0]] += max(_count_records(each.spec), in_members) + backups
+    return max((_count([values]) for values in by_zone.values()), default=0)
 
 
 def _count_records(spec: RecordSetSpec) -> int:
@@ -188,5 +142,5 @@ def _items(value: object) -> Sequence[object]:
     return value if isinstance(value, list) else ()
 
 
-def _count(values: int) -> int:
-    return max(1, math.ceil(values / VALUES_PER_HOSTNAME))
+def _count(values_by_source: Sequence[int]) -> int:
+    return math.ceil(max(sum(values_by_source) / VALUES_PER_HOSTNAME, len(values_by_source) / SOURCES_PER_HOSTNAME))

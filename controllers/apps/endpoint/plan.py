@@ -1,15 +1,8 @@
-"""Pure planning of the RecordSets to apply and delete for an EndpointRecordSet.
-
-A failure never deletes records. A RecordSet is deleted only when its hostname is removed, its terminating Zone
-has released it, its Zone does not select it, or it has been replaced. `freezing` keeps those that only an edit of a
-Zone has left out.
-A replacement in another Zone must be Programmed first; until then the old
-RecordSet keeps tracking the targets.
-"""
+"""Pure planning of the RecordSets that a hostname should have in a Zone, and of its moves between Zones."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 from typing import Any, Final
@@ -28,7 +21,6 @@ from controllers.api.endpoint import (
     CONVERSION_KIND,
     EXPECTED_RECORDS_SIZE,
     NO_OPTIONS,
-    UNKNOWN_REASONS,
     ConversionInput,
     ConversionZone,
     EndpointReason,
@@ -49,7 +41,7 @@ from controllers.api.endpoint_group import (
     SELECTED_ANNOTATION,
     SELECTED_BY_ANNOTATION,
 )
-from controllers.api.group import KEEP_RECORDS, RECORD_SETS
+from controllers.api.group import RECORD_SETS
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.replacement import can_replace
@@ -64,7 +56,7 @@ from controllers.apps.endpoint.conversion_client import EndpointConversionResult
 from controllers.apps.endpoint.defaults import defaults_of, fill_options
 from controllers.apps.endpoint.inputs import (
     RECORD_KEY_INDEX,
-    EndpointInputs,
+    HostnameInputs,
     generated_hostnames,
     has_conflict,
     lost_conflict,
@@ -168,7 +160,6 @@ class HostnamePlan:
     in HostnameRequest.
     """
 
-    hostname: str
     zone: Zone | None
     desired: tuple[GeneratedRecordSet, ...] = ()
     failure: EndpointFailure | None = None
@@ -189,8 +180,8 @@ class HostnamePlan:
         return self if self.failure is not None else replace(self, failure=EndpointFailure(reason, message))
 
 
-Plans = Mapping[str, Sequence[HostnamePlan]]
-"""For each hostname, a plan for each Zone that publishes it, or else one failed plan without a Zone."""
+Plans = Sequence[HostnamePlan]
+"""A plan for each Zone that publishes a hostname, or else one failed plan without a Zone. Empty without sources."""
 
 _FAILURE_REASONS: Final = {
     PlacementReason.AMBIGUOUS: EndpointReason.AMBIGUOUS_ZONE,
@@ -199,31 +190,37 @@ _FAILURE_REASONS: Final = {
 }
 
 
-def build_requests(hostname: str, inputs: EndpointInputs) -> list[HostnameRequest | HostnamePlan]:
+def build_requests(inputs: HostnameInputs) -> list[HostnameRequest | HostnamePlan]:
     """Return a conversion request or a failed plan for each Zone that publishes a hostname."""
-    if error := validate_absolute_name(hostname):
-        return [_failed_plan(hostname, None, EndpointReason.INVALID_HOSTNAME, f"The hostname {error}.")]
-    if invalid := inputs.find_invalid_zone(hostname):
+    if invalid := _explain_invalid(inputs):
+        return [invalid]
+    occupied = [each for each in inputs.placements() if not each.is_vacant]
+    return [build_request(each, inputs) for each in occupied] or [plan_without_zone(inputs.owner.key, inputs)]
+
+
+def _explain_invalid(inputs: HostnameInputs) -> HostnamePlan | None:
+    if error := validate_absolute_name(inputs.hostname):
+        return _failed_plan(None, EndpointReason.INVALID_HOSTNAME, f"The hostname {error}.")
+    if invalid := inputs.find_invalid_zone():
         # A parent Zone must not take the hostname over as if this one had been deleted.
-        return [_failed_plan(hostname, None, EndpointReason.ZONE_NOT_ACCEPTED, f"Zone {invalid} is invalid.")]
-    occupied = [each for each in inputs.placements(hostname) if not each.is_vacant]
-    return [build_request(each, hostname, inputs) for each in occupied] or [plan_without_zone(hostname, inputs)]
+        return _failed_plan(None, EndpointReason.ZONE_NOT_ACCEPTED, f"Zone {invalid} is invalid.")
+    return None
 
 
-def build_request(placement: Placement, hostname: str, inputs: EndpointInputs) -> HostnameRequest | HostnamePlan:
+def build_request(placement: Placement, inputs: HostnameInputs) -> HostnameRequest | HostnamePlan:
     """Return the conversion request for a hostname in one Zone, or a plan that writes nothing."""
     zone, spec = placement.zone, placement.spec
     if placement.hold is not None:
-        return _failed_plan(hostname, zone, _FAILURE_REASONS[placement.hold.reason], placement.hold.message)
+        return _failed_plan(zone, _FAILURE_REASONS[placement.hold.reason], placement.hold.message)
     if spec is None:
-        return HostnamePlan(hostname, zone)
+        return HostnamePlan(zone)
     api = _find_conversion_api(zone.spec.provider, inputs)
     if isinstance(api, EndpointFailure):
-        return HostnamePlan(hostname, zone, failure=api)
+        return HostnamePlan(zone, failure=api)
     return HostnameRequest(zone, api, spec, _conversion_input(spec, zone, inputs.default_ttl_s(zone)))
 
 
-def _find_conversion_api(provider: ProviderRef, inputs: EndpointInputs) -> ResourceRef | EndpointFailure:
+def _find_conversion_api(provider: ProviderRef, inputs: HostnameInputs) -> ResourceRef | EndpointFailure:
     """Return the API that a provider's capability names, or else that of its conversion in this process."""
     label = f"{provider.name}/{provider.version}"
     capabilities = inputs.capabilities_for(provider)
@@ -246,53 +243,49 @@ def _find_conversion_api(provider: ProviderRef, inputs: EndpointInputs) -> Resou
 
 
 def plan_hostname(
-    request: HostnameRequest, converted: EndpointConversionResult, inputs: EndpointInputs
+    request: HostnameRequest, converted: EndpointConversionResult, inputs: HostnameInputs
 ) -> HostnamePlan:
     """Plan a hostname's RecordSets from its conversion result."""
     hostname, zone = request.spec.hostname, request.zone
     if isinstance(converted, EndpointFailure):
-        return HostnamePlan(hostname, zone, failure=converted)
+        return HostnamePlan(zone, failure=converted)
     keeps_routing = all(ROUTING in (each.options or {}) for each in converted)
     if request.spec.options.routing is not None and not keeps_routing:
         message = f"Provider {zone.spec.provider.name} ignores health checks and routing policies. Remove them from the source."
-        return _failed_plan(hostname, zone, EndpointReason.CONVERSION_FAILED, message)
+        return _failed_plan(zone, EndpointReason.CONVERSION_FAILED, message)
     if any(target.value == hostname for target in request.spec.targets or ()):
         message = "The hostname is its own target, so it could not be resolved. Change the hostname or the target."
-        return _failed_plan(hostname, zone, EndpointReason.INVALID_HOSTNAME, message)
+        return _failed_plan(zone, EndpointReason.INVALID_HOSTNAME, message)
     fragments = [*converted, *_literal_fragments(request.spec, zone, inputs.default_ttl_s(zone))]
     if not fragments:
-        return _failed_plan(hostname, zone, EndpointReason.INVALID_HOSTNAME, "The hostname has no targets or records.")
+        return _failed_plan(zone, EndpointReason.INVALID_HOSTNAME, "The hostname has no targets or records.")
     return _plan_fragments(request, fragments, inputs)
 
 
-def _plan_fragments(request: HostnameRequest, fragments: Sequence[Fragment], inputs: EndpointInputs) -> HostnamePlan:
+def _plan_fragments(request: HostnameRequest, fragments: Sequence[Fragment], inputs: HostnameInputs) -> HostnamePlan:
     """Plan one RecordSet for each fragment. If one of them fails, the whole hostname does."""
-    hostname, zone = request.spec.hostname, request.zone
+    zone = request.zone
     # Check the grants before parsing any record data, so that a namespace without one cannot cause that work.
     for fragment in fragments:
         if failure := _check_grant(zone, fragment, inputs):
-            return HostnamePlan(hostname, zone, failure=failure)
+            return HostnamePlan(zone, failure=failure)
     try:
         bodies = _parse_literal_records(request.spec, inputs)
     except ValueError as error:
-        return _failed_plan(hostname, zone, EndpointReason.RECORD_SET_REJECTED, f"The records are invalid: {error}.")
+        return _failed_plan(zone, EndpointReason.RECORD_SET_REJECTED, f"The records are invalid: {error}.")
     desired = []
     for fragment in fragments:
         body = bodies.get(fragment.type, {})
-        each = _build_record_set(hostname, zone, fragment, body, inputs)
-        if each.existing is not None and not _is_shared(each.existing, hostname, inputs):
-            return _failed_plan(
-                hostname,
-                zone,
-                EndpointReason.RECORD_SET_NOT_OWNED,
-                f"RecordSet {each.key} already exists and is not owned by this EndpointRecordSet.",
-            )
+        each = _build_record_set(zone, fragment, body, inputs)
+        if each.existing is not None and not _is_shared(each.existing, inputs):
+            message = f"RecordSet {each.key} already exists and is not owned by this EndpointRecordSet."
+            return _failed_plan(zone, EndpointReason.RECORD_SET_NOT_OWNED, message)
         desired.append(each)
-    return HostnamePlan(hostname, zone, tuple(desired))
+    return HostnamePlan(zone, tuple(desired))
 
 
-def report_unused_targets(plan: HostnamePlan, inputs: EndpointInputs) -> HostnamePlan:
-    """Mark the plan as failed if merging dropped any of this endpoint's targets."""
+def report_unused_targets(plan: HostnamePlan, source: ObjectKey, inputs: HostnameInputs) -> HostnamePlan:
+    """Mark the plan as failed if merging dropped any of a source's targets."""
     if plan.zone is None:
         return plan
     if plan.omits_own_targets:
@@ -301,20 +294,20 @@ def report_unused_targets(plan: HostnamePlan, inputs: EndpointInputs) -> Hostnam
             "Use a valid weight, the same kind of target, and the same health check and backup."
         )
         return plan.with_failure(EndpointReason.TARGET_CONFLICT, message)
-    placement = inputs.placement(plan.hostname, plan.zone)
-    verdict = placement.verdicts[inputs.key]
+    placement = inputs.placement(plan.zone)
+    verdict = placement.verdicts[source]
     if verdict.reason is PlacementReason.UNSUPPORTED_ANNOTATION:
         return plan.with_failure(EndpointReason.UNSUPPORTED_ANNOTATION, verdict.message)
     if placement.spec is None or set(verdict.targets).issubset(placement.spec.targets or ()):
         return plan
-    other = next(key.name for key, each in placement.verdicts.items() if key != inputs.key and each.targets)
+    other = next(key.name for key, each in placement.verdicts.items() if key != source and each.targets)
     message = f"The targets cannot be merged with those of EndpointRecordSet {other}. Remove the hostname from one."
     return plan.with_failure(EndpointReason.TARGET_CONFLICT, message)
 
 
-def _is_shared(existing: RecordSet, hostname: str, inputs: EndpointInputs) -> bool:
-    """Return whether the RecordSet was generated for this endpoint, or for the same hostname in its namespace."""
-    return owner_key(existing) == inputs.key or (inputs.key.namespace, hostname) in generated_hostnames(existing)
+def _is_shared(existing: RecordSet, inputs: HostnameInputs) -> bool:
+    """Return whether the RecordSet was generated for the owner, or for the same hostname in its namespace."""
+    return owner_key(existing) == inputs.owner.key or inputs.key in generated_hostnames(existing)
 
 
 def hosted_zone_id(zone: Zone) -> str | None:
@@ -353,12 +346,12 @@ def _literal_fragments(spec: HostnameSpec, zone: Zone, default_ttl_s: int) -> It
             yield Fragment(type=kind, name=name, ttl=ttl_s)
 
 
-def _parse_literal_records(spec: HostnameSpec, inputs: EndpointInputs) -> dict[RecordType, dict[str, Any]]:
+def _parse_literal_records(spec: HostnameSpec, inputs: HostnameInputs) -> dict[RecordType, dict[str, Any]]:
     """Return the RecordSet spec fields for each type in `spec.records`. Raises ValueError."""
     if not spec.records:
         return {}
     # Admission enforces the limit for each object, but objects that bypassed it and merged ones can exceed it.
-    any_member_too_large = any(each.spec.has_oversized_records for each in inputs.members[spec.hostname])
+    any_member_too_large = any(each.spec.has_oversized_records for each in inputs.sources)
     if any_member_too_large or are_too_large(spec.records):
         raise ValueError(f"expected {EXPECTED_RECORDS_SIZE}")
     texts: dict[RecordType, set[str]] = {}
@@ -367,45 +360,45 @@ def _parse_literal_records(spec: HostnameSpec, inputs: EndpointInputs) -> dict[R
     return {kind: EndpointRecords(type=kind, rdata=tuple(sorted(rdata))).body() for kind, rdata in texts.items()}
 
 
-def plan_without_zone(hostname: str, inputs: EndpointInputs) -> HostnamePlan:
-    """Return the failed plan that explains why no Zone publishes this endpoint's hostname."""
-    placements = inputs.placements(hostname)
+def plan_without_zone(source: ObjectKey, inputs: HostnameInputs) -> HostnamePlan:
+    """Return the failed plan that explains why no Zone publishes a source's hostname."""
+    if invalid := _explain_invalid(inputs):
+        return invalid
+    placements = inputs.placements()
     if placements:
         zones = inputs.zones_for_domain(placements[0].zone.spec.domain_name)[:MAX_ZONES_PER_DOMAIN]
-        willing = [each for each in zones if inputs.placement(hostname, each).verdicts[inputs.key].reason in PUBLISHED]
-        return _explain_unusable(hostname, willing) or _explain_refusals(hostname, placements, inputs.key)
+        willing = [each for each in zones if inputs.placement(each).verdicts[source].reason in PUBLISHED]
+        return _explain_unusable(willing) or _explain_refusals(placements, source)
     message = "No Zone matches the hostname. Create a Zone for its domain."
-    not_found = _failed_plan(hostname, None, EndpointReason.ZONE_NOT_FOUND, message)
-    return _explain_unusable(hostname, candidate_zones(hostname, inputs.zones_for_domain)) or not_found
+    not_found = _failed_plan(None, EndpointReason.ZONE_NOT_FOUND, message)
+    return _explain_unusable(candidate_zones(inputs.hostname, inputs.zones_for_domain)) or not_found
 
 
-def _explain_unusable(hostname: str, zones: Sequence[Zone]) -> HostnamePlan | None:
+def _explain_unusable(zones: Sequence[Zone]) -> HostnamePlan | None:
     for zone in zones:
         failure = find_zone_rejection(zone)
         if failure is not None and not zone.deleting:
             message = f"Zone {zone.key} is not accepted: {failure.message or failure.reason}"
-            return _failed_plan(hostname, None, EndpointReason.ZONE_NOT_ACCEPTED, message)
+            return _failed_plan(None, EndpointReason.ZONE_NOT_ACCEPTED, message)
     if zones:
-        return _failed_plan(hostname, None, EndpointReason.ZONE_DELETING, f"Zone {zones[0].key} is being deleted.")
+        return _failed_plan(None, EndpointReason.ZONE_DELETING, f"Zone {zones[0].key} is being deleted.")
     return None
 
 
-def _explain_refusals(hostname: str, placements: Sequence[Placement], endpoint: ObjectKey) -> HostnamePlan:
+def _explain_refusals(placements: Sequence[Placement], endpoint: ObjectKey) -> HostnamePlan:
     verdicts = {each.zone.key: each.verdicts[endpoint] for each in placements}
     for each in verdicts.values():
         if each.reason is PlacementReason.NO_TARGETS:
-            return _failed_plan(hostname, None, EndpointReason.NO_TARGETS, each.message)
+            return _failed_plan(None, EndpointReason.NO_TARGETS, each.message)
         if each.reason is PlacementReason.PROXY_REQUIRED:
-            return _failed_plan(hostname, None, EndpointReason.PROXY_REQUIRED, each.message)
+            return _failed_plan(None, EndpointReason.PROXY_REQUIRED, each.message)
     is_excluded = any(each.reason is PlacementReason.ADDRESSES_EXCLUDED for each in verdicts.values())
     reason = EndpointReason.ADDRESSES_EXCLUDED if is_excluded else EndpointReason.NOT_SELECTED
-    return _failed_plan(
-        hostname, None, reason, " ".join(f"Zone {key}: {each.message}" for key, each in verdicts.items())
-    )
+    return _failed_plan(None, reason, " ".join(f"Zone {key}: {each.message}" for key, each in verdicts.items()))
 
 
 def _check_grant(
-    zone: Zone, fragment: Fragment, inputs: EndpointInputs, *, adopts: bool = False
+    zone: Zone, fragment: Fragment, inputs: HostnameInputs, *, adopts: bool = False
 ) -> EndpointFailure | None:
     """Check that the Zone grants the record to both the endpoint's namespace and the RecordSet's namespace.
 
@@ -425,9 +418,9 @@ def _check_grant(
 
 
 def _build_record_set(
-    hostname: str, zone: Zone, fragment: Fragment, body: Mapping[str, Any], inputs: EndpointInputs
+    zone: Zone, fragment: Fragment, body: Mapping[str, Any], inputs: HostnameInputs
 ) -> GeneratedRecordSet:
-    owner = inputs.owner(hostname).meta
+    owner = inputs.owner.meta
     fields = {
         **fragment.dump(),
         **body,
@@ -436,11 +429,11 @@ def _build_record_set(
         "adoption": _adoption(zone, fragment, inputs),
     }
     spec = RecordSetSpec.model_validate(fields)
-    if (holder := _find_holder(hostname, zone, spec, inputs)) is not None:
+    if (holder := _find_holder(zone, spec, inputs)) is not None:
         name = holder.meta.name
         spec = restate(spec, holder.spec) or spec
     else:
-        name = _new_name(hostname, zone, fragment, inputs)
+        name = _new_name(zone, fragment, inputs)
     return GeneratedRecordSet(
         key=ObjectKey(inputs.namespace, name),
         spec=spec,
@@ -450,18 +443,18 @@ def _build_record_set(
             OWNER_NAME_LABEL: owner.name,
         },
         annotations={
-            HOSTNAME_ANNOTATION: hostname,
-            **_selected_annotation(inputs.placement(hostname, zone), owner.key),
+            HOSTNAME_ANNOTATION: inputs.hostname,
+            **_selected_annotation(inputs.placement(zone), owner.key),
             **{each: owner.annotations[each] for each in COPIED_ANNOTATIONS if each in owner.annotations},
         },
         existing=inputs.record_set(name),
-        selected_by=_selected_by(hostname, zone, inputs.record_set(name), inputs),
+        selected_by=_selected_by(zone, inputs.record_set(name), inputs),
     )
 
 
-def _selected_by(hostname: str, zone: Zone, existing: RecordSet | None, inputs: EndpointInputs) -> str | None:
+def _selected_by(zone: Zone, existing: RecordSet | None, inputs: HostnameInputs) -> str | None:
     digest = inputs.settings_of(zone).digest
-    is_moving_out = all(each.zone.key != zone.key for each in inputs.placements(hostname))
+    is_moving_out = all(each.zone.key != zone.key for each in inputs.placements())
     if existing is not None and is_moving_out:
         digest = selected_by(existing)  # The current settings may be the reason, if they no longer cover a child Zone.
     return None if digest == NO_SETTINGS.digest else digest
@@ -474,11 +467,11 @@ def _selected_annotation(placement: Placement, owner: ObjectKey) -> dict[str, st
     return {SELECTED_ANNOTATION: published[0].name}
 
 
-def _find_holder(hostname: str, zone: Zone, spec: RecordSetSpec, inputs: EndpointInputs) -> RecordSet | None:
+def _find_holder(zone: Zone, spec: RecordSetSpec, inputs: HostnameInputs) -> RecordSet | None:
     """Return the RecordSet that already holds these records, unless it cannot be edited into `spec`."""
     identity = (inputs.namespace, (zone.key, spec.name), spec.type)
     holders = []
-    for each in inputs.record_sets_for(hostname):
+    for each in inputs.record_sets:
         if each.deleting or (each.meta.namespace, record_key(each), each.spec.type) != identity:
             continue
         if zone.spec.accepts_provider(each.spec.provider) and restate(spec, each.spec) is not None:
@@ -488,14 +481,14 @@ def _find_holder(hostname: str, zone: Zone, spec: RecordSetSpec, inputs: Endpoin
     )
 
 
-def _new_name(hostname: str, zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> str:
+def _new_name(zone: Zone, fragment: Fragment, inputs: HostnameInputs) -> str:
     """Return the name for a new RecordSet.
 
     An alternate name is used if a type change is reverted while the usual one is terminating. Waiting for it to
     become free would leave the hostname without records.
     """
-    live = [each for each in inputs.record_sets_for(hostname) if not each.deleting]
-    usual = record_set_name(inputs.owner(hostname).key, hostname, zone, fragment)
+    live = [each for each in inputs.record_sets if not each.deleting]
+    usual = record_set_name(inputs.owner.key, inputs.hostname, zone, fragment)
     existing = inputs.record_set(usual)
     if (
         existing is None
@@ -507,7 +500,7 @@ def _new_name(hostname: str, zone: Zone, fragment: Fragment, inputs: EndpointInp
     return next((name for name in names if inputs.record_set(name) is None), usual)
 
 
-def _adoption(zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> dict[str, Any] | None:
+def _adoption(zone: Zone, fragment: Fragment, inputs: HostnameInputs) -> dict[str, Any] | None:
     adoption = generated_adoption(zone, inputs.provider_version(zone.spec.provider))
     if adoption is not None and _check_grant(zone, fragment, inputs, adopts=True):
         return None  # The namespace may still have the name if it is unused.
@@ -521,8 +514,8 @@ def record_set_name(owner: ObjectKey, hostname: str, zone: Zone, fragment: Fragm
     return hashed_name(f"{owner.name}-{fragment.type.lower()}", identity)
 
 
-def _failed_plan(hostname: str, zone: Zone | None, reason: EndpointReason, message: str) -> HostnamePlan:
-    return HostnamePlan(hostname, zone, failure=EndpointFailure(reason, message))
+def _failed_plan(zone: Zone | None, reason: EndpointReason, message: str) -> HostnamePlan:
+    return HostnamePlan(zone, failure=EndpointFailure(reason, message))
 
 
 def is_programmed(record_set: RecordSet) -> bool:
@@ -537,12 +530,11 @@ def _contains_all(existing: Mapping[str, str], desired: Mapping[str, str]) -> bo
     return all(existing.get(name) == value for name, value in desired.items())
 
 
-def previous_zones(plan: HostnamePlan, inputs: EndpointInputs) -> list[Zone]:
+def previous_zones(plan: HostnamePlan, inputs: HostnameInputs) -> list[Zone]:
     """Return the Zones that a hostname is moving out of: they have its RecordSets, and are not terminating."""
-    hostname = plan.hostname
-    current = {each.zone.key for each in inputs.placements(hostname)}
+    current = {each.zone.key for each in inputs.placements()}
     found = {zone.key: zone for zone in _answering_parents(plan, inputs) if zone.key not in current}
-    for existing in inputs.record_sets_for(hostname):
+    for existing in inputs.record_sets:
         zone = inputs.zone_for(existing)
         if zone is None or zone.deleting or existing.deleting:
             continue
@@ -551,102 +543,21 @@ def previous_zones(plan: HostnamePlan, inputs: EndpointInputs) -> list[Zone]:
     return list(found.values())
 
 
-def _answering_parents(plan: HostnamePlan, inputs: EndpointInputs) -> Iterator[Zone]:
+def _answering_parents(plan: HostnamePlan, inputs: HostnameInputs) -> Iterator[Zone]:
     """Yield the parents that still answer for the hostname's holder. A request must wait there too, to inherit it."""
     if not any(each.existing is not None and has_conflict(each.existing) for each in plan.desired):
         return
-    for zone in chain.from_iterable(map(inputs.zones_for_domain, ancestors(plan.hostname))):
+    for zone in chain.from_iterable(map(inputs.zones_for_domain, ancestors(inputs.hostname))):
         if not is_usable(zone) or not awaits_delegation(plan.zone, zone, inputs):
             continue
-        name = plan.hostname.removesuffix(f".{zone.spec.domain_name}")
+        name = inputs.hostname.removesuffix(f".{zone.spec.domain_name}")
         at_name = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, (zone.key, name))
         is_held = any(not each.deleting and inputs.is_published(each) for each in at_name)
-        if is_held and not inputs.placement(plan.hostname, zone).is_vacant:
+        if is_held and not inputs.placement(zone).is_vacant:
             yield zone
 
 
-def removed_hostnames(inputs: EndpointInputs) -> Iterator[str]:
-    """Yield the hostnames that are no longer wanted in a Zone that has their records and is not terminating."""
-    for hostname in inputs.members:
-        for each in inputs.record_sets_for(hostname):
-            zone = inputs.zone_for(each)
-            if each.deleting or zone is None or zone.deleting:
-                continue
-            if inputs.is_unwanted(hostname, each) and inputs.is_published(each):
-                yield hostname
-                break
-
-
-def without_removed(inputs: EndpointInputs, hostnames: Iterable[str]) -> EndpointInputs:
-    """Hide the unwanted RecordSets of some hostnames, so that they are not deleted yet."""
-    by_hostname = dict(inputs.by_hostname)
-    for name in hostnames:
-        by_hostname[name] = [each for each in by_hostname[name] if not inputs.is_unwanted(name, each)]
-    return replace(inputs, by_hostname=by_hostname)
-
-
-def find_orphans(inputs: EndpointInputs, plans: Plans) -> Iterator[RecordSet]:
-    """Yield the generated RecordSets that can be deleted."""
-    desired = {record_set.key for plan in chain.from_iterable(plans.values()) for record_set in plan.desired}
-    for hostname, generated in inputs.by_hostname.items():
-        for existing in generated:
-            if (
-                not existing.deleting
-                and existing.key not in desired
-                and _is_orphaned(existing, hostname, plans, inputs)
-            ):
-                yield existing
-
-
-def _is_orphaned(existing: RecordSet, hostname: str | None, plans: Plans, inputs: EndpointInputs) -> bool:
-    """Return whether a RecordSet that is no longer desired is safe to delete."""
-    if not inputs.is_writer(hostname):
-        return existing.meta.namespace != inputs.namespace  # The owner takes over the others.
-    if inputs.live_endpoint is None:
-        return True
-    if hostname is None:
-        return False  # Both the Zone and the hostname annotation are missing.
-    zone = inputs.zone_for(existing)
-    if hostname not in plans:
-        return True
-    if zone is not None and zone.deleting:
-        return _may_leave_terminating(existing, zone, plans[hostname], inputs)
-    if zone is None and _is_served_below(existing, plans[hostname], inputs):
-        return False  # The child is being undeleted or restored, and resolvers still ask it.
-    return inputs.is_unwanted(hostname, existing) or is_replaced(existing, zone, plans[hostname], inputs)
-
-
-def _may_leave_terminating(
-    existing: RecordSet, zone: Zone, plans: Sequence[HostnamePlan], inputs: EndpointInputs
-) -> bool:
-    """Return whether a RecordSet in a terminating Zone can go. As long as it stays, its namespace holds the name."""
-    domains = {plan.zone.spec.domain_name for plan in plans if plan.zone is not None}
-    if zone.spec.domain_name in domains:
-        return True  # The core controller keeps the records until the Zone's successor serves them.
-    accepted = find_condition(existing.status.conditions, ConditionType.ACCEPTED)
-    is_kept = zone.meta.annotations.get(KEEP_RECORDS) == zone.meta.uid
-    is_released = is_kept or accepted is None or accepted.status is ConditionStatus.FALSE
-    if not is_released:
-        return False
-    return all(map(_is_settled, plans)) or not inputs.is_published(existing)
-
-
-def _is_settled(plan: HostnamePlan) -> bool:
-    """Return whether waiting would get the hostname no further in a plan's Zone."""
-    if plan.failure is not None:
-        return plan.failure.reason not in UNKNOWN_REASONS
-    return all(each.is_settled for each in plan.desired)
-
-
-def _is_served_below(existing: RecordSet, plans: Sequence[HostnamePlan], inputs: EndpointInputs) -> bool:
-    """Return whether a RecordSet has records in the ZoneUnits of a child of the plans' Zones."""
-    units = inputs.context.units_of(record_key(existing)[0])
-    above = ancestors(units[0].spec.zone.domain_name) if units else ()
-    is_child = any(plan.zone is not None and plan.zone.spec.domain_name in above for plan in plans)
-    return is_child and inputs.is_published(existing)
-
-
-def is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[HostnamePlan], inputs: EndpointInputs) -> bool:
+def is_replaced(existing: RecordSet, zone: Zone | None, plans: Plans, inputs: HostnameInputs) -> bool:
     """Return whether the plans have taken the place of a RecordSet, in its own Zone or in others."""
     for plan in plans:
         if zone is not None and plan.zone is not None and plan.zone.key == zone.key:
@@ -663,13 +574,13 @@ def is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[Hostname
     return all(plan.programmed and not awaits_delegation(plan.zone, zone, inputs) for plan in plans)
 
 
-def _has_dropped_type(existing: RecordSet, plans: Sequence[HostnamePlan]) -> bool:
+def _has_dropped_type(existing: RecordSet, plans: Plans) -> bool:
     """Return whether other types have taken the place of a RecordSet in a Zone that its hostname is moving out of."""
     wanted = [each for plan in plans for each in plan.previous if each.spec.zone_ref == existing.spec.zone_ref]
     return bool(wanted) and all(each.up_to_date and each.spec.type != existing.spec.type for each in wanted)
 
 
-def awaits_delegation(new: Zone | None, old: Zone | None, inputs: EndpointInputs) -> bool:
+def awaits_delegation(new: Zone | None, old: Zone | None, inputs: HostnameInputs) -> bool:
     """Return whether `new` is a child zone whose names are still answered from its parent `old`."""
     if new is None or old is None or old.spec.domain_name not in ancestors(new.spec.domain_name):
         return False
@@ -684,12 +595,12 @@ def awaits_delegation(new: Zone | None, old: Zone | None, inputs: EndpointInputs
     return version is None or version.record_set.supports(RecordType.NS)
 
 
-def _obstructs_delegation(existing: RecordSet, plan: HostnamePlan, inputs: EndpointInputs) -> bool:
+def _obstructs_delegation(existing: RecordSet, plan: HostnamePlan, inputs: HostnameInputs) -> bool:
     """Return whether only the hostname's RecordSets, such as a CNAME, keep their name from being delegated to its Zone."""
-    if plan.zone is None or plan.hostname != plan.zone.spec.domain_name:
+    if plan.zone is None or inputs.hostname != plan.zone.spec.domain_name:
         return False
     at_cut = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
-    own = {each.key for each in inputs.record_sets_for(plan.hostname)}
+    own = {each.key for each in inputs.record_sets}
     if any(each.key not in own and inputs.is_published(each) for each in at_cut):
         return False
     from_child = (each for each in at_cut if each.meta.namespace == plan.zone.meta.namespace)

@@ -7,7 +7,7 @@ from typing import Final
 from controllers.api.condition import AdvisoryType, ConditionStatus, find_condition, find_refusal
 from controllers.api.server_group import PRIVATE_GROUP, group_of_class
 from controllers.api.zone import Zone
-from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, EndpointInputs
+from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, HostnameInputs
 from controllers.apps.endpoint.selection import usable_zones
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.records import RecordType
@@ -16,12 +16,12 @@ PUBLIC_PROVIDERS: Final = frozenset({"route53.dns.appthrust.io", "cloudflare.dns
 """The providers whose zones anyone can query, unless private. They answer from a child only through a delegation."""
 
 
-def is_private_zone(zone: Zone, inputs: EndpointInputs) -> bool:
+def is_private_zone(zone: Zone, inputs: HostnameInputs) -> bool:
     zone_class = inputs.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
     return group_of_class(zone_class) == PRIVATE_GROUP
 
 
-def find_undelegated(zone: Zone, inputs: EndpointInputs) -> Zone | None:
+def find_undelegated(zone: Zone, inputs: HostnameInputs) -> Zone | None:
     """Return the Zone whose missing delegation keeps resolvers from `zone`: either that one, or one above it."""
     delegated = find_condition(zone.status.conditions, AdvisoryType.DELEGATED)
     if delegated is None:
@@ -43,7 +43,7 @@ def find_undelegated(zone: Zone, inputs: EndpointInputs) -> Zone | None:
     return above[0] if all(above) else None
 
 
-def _may_lead_to(parent: Zone, child: Zone, inputs: EndpointInputs) -> bool:
+def _may_lead_to(parent: Zone, child: Zone, inputs: HostnameInputs) -> bool:
     """Return whether resolvers may get from a parent to a child that is not known to be delegated."""
     if _share_servers(child, parent, inputs):
         return True
@@ -53,7 +53,7 @@ def _may_lead_to(parent: Zone, child: Zone, inputs: EndpointInputs) -> bool:
     return any(each.spec.type is RecordType.NS and find_refusal(each.status.conditions) for each in at_cut)
 
 
-def _share_servers(child: Zone, parent: Zone, inputs: EndpointInputs) -> bool:
+def _share_servers(child: Zone, parent: Zone, inputs: HostnameInputs) -> bool:
     """Return whether the parent's name servers have the child too, so that they answer from it without a delegation."""
     provider = child.spec.provider.name
     if provider != parent.spec.provider.name or provider in PUBLIC_PROVIDERS:

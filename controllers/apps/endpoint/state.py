@@ -7,6 +7,7 @@ therefore passed on only if it cannot name another tenant's objects.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from typing import Final
 
 from controllers.api.adoption import describe_listing_grant
@@ -34,10 +35,11 @@ from controllers.api.endpoint import (
 from controllers.api.equal_requests import is_answered_by, weighted_members
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.record_set import RecordSet, is_active
-from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, EndpointInputs, has_conflict, record_key
+from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, HostnameInputs, allowed_zones, has_conflict, record_key
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, is_programmed
 from controllers.apps.endpoint.reach import find_undelegated
 from controllers.apps.endpoint.selection import Claim, candidate_zones, explain_left_out
+from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import SkippedHostname, read_skipped_hostnames
 from kube.objects import MAX_METADATA_ENTRIES, ObjectKey
 from zonemodel.name import ancestors
@@ -127,23 +129,15 @@ def worst_first(publication: Publication) -> tuple[bool, int]:
     return publication.reason in LEFT_OUT_BY_CHOICE, _WORST_FIRST.index(publication.state)
 
 
-def planned_state(
-    plan: HostnamePlan, skipped: SkippedHostname | None, own: Sequence[RecordSet], inputs: EndpointInputs
-) -> Publication | None:
-    """Return the state of a hostname in the spec, or None if it is outside all Zones.
-
-    `skipped` is set if the source only keeps the hostname as it was. `own` holds the hostname's RecordSets.
-    """
+def planned_state(plan: HostnamePlan, own: Sequence[RecordSet], inputs: HostnameInputs) -> Publication | None:
+    """Return the state of a hostname in the spec, or None if it is outside all Zones. `own` holds its RecordSets."""
     failure = plan.failure
     if failure is not None and failure.reason is EndpointReason.ZONE_NOT_FOUND:
         return None
     if failure is None:
         states = [_record_set_state(each, plan, own, inputs) for each in plan.desired]
         worst = min(states, key=lambda each: _WORST_FIRST.index(each.state), default=LIVE)
-        worst = _as_resolvers_see_it(worst, plan, own, inputs)
-        if skipped is not None and worst.state is HostnameState.LIVE:
-            return explain(HostnameState.FROZEN, skipped.reason, skipped.message)
-        return worst
+        return _as_resolvers_see_it(worst, plan, own, inputs)
     if failure.reason is EndpointReason.TARGET_CONFLICT:
         state = HostnameState.REFUSED  # The published records are those of the other source.
     elif failure.reason in UNKNOWN_REASONS:
@@ -153,10 +147,10 @@ def planned_state(
     return explain(state, failure.reason, failure.message)
 
 
-def find_skipped(endpoint: EndpointRecordSet, inputs: EndpointInputs) -> Iterator[SkippedHostname]:
+def find_skipped(endpoint: EndpointRecordSet, context: AppContext) -> Iterator[SkippedHostname]:
     """Yield the hostnames that a source has skipped. Its problem does not matter if no Zone selects it anyway."""
     for each in read_skipped_hostnames(endpoint):
-        if message := explain_left_out(Claim.of(endpoint, each.hostname), inputs.zones_for_domain):
+        if message := explain_left_out(Claim.of(endpoint, each.hostname), partial(allowed_zones, context)):
             yield SkippedHostname(hostname=each.hostname, reason=EndpointReason.NOT_SELECTED, message=message)
         else:
             yield each
@@ -188,11 +182,11 @@ def without_source(state: Publication | None) -> Publication | None:
     )
 
 
-def is_outside_zones(skipped: SkippedHostname, inputs: EndpointInputs) -> bool:
+def is_outside_zones(skipped: SkippedHostname, context: AppContext) -> bool:
     """Return whether a hostname is some other DNS service's business. Nobody can publish an invalid one."""
     if skipped.reason is EndpointReason.INVALID_HOSTNAME:
         return False
-    return not candidate_zones(skipped.hostname, inputs.zones_for_domain)
+    return not candidate_zones(skipped.hostname, partial(allowed_zones, context))
 
 
 def explain(state: HostnameState, reason: str, message: str) -> Publication:
@@ -218,7 +212,7 @@ def _is_left_out(state: Publication) -> bool:
     return state.reason in LEFT_OUT_BY_CHOICE
 
 
-def find_answering(desired: GeneratedRecordSet, plan: HostnamePlan, inputs: EndpointInputs) -> RecordSet | None:
+def find_answering(desired: GeneratedRecordSet, plan: HostnamePlan, inputs: HostnameInputs) -> RecordSet | None:
     """Return the RecordSet of the name's holder if `desired` waits for the name, and is an equal request."""
     existing = desired.existing
     # The core controller reports a conflict only after it has checked grants and evictions.
@@ -236,13 +230,13 @@ def find_answering(desired: GeneratedRecordSet, plan: HostnamePlan, inputs: Endp
 
 
 def _as_resolvers_see_it(
-    state: Publication, plan: HostnamePlan, own: Sequence[RecordSet], inputs: EndpointInputs
+    state: Publication, plan: HostnamePlan, own: Sequence[RecordSet], inputs: HostnameInputs
 ) -> Publication:
     """Correct the state that a hostname has in its Zone, if resolvers get their answer from another one."""
     if plan.zone is None or not (state.is_live or state.reason == Reason.HIDDEN_BY_DELEGATION):
         return state
     # An equal request has no RecordSet left in a terminating child.
-    hiding = () if state.is_live else candidate_zones(plan.hostname, inputs.zones_for_domain)
+    hiding = () if state.is_live else candidate_zones(inputs.hostname, inputs.zones_for_domain)
     for zone in filter(None, (*map(inputs.zone_for, own), *hiding)):
         is_child = plan.zone.spec.domain_name in ancestors(zone.spec.domain_name)
         # A child stops reporting its delegation before the parent has removed that.
@@ -272,7 +266,7 @@ def _programmed_state(record_set: RecordSet) -> Publication:
 
 
 def _record_set_state(
-    desired: GeneratedRecordSet, plan: HostnamePlan, own: Sequence[RecordSet], inputs: EndpointInputs
+    desired: GeneratedRecordSet, plan: HostnamePlan, own: Sequence[RecordSet], inputs: HostnameInputs
 ) -> Publication:
     existing = desired.existing
     pending = explain(HostnameState.WAITING, Reason.PROVIDER_CHANGE_PENDING, _NOT_PUBLISHED)
@@ -299,7 +293,7 @@ def _record_set_state(
     return _with_ownership_cause(state, existing.status.cause)
 
 
-def _unpublished_state(existing: RecordSet, inputs: EndpointInputs) -> Publication:
+def _unpublished_state(existing: RecordSet, inputs: HostnameInputs) -> Publication:
     """Return the state of an accepted RecordSet that is not programmed."""
     conditions = existing.status.conditions
     if stalled := find_condition(conditions, STALLED):
@@ -323,7 +317,7 @@ def _with_ownership_cause(state: Publication, cause: Cause | None) -> Publicatio
     return state
 
 
-def _waits_for_operator(existing: RecordSet, inputs: EndpointInputs) -> bool:
+def _waits_for_operator(existing: RecordSet, inputs: HostnameInputs) -> bool:
     zone = inputs.zone_for(existing)
     return zone is not None and zone.spec.provider.name == _OBSERVING_PROVIDER
 
@@ -333,6 +327,6 @@ def _explain_condition(state: HostnameState, condition: Condition) -> Publicatio
     return explain(state, condition.reason, message)
 
 
-def _refused_or_frozen(record_sets: Iterable[RecordSet], inputs: EndpointInputs) -> HostnameState:
+def _refused_or_frozen(record_sets: Iterable[RecordSet], inputs: HostnameInputs) -> HostnameState:
     has_old_records = any(inputs.is_published(each) for each in record_sets if not each.deleting)
     return HostnameState.FROZEN if has_old_records else HostnameState.REFUSED

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import lru_cache
 from typing import Final
 
 from pydantic import ValidationError
@@ -42,20 +43,15 @@ from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
-from controllers.apps.endpoint.freezing import FrozenRecordSet
-from controllers.apps.endpoint.inputs import (
-    EndpointInputs,
-)
-from controllers.apps.endpoint.plan import (
-    GeneratedRecordSet,
-    HostnamePlan,
-    Plans,
-    plan_without_zone,
-    report_unused_targets,
-)
+from controllers.api.zone_sources import PRIVATE_NETWORKS, is_in_networks
+from controllers.apps.endpoint.conversion_client import EndpointFailure
+from controllers.apps.endpoint.inputs import HostnameInputs
+from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, plan_without_zone, report_unused_targets
 from controllers.apps.endpoint.reach import PUBLIC_PROVIDERS, is_private_zone
+from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.selection import Verdict
 from controllers.apps.endpoint.state import (
+    explain,
     find_answering,
     find_skipped,
     is_outside_zones,
@@ -67,7 +63,9 @@ from controllers.apps.endpoint.state import (
     without_source,
     worst_first,
 )
-from controllers.apps.shared.hostnames import SkippedHostname
+from controllers.apps.shared.context import AppContext
+from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, SkippedHostname
+from kube.objects import ObjectKey
 from kube.text import format_list
 
 RECORDS_RETAINED_MESSAGE = "Previously published records are kept."
@@ -86,46 +84,119 @@ _ABSENT: Final = frozenset(
 )
 
 
+@dataclass(frozen=True, slots=True)
+class HostnameReport:
+    """What a source is told about one hostname, without times and generations. It refers to none of the inputs.
+
+    Attributes:
+        message: That of the hostname's Resolved condition.
+        unprogrammed: The reason and message for each desired RecordSet whose records are not served yet.
+    """
+
+    state: Publication | None
+    failure: EndpointFailure | None
+    message: str
+    zone: HostnameZone | None = None
+    placements: tuple[HostnamePlacement, ...] | None = None
+    record_sets: tuple[HostnameRecordSet, ...] = ()
+    unprogrammed: tuple[tuple[str, str], ...] = ()
+
+
+def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameReport:
+    """Describe a decision to one of the hostname's sources."""
+    inputs, failure = decision.inputs, decision.plans[0].failure
+    if failure is not None and _is_excess(failure):
+        return _report_excess(source, decision, failure)
+    plan = _own_plan(source.key, decision)
+    own = [each for each in inputs.record_sets if not _is_absent(source.key, inputs.zone_for(each), inputs)]
+    state = planned_state(plan, own, inputs)
+    if frozen := [each for each in decision.frozen.values() if source.key in each.endpoints]:
+        state = with_frozen_records(state, frozen[-1].zone.key)
+    is_planned = plan.desired and plan.resolved
+    listed = (*plan.desired, *plan.previous) if is_planned else sorted(own, key=lambda each: each.spec.type)
+    placements = _placement_statuses(source, inputs)
+    return HostnameReport(
+        state=state,
+        failure=plan.failure,
+        message=_resolved_message(plan, placements or (), has_record_sets=bool(listed)),
+        zone=_zone_status(plan.zone) if plan.zone is not None else None,
+        placements=placements,
+        record_sets=tuple(_record_set_status(each, source, inputs) for each in listed),
+        unprogrammed=tuple(_unprogrammed(plan, inputs)),
+    )
+
+
+def _report_excess(source: EndpointRecordSet, decision: Decision, failure: EndpointFailure) -> HostnameReport:
+    """Nothing limits the sources of the excess, so they share a report. Only the owner's lists the RecordSets."""
+    inputs = decision.inputs
+    shared = _shared_report(planned_state(decision.plans[0], inputs.record_sets, inputs), failure)
+    if source is not inputs.owner or not inputs.record_sets:
+        return shared
+    record_sets = tuple(_record_set_status(each, source, inputs) for each in inputs.record_sets)
+    return replace(shared, record_sets=record_sets, message=f"{failure.message} {RECORDS_RETAINED_MESSAGE}")
+
+
+@lru_cache
+def _shared_report(state: Publication | None, failure: EndpointFailure) -> HostnameReport:
+    return HostnameReport(state, failure, failure.message)
+
+
+def _is_excess(failure: EndpointFailure | None) -> bool:
+    return failure is not None and failure.reason is EndpointReason.TOO_MANY_HOSTNAMES
+
+
 def build_status(
-    endpoint: EndpointRecordSet,
-    inputs: EndpointInputs,
-    all_plans: Plans,
-    now: str,
-    frozen: Sequence[FrozenRecordSet] = (),
+    endpoint: EndpointRecordSet, reports: Mapping[str, HostnameReport], context: AppContext, now: str
 ) -> EndpointRecordSetStatus:
-    """Build the status, with an entry for every hostname, including those that the source skipped."""
-    plans = {hostname: _own_plan(each, inputs) for hostname, each in all_plans.items()}
+    """Join the reports of a source's hostnames, and add the hostnames that the source has skipped."""
     before = {each.hostname: each for each in endpoint.status.hostnames}
     generation = endpoint.meta.generation
-    skipped = {each.hostname: each for each in find_skipped(endpoint, inputs)}
-    is_source_disabled = endpoint.meta.labels.get(MANAGED_BY_LABEL) in inputs.context.disabled_managers
-    frozen_in = {each.hostname: each.zone.key for each in frozen if endpoint.key in each.endpoints}
+    skipped = {each.hostname: each for each in find_skipped(endpoint, context)}
+    is_source_disabled = endpoint.meta.labels.get(MANAGED_BY_LABEL) in context.disabled_managers
+    listed = _list_hostnames(reports, skipped, context)
     found = []
-    for hostname in (*sorted(plans), *(each for each in skipped if each not in plans)):
+    for hostname, report in listed.items():
         old = before.get(hostname)
-        if plan := plans.get(hostname):
-            entry = _hostname_status(plan, inputs, old, generation, now)
-            state = planned_state(plan, skipped.get(hostname), _own_record_sets(hostname, inputs), inputs)
-        else:
-            entry = _skipped_status(skipped[hostname], old, generation, now)
-            state = None if is_outside_zones(skipped[hostname], inputs) else skipped_state(skipped[hostname])
-        if hostname in frozen_in:
-            state = with_frozen_records(state, frozen_in[hostname])
-        if is_source_disabled:
-            state = without_source(state)
-        publication = with_start_time(state, old.publication if old else None, now)
-        found.append(entry.model_copy(update={"publication": publication}))
-    conditions = merge_conditions(endpoint.status.conditions, [_summary_condition(plans, skipped, generation)], now)
+        state = without_source(report.state) if is_source_disabled else report.state
+        reason = report.failure.reason if report.failure is not None else EndpointReason.RESOLVED
+        resolved = _resolved_condition(reason, report.message, generation)
+        entry = HostnameStatus(
+            hostname=hostname,
+            zone=report.zone,
+            placements=report.placements,
+            record_sets=report.record_sets,
+            conditions=merge_conditions(old.conditions if old else (), [resolved], now),
+            publication=with_start_time(state, old.publication if old else None, now),
+        )
+        found.append(entry)
+    conditions = merge_conditions(endpoint.status.conditions, [_summary_condition(reports, skipped, generation)], now)
+    unmet = (_not_programmed(*each, generation, now) for report in listed.values() for each in report.unprogrammed)
     status = EndpointRecordSetStatus(
         observed_generation=generation,
         hostname_count=len(endpoint.spec.hostnames),
         generated_record_set_count=sum(len(each.record_sets) for each in found),
         hostnames=tuple(found),
-        conditions=with_health(
-            conditions, generation, endpoint.status.conditions, _unprogrammed(plans, inputs, generation, now)
-        ),
+        conditions=with_health(conditions, generation, endpoint.status.conditions, unmet),
     )
     return status.model_copy(update=_summarize_states(found))
+
+
+def _list_hostnames(
+    reports: Mapping[str, HostnameReport], skipped: Mapping[str, SkippedHostname], context: AppContext
+) -> dict[str, HostnameReport]:
+    """Return the reports in the order of the status, which names only some of the excess so that it stays small."""
+    listed = dict(sorted(reports.items()))
+    excess = [hostname for hostname, each in listed.items() if _is_excess(each.failure) and not each.record_sets]
+    for hostname in excess[MAX_SKIPPED_HOSTNAMES:]:
+        del listed[hostname]
+    for hostname, each in skipped.items():
+        report = listed.get(hostname)
+        if report is None:
+            state = None if is_outside_zones(each, context) else skipped_state(each)
+            listed[hostname] = HostnameReport(state, EndpointFailure(each.reason, each.message), each.message)
+        elif report.state is not None and report.state.is_live:  # The source only keeps the hostname as it was.
+            listed[hostname] = replace(report, state=explain(HostnameState.FROZEN, each.reason, each.message))
+    return listed
 
 
 def adds_only_progress(stored: EndpointRecordSetStatus, status: EndpointRecordSetStatus) -> bool:
@@ -158,12 +229,13 @@ def _summarize_states(entries: Sequence[HostnameStatus]) -> dict[str, str]:
     return {"state": worst.state.value, "reason": worst.reason, "message": message}
 
 
-def _own_plan(plans: Sequence[HostnamePlan], inputs: EndpointInputs) -> HostnamePlan:
-    """Combine the plans for the Zones that this endpoint's source goes to. The others exist for other endpoints."""
-    hostname = plans[0].hostname
-    own = [report_unused_targets(each, inputs) for each in plans if not _is_absent(hostname, each.zone, inputs)]
+def _own_plan(source: ObjectKey, decision: Decision) -> HostnamePlan:
+    """Combine the plans for the Zones that a source goes to. The others exist for other sources."""
+    inputs = decision.inputs
+    placed = (each for each in decision.plans if each.zone is not None and not _is_absent(source, each.zone, inputs))
+    own = [report_unused_targets(each, source, inputs) for each in placed]
     if not own:
-        return plan_without_zone(hostname, inputs)
+        return plan_without_zone(source, inputs)
     failed = next((each for each in own if not each.resolved), None)
     failure = failed.failure if failed is not None else None
     if failed is not None and failed.zone is not None and failure is not None and len(own) > 1:
@@ -172,18 +244,17 @@ def _own_plan(plans: Sequence[HostnamePlan], inputs: EndpointInputs) -> Hostname
     return replace(own[0], desired=desired, failure=failure)
 
 
-def _is_absent(hostname: str, zone: Zone | None, inputs: EndpointInputs) -> bool:
-    """Return whether a Zone has decided against this endpoint's hostname."""
-    return zone is not None and inputs.placement(hostname, zone).verdicts[inputs.key].reason in _ABSENT
+def _is_absent(source: ObjectKey, zone: Zone | None, inputs: HostnameInputs) -> bool:
+    """Return whether a Zone has decided against a source's hostname."""
+    return zone is not None and inputs.placement(zone).verdicts[source].reason in _ABSENT
 
 
-def _placement_statuses(hostname: str, inputs: EndpointInputs) -> tuple[HostnamePlacement, ...] | None:
-    placements = inputs.placements(hostname)
-    assert inputs.endpoint is not None, "only an existing endpoint has a status"
-    explains = len(inputs.endpoint.spec.hostnames) * len(placements) <= MAX_EXPLAINED_PLACEMENTS
+def _placement_statuses(source: EndpointRecordSet, inputs: HostnameInputs) -> tuple[HostnamePlacement, ...] | None:
+    placements = inputs.placements()
+    explains = len(source.spec.hostnames) * len(placements) <= MAX_EXPLAINED_PLACEMENTS
     found = []
     for placement in placements:
-        zone, verdict = placement.zone, placement.verdicts[inputs.key]
+        zone, verdict = placement.zone, placement.verdicts[source.key]
         found.append(
             HostnamePlacement(
                 ref=FullRef(namespace=zone.meta.namespace, name=zone.meta.name),
@@ -197,17 +268,23 @@ def _placement_statuses(hostname: str, inputs: EndpointInputs) -> tuple[Hostname
     return tuple(found) if has_choice or is_notable else None
 
 
-def _warn_of_private_addresses(zone: Zone, verdict: Verdict, inputs: EndpointInputs) -> str | None:
+def _warn_of_private_addresses(zone: Zone, verdict: Verdict, inputs: HostnameInputs) -> str | None:
     if zone.spec.provider.name not in PUBLIC_PROVIDERS or is_private_zone(zone, inputs):
         return None
     addresses = [each.value for each in verdict.targets if each.type is TargetType.IP_ADDRESS]
-    private = list(filter(inputs.is_private_address, addresses))
+    private = list(filter(_is_private, addresses))
     if not private:
         return None
     return (
         f"The public Zone {zone.key} gets the private address {format_list(private, 1)}. "
         "To prevent that, set spec.sources.excludeNetworks to [private] in the Zone."
     )
+
+
+@lru_cache(maxsize=1024)
+def _is_private(address: str) -> bool:
+    """Hundreds of hostnames can share the same addresses, and parsing one is slow."""
+    return is_in_networks(address, PRIVATE_NETWORKS)
 
 
 def find_private_addresses(status: EndpointRecordSetStatus) -> Iterator[str]:
@@ -218,26 +295,26 @@ def find_private_addresses(status: EndpointRecordSetStatus) -> Iterator[str]:
                 yield f"{entry.hostname}: {placement.warning}"
 
 
-def _unprogrammed(
-    plans: Mapping[str, HostnamePlan], inputs: EndpointInputs, generation: int, now: str
-) -> Iterator[Condition]:
-    """Yield a condition for each desired RecordSet whose records are not served yet."""
-    unprogrammed = ((plan, each) for _, plan in sorted(plans.items()) for each in plan.desired if not each.programmed)
-    for plan, each in unprogrammed:
+def _unprogrammed(plan: HostnamePlan, inputs: HostnameInputs) -> Iterator[tuple[str, str]]:
+    for each in plan.desired:
         holder = find_answering(each, plan, inputs)
-        if holder is not None and is_served(holder):
+        if each.programmed or (holder is not None and is_served(holder)):
             continue
-        stalled = _find_stalled(each) if holder is None else None
-        yield Condition(
-            type=ConditionType.PROGRAMMED,
-            status=ConditionStatus.FALSE,
-            observed_generation=generation,
-            last_transition_time=now,
-            reason=stalled.reason if stalled else Reason.PROVIDER_CHANGE_PENDING,
-            message=f"RecordSet {each.key}: {stalled.message}"[:MAX_MESSAGE_CHARS]
-            if stalled
-            else "Waiting for the RecordSets to be Programmed.",
-        )
+        if holder is None and (stalled := _find_stalled(each)):
+            yield stalled.reason, f"RecordSet {each.key}: {stalled.message}"[:MAX_MESSAGE_CHARS]
+        else:
+            yield Reason.PROVIDER_CHANGE_PENDING, "Waiting for the RecordSets to be Programmed."
+
+
+def _not_programmed(reason: str, message: str, generation: int, now: str) -> Condition:
+    return Condition(
+        type=ConditionType.PROGRAMMED,
+        status=ConditionStatus.FALSE,
+        observed_generation=generation,
+        last_transition_time=now,
+        reason=reason,
+        message=message,
+    )
 
 
 def _find_stalled(desired: GeneratedRecordSet) -> Condition | None:
@@ -247,52 +324,22 @@ def _find_stalled(desired: GeneratedRecordSet) -> Condition | None:
     return find_condition(existing.status.conditions, STALLED)
 
 
-def _hostname_status(
-    plan: HostnamePlan, inputs: EndpointInputs, before: HostnameStatus | None, generation: int, now: str
-) -> HostnameStatus:
-    generated = _record_set_statuses(plan, inputs)
-    reason, message = EndpointReason.RESOLVED, ""
-    if plan.previous and plan.zone is not None:
-        message = f"The hostname is moving to Zone {plan.zone.key}. Its old RecordSets are kept until the new ones are Programmed."
+def _resolved_message(plan: HostnamePlan, placements: Sequence[HostnamePlacement], *, has_record_sets: bool) -> str:
     if plan.failure is not None:
-        reason = plan.failure.reason
-        message = (
-            f"{plan.failure.message} {RECORDS_RETAINED_MESSAGE}"
-            if generated and reason is not EndpointReason.TARGET_CONFLICT
-            else plan.failure.message
-        )
-    # A hostname over the namespace's limit must not cause the work of placing it.
-    placements = None if reason is EndpointReason.TOO_MANY_HOSTNAMES else _placement_statuses(plan.hostname, inputs)
-    warning = next((each.warning for each in placements or () if each.warning), None)
-    if warning and not message:
-        message = f"Warning: {warning}"
-    condition = _resolved_condition(reason, message, generation)
-    return HostnameStatus(
-        hostname=plan.hostname,
-        zone=_zone_status(plan.zone) if plan.zone is not None else None,
-        placements=placements,
-        record_sets=tuple(generated),
-        conditions=merge_conditions(before.conditions if before is not None else (), [condition], now),
-    )
+        is_retained = has_record_sets and plan.failure.reason is not EndpointReason.TARGET_CONFLICT
+        return f"{plan.failure.message} {RECORDS_RETAINED_MESSAGE}" if is_retained else plan.failure.message
+    if plan.previous and plan.zone is not None:
+        return f"The hostname is moving to Zone {plan.zone.key}. Its old RecordSets are kept until the new ones are Programmed."
+    return next((f"Warning: {each.warning}" for each in placements if each.warning), "")
 
 
-def _own_record_sets(hostname: str, inputs: EndpointInputs) -> list[RecordSet]:
-    """Return a hostname's RecordSets in the Zones that this endpoint's source goes to."""
-    generated = inputs.record_sets_for(hostname)
-    return [each for each in generated if not _is_absent(hostname, inputs.zone_for(each), inputs)]
-
-
-def _record_set_statuses(plan: HostnamePlan, inputs: EndpointInputs) -> list[HostnameRecordSet]:
-    owned = sorted(_own_record_sets(plan.hostname, inputs), key=lambda each: each.spec.type)
-    listed = (*plan.desired, *plan.previous) if plan.desired and plan.resolved else owned
-    return [_record_set_status(each, inputs) for each in listed]
-
-
-def _record_set_status(record_set: GeneratedRecordSet | RecordSet, inputs: EndpointInputs) -> HostnameRecordSet:
-    existing, endpoint = inputs.context.record_sets.get(record_set.key), inputs.endpoint
+def _record_set_status(
+    record_set: GeneratedRecordSet | RecordSet, source: EndpointRecordSet, inputs: HostnameInputs
+) -> HostnameRecordSet:
+    existing = inputs.context.record_sets.get(record_set.key)
     body = record_set.spec.a or record_set.spec.aaaa
     targets = len(body.addresses) if body else 1
-    fits = endpoint is not None and len(endpoint.spec.hostnames) * targets <= MAX_STATUS_TARGETS
+    fits = len(source.spec.hostnames) * targets <= MAX_STATUS_TARGETS
     fragment = None
     with suppress(ValidationError):  # A retained RecordSet may have been stored without admission.
         fragment = Fragment.model_validate(record_set.spec.dump()) if fits else None
@@ -315,28 +362,20 @@ def _zone_status(zone: Zone) -> HostnameZone:
     )
 
 
-def _skipped_status(
-    skipped: SkippedHostname, before: HostnameStatus | None, generation: int, now: str
-) -> HostnameStatus:
-    condition = _resolved_condition(skipped.reason, skipped.message, generation)
-    current = before.conditions if before is not None else ()
-    return HostnameStatus(hostname=skipped.hostname, conditions=merge_conditions(current, [condition], now))
-
-
 def _summary_condition(
-    plans: Mapping[str, HostnamePlan], skipped: Mapping[str, SkippedHostname], generation: int
+    reports: Mapping[str, HostnameReport], skipped: Mapping[str, SkippedHostname], generation: int
 ) -> Condition:
     """Build the top-level Resolved condition, using the failures' reason if they all share one."""
-    if not plans and skipped:
+    if not reports and skipped:
         cause = skipped[min(skipped)]
         return _resolved_condition(cause.reason, f"{cause.hostname}: {cause.message}", generation)
-    failed = [(hostname, plan.failure) for hostname, plan in sorted(plans.items()) if plan.failure is not None]
+    failed = [(hostname, each.failure) for hostname, each in sorted(reports.items()) if each.failure is not None]
     if not failed:
         return _resolved_condition(EndpointReason.RESOLVED, "", generation)
     reasons = {failure.reason for _, failure in failed}
     reason = reasons.pop() if len(reasons) == 1 else EndpointReason.HOSTNAMES_NOT_RESOLVED
     hostname, first = failed[0]
-    count = f"{len(failed)} of {len(plans)} hostnames are not resolved; " if len(plans) > 1 else ""
+    count = f"{len(failed)} of {len(reports)} hostnames are not resolved; " if len(reports) > 1 else ""
     return _resolved_condition(reason, f"{count}{hostname}: {first.message}", generation)
 
 

@@ -31,7 +31,7 @@ from controllers.api.equal_requests import weighted_members, without_members
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBERS, WeightedMember
 from controllers.apps.endpoint.conversion_client import EndpointFailure
-from controllers.apps.endpoint.inputs import EndpointInputs, record_key
+from controllers.apps.endpoint.inputs import HostnameInputs, record_key
 from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest, build_request, relative_name
 from controllers.apps.endpoint.portable import Converter
 from controllers.apps.endpoint.routing import has_own_options
@@ -67,16 +67,16 @@ class _Member:
 
 
 async def add_other_members(
-    request: HostnameRequest, convert: Converter, inputs: EndpointInputs
+    request: HostnameRequest, convert: Converter, inputs: HostnameInputs
 ) -> HostnameRequest | HostnamePlan:
     """Return the request with the members of the other namespaces, or a failed plan if those are unknown."""
-    hostname, own = request.spec.hostname, inputs.key.namespace
+    own = inputs.key.namespace
     specs = {}
     for namespace, placement in _find_other_placements(request, inputs).items():
         if placement.hold is not None:
             # Leaving the members out would move their traffic whenever a selector is edited.
             message = "A weighted source in another namespace has not been compared with the Zone's selectors."
-            return HostnamePlan(hostname, request.zone).with_failure(EndpointReason.SOURCE_UNKNOWN, message)
+            return HostnamePlan(request.zone).with_failure(EndpointReason.SOURCE_UNKNOWN, message)
         if placement.spec is not None and placement.spec.options.is_weighted:
             specs[namespace] = placement.spec
     if not specs:
@@ -86,40 +86,40 @@ async def add_other_members(
 
     shares = []
     for namespace, spec in specs.items():
-        alone = build_request(Placement(request.zone, spec=spec), hostname, inputs)
+        alone = build_request(Placement(request.zone, spec=spec), inputs)
         if isinstance(alone, HostnamePlan):
             return alone
         converted = await convert(alone)
         if isinstance(converted, EndpointFailure):
             if converted.reason is EndpointReason.CONVERSION_FAILED:
                 continue  # One namespace's mistake must not freeze the members of the others.
-            return HostnamePlan(hostname, request.zone, failure=converted)
+            return HostnamePlan(request.zone, failure=converted)
         if _can_share(namespace, alone, converted, inputs):
             shares.append(_build_share(namespace, spec, converted))
 
     chosen = _choose(shares, _published_form(request, inputs), own)
     if all(each.namespace == own for each in chosen):
         return request
-    joined = build_request(Placement(request.zone, spec=_join(request.spec, chosen)), hostname, inputs)
+    joined = build_request(Placement(request.zone, spec=_join(request.spec, chosen)), inputs)
     is_left_out = bool(request.spec.targets) and all(each.namespace != own for each in chosen)
     return replace(joined, omits_own_targets=is_left_out)
 
 
-def _find_other_placements(request: HostnameRequest, inputs: EndpointInputs) -> dict[str, Placement]:
+def _find_other_placements(request: HostnameRequest, inputs: HostnameInputs) -> dict[str, Placement]:
     """Return the requests of the other namespaces with weights, if they and this one may share the name."""
-    hostname, own = request.spec.hostname, inputs.key.namespace
+    own = inputs.key.namespace
 
     # This comes before any conversion, so that a namespace without such a grant causes no work.
     def may_share(namespace: str) -> bool:
         return any(_is_listed(namespace, request, kind, inputs) for kind in CONVERTED_TYPES)
 
-    others = inputs.weighted_namespaces(hostname) - {own}
+    others = inputs.weighted_namespaces() - {own}
     if not others or not may_share(own):
         return {}
-    return {each: inputs.placement_for(each, hostname, request.zone) for each in filter(may_share, sorted(others))}
+    return {each: inputs.placement_for(each, request.zone) for each in filter(may_share, sorted(others))}
 
 
-def _is_listed(namespace: str, request: HostnameRequest, kind: RecordType, inputs: EndpointInputs) -> bool:
+def _is_listed(namespace: str, request: HostnameRequest, kind: RecordType, inputs: HostnameInputs) -> bool:
     """Return whether a grant lists the name and type for a namespace, and the Zone has not evicted it."""
     zone, context = request.zone, inputs.context
     if namespace == zone.meta.namespace:
@@ -131,7 +131,7 @@ def _is_listed(namespace: str, request: HostnameRequest, kind: RecordType, input
     return meta is not None and context.evaluate_grant(zone, meta.labels, name, kind, adopts=True).accepted
 
 
-def _can_share(namespace: str, request: HostnameRequest, fragments: Sequence[Fragment], inputs: EndpointInputs) -> bool:
+def _can_share(namespace: str, request: HostnameRequest, fragments: Sequence[Fragment], inputs: HostnameInputs) -> bool:
     """Return whether a namespace's members are granted, and would not make this namespace's RecordSets invalid."""
     if not fragments or any(target.value == request.spec.hostname for target in request.spec.targets or ()):
         return False
@@ -174,10 +174,10 @@ def _form_of(record_sets: Iterable[Fragment | RecordSetSpec]) -> _Form:
     )
 
 
-def _published_form(request: HostnameRequest, inputs: EndpointInputs) -> _Form:
+def _published_form(request: HostnameRequest, inputs: HostnameInputs) -> _Form:
     """Return the form of this namespace's weighted records. It is empty unless the namespace holds the name."""
     published = []
-    for each in inputs.record_sets_for(request.spec.hostname):
+    for each in inputs.record_sets:
         is_in_zone = record_key(each)[0] == request.zone.key and not each.deleting
         if is_in_zone and weighted_members(each.spec.options) and inputs.is_published(each):
             published.append(each.spec)

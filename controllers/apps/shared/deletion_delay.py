@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -13,31 +12,26 @@ DELETION_DELAY_S: Final = 5
 
 @dataclass(frozen=True, slots=True)
 class DeletionDelay:
-    """Timers for the hostnames that no endpoint lists any more. Keys identify EndpointRecordSets.
+    """Timers for the hostnames that no endpoint lists any more.
 
-    Sources fill `awaiting_targets` with the hostnames that have no targets yet, and the monotonic time at which
-    they stop waiting. A timer does not run while a source in the same namespace waits.
+    For each EndpointRecordSet, sources fill `awaiting_targets` with the hostnames that have no targets yet, and the
+    monotonic time at which they stop waiting. A timer does not run while a source in the same namespace waits.
     """
 
     delay_s: float
     awaiting_targets: dict[ObjectKey, dict[str, float]] = field(default_factory=dict)
-    _started: dict[ObjectKey, dict[str, float | None]] = field(default_factory=dict)
+    _started: dict[ObjectKey, float] = field(default_factory=dict)
 
-    def remaining_s(self, endpoint: ObjectKey, removed: Iterable[str], now: float) -> dict[str, float]:
-        """Return the `removed` hostnames to keep, with the seconds until the next check. Reset the other timers."""
-        previous, remaining = self._started.pop(endpoint, {}), {}
-        for name in removed:
-            awaited = any(
-                key.namespace == endpoint.namespace and deadlines.get(name, now) > now
-                for key, deadlines in self.awaiting_targets.items()
-            )
-            started = previous.get(name)
-            if awaited or started is None:
-                started = now
-            self._started.setdefault(endpoint, {})[name] = None if awaited else started
-            if now < started + self.delay_s:
-                remaining[name] = started + self.delay_s - now
-        return remaining
+    def remaining_s(self, hostname: ObjectKey, now: float, *, is_removed: bool) -> float:
+        """Return the seconds until a namespace's hostname is checked again, or 0 if the delay does not keep it."""
+        started = self._started.pop(hostname, now)
+        if not is_removed:
+            return 0.0
+        for endpoint, deadlines in self.awaiting_targets.items():
+            if endpoint.namespace == hostname.namespace and deadlines.get(hostname.name, now) > now:
+                return self.delay_s
+        self._started[hostname] = started
+        return max(started + self.delay_s - now, 0.0)
 
     def clear(self) -> None:
         """Forget all state at the end of a leader term."""

@@ -14,18 +14,13 @@ from controllers.apps.endpoint.conversion_client import (
     EndpointConversionResult,
     EndpointFailure,
 )
-from controllers.apps.endpoint.freezing import FrozenRecordSet, find_frozen, without_frozen
-from controllers.apps.endpoint.inputs import EndpointInformers, EndpointInputs, gather
-from controllers.apps.endpoint.plan import (
-    GeneratedRecordSet,
-    HostnamePlan,
-    HostnameRequest,
-    build_requests,
-    find_orphans,
-    plan_hostname,
-)
+from controllers.apps.endpoint.decide import decide
+from controllers.apps.endpoint.freezing import FrozenRecordSet
+from controllers.apps.endpoint.inputs import EndpointInformers, HostnameKey, gather
+from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnameRequest, plan_without_zone
+from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.state import find_skipped, is_outside_zones
-from controllers.apps.endpoint.weights import add_other_members
+from controllers.apps.endpoint.watches import AffectedHostnames
 from controllers.apps.registry import AppsConfig, attach_enabled_sources
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
@@ -110,12 +105,26 @@ async def predict_record_sets(
     """
     context, informers = _build_caches(client, state, endpoints)
     conversions = EndpointConversionClient(client, context.clock, local=context.local_conversions)
+
+    async def convert(request: HostnameRequest) -> EndpointConversionResult:
+        return await conversions.convert(request.api, request.input) if request.input else ()
+
+    affected = AffectedHostnames(context, informers.endpoints, namespace)
     prediction = SourcePrediction()
-    for key in sorted(keys):
-        inputs = gather(context, informers, key, namespace)
-        if (endpoint := inputs.live_endpoint) is not None:
-            plans = {name: await _plan_hostname(name, inputs, conversions) for name in endpoint.spec.hostnames}
-            _add_plans(prediction, endpoint, inputs, plans)
+    decisions: dict[HostnameKey, Decision] = {}
+    for endpoint in filter(None, map(endpoints.get, sorted(keys))):
+        if endpoint.deleting:
+            continue
+        for key in affected.of_source(endpoint):
+            if key not in decisions:
+                decisions[key] = await decide(gather(context, informers, key, namespace), convert, DeletionDelay(0))
+                _add_writes(prediction, endpoint, decisions[key])
+            if key.name in endpoint.spec.hostnames:
+                _add_problems(prediction, endpoint, decisions[key])
+        for skipped in find_skipped(endpoint, context):
+            if not is_outside_zones(skipped, context):
+                failure = EndpointFailure(skipped.reason, skipped.message)
+                _add_failure(prediction, skipped.hostname, _describe(endpoint), failure)
     return prediction
 
 
@@ -134,53 +143,30 @@ def _build_caches(client: Client, state: ClusterState, endpoints: Endpoints) -> 
     return context, informers
 
 
-async def _plan_hostname(
-    hostname: str, inputs: EndpointInputs, conversions: EndpointConversionClient
-) -> list[HostnamePlan]:
-    async def convert(request: HostnameRequest) -> EndpointConversionResult:
-        return await conversions.convert(request.api, request.input) if request.input else ()
-
-    plans = []
-    for own in build_requests(hostname, inputs):
-        request = await add_other_members(own, convert, inputs) if isinstance(own, HostnameRequest) else own
-        if isinstance(request, HostnameRequest):
-            plans.append(plan_hostname(request, await convert(request), inputs))
-        else:
-            plans.append(request)
-    return plans
-
-
-def _add_plans(
-    prediction: SourcePrediction,
-    endpoint: EndpointRecordSet,
-    inputs: EndpointInputs,
-    plans: Mapping[str, Sequence[HostnamePlan]],
-) -> None:
-    source = _describe(endpoint)
-    frozen = find_frozen(inputs, plans)
-    for kept in frozen:
-        if endpoint.key in kept.endpoints:
-            prediction.frozen[kept.record_set.key] = kept
-            prediction.sources[kept.record_set.key] = source
-    for orphan in find_orphans(without_frozen(inputs, frozen), plans):
+def _add_writes(prediction: SourcePrediction, endpoint: EndpointRecordSet, decision: Decision) -> None:
+    for orphan in decision.deleted:
         prediction.record_sets[orphan.key] = _as_deleted(orphan)
-        prediction.sources[orphan.key] = source
-    written: list[GeneratedRecordSet] = []
-    frozen_hostnames = {each.hostname for each in frozen}
-    for plan in chain.from_iterable(plans.values()):
-        if plan.zone is None and plan.hostname in frozen_hostnames:
+        prediction.sources[orphan.key] = _describe(decision.inputs.labeled_owner(orphan) or endpoint)
+    for each in chain(*(plan.desired for plan in decision.plans), decision.previous):
+        if not each.up_to_date:
+            prediction.record_sets[each.key] = _as_written(each)
+            selected = decision.inputs.informers.endpoints.get(source_endpoint(each.labels, each.annotations))
+            prediction.sources[each.key] = _describe(selected or endpoint)
+
+
+def _add_problems(prediction: SourcePrediction, endpoint: EndpointRecordSet, decision: Decision) -> None:
+    source = _describe(endpoint)
+    for key, frozen in decision.frozen.items():
+        if endpoint.key in frozen.endpoints:
+            prediction.frozen[key] = frozen
+            prediction.sources[key] = source
+    for plan in decision.plans:
+        if plan.zone is None and decision.frozen:
             continue  # No Zone selects it, but it stays published.
-        if plan.failure is not None:
-            _add_failure(prediction, plan.hostname, source, plan.failure, plan.zone.key if plan.zone else None)
-        elif inputs.is_writer(plan.hostname):
-            written += [each for each in plan.desired if not each.up_to_date]
-    for each in written:
-        prediction.record_sets[each.key] = _as_written(each)
-        selected = inputs.informers.endpoints.get(source_endpoint(each.labels, each.annotations))
-        prediction.sources[each.key] = _describe(selected or endpoint)
-    for skipped in find_skipped(endpoint, inputs):
-        if not is_outside_zones(skipped, inputs):
-            _add_failure(prediction, skipped.hostname, source, EndpointFailure(skipped.reason, skipped.message))
+        # The Zones can leave out each source for a different reason.
+        failure = plan.failure if plan.zone else plan_without_zone(endpoint.key, decision.inputs).failure
+        if failure is not None:
+            _add_failure(prediction, decision.inputs.hostname, source, failure, plan.zone.key if plan.zone else None)
 
 
 def _describe(endpoint: EndpointRecordSet) -> str:

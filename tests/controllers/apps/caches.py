@@ -6,8 +6,10 @@ from collections import defaultdict
 from collections.abc import Mapping
 from functools import partial
 from itertools import count
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 from unittest.mock import AsyncMock, MagicMock
+
+import pytest
 
 from controllers.api.endpoint import EndpointRecordSet
 from controllers.api.endpoint_group import (
@@ -21,9 +23,13 @@ from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
-from controllers.apps.endpoint.inputs import EndpointInformers, EndpointInputs, gather
-from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest, build_requests, plan_hostname
+from controllers.apps.endpoint.decide import decide
+from controllers.apps.endpoint.inputs import EndpointInformers, HostnameInputs, HostnameKey, gather
+from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest
+from controllers.apps.endpoint.retention import Decision
+from controllers.apps.endpoint.status import build_status, report_hostname
 from controllers.apps.shared.context import AppContext
+from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.core.state.grant import evaluate_grants
 from controllers.core.state.inputs import ZONE_INDEX, CoreInformers, zone_key_of
 from controllers.core.state.parts import build_item
@@ -147,14 +153,32 @@ class Caches:
         }
         store(self._all_units, zone.name, {"spec": spec | more}, namespace=zone.namespace, generation=next(_VERSIONS))
 
-    def inputs(self, endpoint: str = "one") -> EndpointInputs:
-        return gather(self.context, self.informers, ObjectKey(NAMESPACE, endpoint), None)
+    def source(self, name: str = "one") -> EndpointRecordSet:
+        found = self.informers.endpoints.get(ObjectKey(NAMESPACE, name))
+        assert found is not None
+        return found
 
-    def plan(self, endpoint: str = "one") -> HostnamePlan:
-        inputs = self.inputs(endpoint)
-        request = build_requests(HOSTNAME, inputs)[0]
-        if not isinstance(request, HostnameRequest):
-            return request
-        fragments = HOSTED.convert(request.input) if request.input else ()
-        assert isinstance(fragments, tuple)
-        return plan_hostname(request, fragments, inputs)
+    def inputs(self, hostname: str = HOSTNAME) -> HostnameInputs:
+        return gather(self.context, self.informers, HostnameKey(NAMESPACE, hostname), None)
+
+    def decide(self, *plans: HostnamePlan, hostname: str = HOSTNAME, delay_s: float = 0) -> Decision:
+        """Return the controller's decision, or the one that follows from `plans`."""
+        inputs, delay = self.inputs(hostname), DeletionDelay(delay_s)
+        if plans:
+            return Decision.from_plans(inputs, plans, delay)
+
+        async def convert(request: HostnameRequest) -> Any:
+            return HOSTED.convert(request.input) if request.input else ()
+
+        # Nothing waits, so this needs no event loop.
+        with pytest.raises(StopIteration) as finished:
+            decide(inputs, convert, delay).send(None)
+        return cast(Decision, finished.value.value)
+
+    def plan(self) -> HostnamePlan:
+        return self.decide().plans[0]
+
+    def report(self, name: str = "one", *plans: HostnamePlan) -> Any:
+        """Return the status of a source."""
+        reports = {HOSTNAME: report_hostname(self.source(name), self.decide(*plans))}
+        return build_status(self.source(name), reports, self.context, "2020-01-01T00:00:00Z")

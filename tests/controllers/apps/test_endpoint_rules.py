@@ -10,32 +10,42 @@ import pytest
 
 from controllers.api.condition import STALLED
 from controllers.api.endpoint import EndpointReason
-from controllers.api.endpoint_group import MANAGED_BY_LABEL, OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import (
+    MANAGED_BY_LABEL,
+    OMITTED_HOSTNAMES_ANNOTATION,
+    OWNER_NAME_LABEL,
+    OWNER_NAMESPACE_LABEL,
+)
 from controllers.api.group import GO_ENDPOINT_FINALIZER
-from controllers.apps.endpoint import writer
-from controllers.apps.endpoint.controller import EndpointController
+from controllers.apps.endpoint import retirement, writer
 from controllers.apps.endpoint.conversion_api import parse_front_proxy
 from controllers.apps.endpoint.conversion_client import CACHE_TTL_S, EndpointConversionClient, EndpointFailure
-from controllers.apps.endpoint.inputs import owner_key
+from controllers.apps.endpoint.hostname_controller import HostnameController
+from controllers.apps.endpoint.inputs import HostnameKey, owner_key
 from controllers.apps.endpoint.plan import (
     HostnamePlan,
     HostnameRequest,
     build_requests,
-    find_orphans,
     previous_zones,
-    removed_hostnames,
     report_unused_targets,
 )
 from controllers.apps.endpoint.resources import MAX_OVERRIDE_TARGETS, validate_endpoint
+from controllers.apps.endpoint.retention import UNREADABLE_RETRY_S
 from controllers.apps.endpoint.selection import find_zone_rejection
-from controllers.apps.endpoint.status import RECORDS_RETAINED_MESSAGE, build_status
+from controllers.apps.endpoint.status import RECORDS_RETAINED_MESSAGE, report_hostname
+from controllers.apps.endpoint.watches import AffectedHostnames
 from controllers.apps.shared.deletion_delay import DeletionDelay
+from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, SkippedHostname, encode_skipped
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
+from kube.errors import Forbidden
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, owner_labels, status, store
+from tests.support.objects import zone_class
 
 ONE = ObjectKey(NAMESPACE, "one")
+KEY = HostnameKey(NAMESPACE, HOSTNAME)
+REMOVED = "removed.example.test"
 OTHER_ADDRESS = {"a": {"addresses": ["192.0.2.9"]}}
 IN_OLD_ZONE = {"zoneRef": {"namespace": NAMESPACE, "name": "zz-old"}, "name": "app.example"}
 CNAME = {"type": "CNAME", "a": None, "cname": {"target": "lb.example.net"}}
@@ -52,18 +62,12 @@ def caches() -> Caches:
 
 
 @pytest.fixture
-def controller(caches: Caches) -> EndpointController:
-    return EndpointController(caches.context, caches.informers, DeletionDelay(0), None, timeout_s=1)
+def controller(caches: Caches) -> HostnameController:
+    return HostnameController(caches.context, caches.informers, DeletionDelay(0), None, timeout_s=1)
 
 
 def reason(plan: HostnamePlan) -> EndpointReason | None:
     return plan.failure.reason if plan.failure else None
-
-
-def report(caches: Caches, plan: HostnamePlan) -> dict[str, Any]:
-    inputs = caches.inputs()
-    assert inputs.endpoint is not None
-    return build_status(inputs.endpoint, inputs, {HOSTNAME: [plan]}, "2020-01-01T00:00:00Z").dump()
 
 
 @pytest.mark.parametrize("label", [MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL, OWNER_NAME_LABEL])
@@ -72,10 +76,16 @@ def test_record_set_is_generated_only_with_all_owner_labels(caches: Caches, labe
     assert owner_key(caches.record_set(labels={**owner_labels(), label: ""})) is None
 
 
-@pytest.mark.parametrize("forgery", [{"namespace": "intruder"}, {"spec": {"name": "another"}}])
+@pytest.mark.parametrize("forgery", [{"namespace": "intruder", "published": False}, {"spec": {"name": "another"}}])
 def test_forged_labels_do_not_share_a_record_set(caches: Caches, forgery: dict[str, Any]) -> None:
     caches.record_set(labels=owner_labels("sibling"), **forgery)
-    assert caches.inputs().by_hostname == {}
+    assert caches.inputs().record_sets == []
+
+
+def test_published_record_set_in_another_namespace_is_replaced_and_decides_no_owner(caches: Caches) -> None:
+    caches.endpoint("sibling")
+    elsewhere = caches.record_set(labels=owner_labels("sibling"), namespace="intruder")
+    assert (caches.inputs().owner.key, caches.decide().deleted) == (ONE, [elsewhere])
 
 
 def test_rejection_of_an_earlier_zone_generation_is_ignored(caches: Caches) -> None:
@@ -126,20 +136,20 @@ def test_deletion_is_delayed_only_for_published_records_in_a_live_zone(
 ) -> None:
     caches.zone(**zone)
     caches.record_set(labels=owner_labels("gone"), spec={"name": "removed"}, **record_set)
-    assert bool(list(removed_hostnames(caches.inputs("gone")))) is delayed
+    assert bool(caches.decide(hostname=REMOVED, delay_s=5).kept) is delayed
 
 
 def test_orphans_exclude_desired_and_terminating_record_sets(caches: Caches) -> None:
     caches.record_set("desired")
-    caches.record_set("orphan", {"name": "removed"})
-    caches.record_set("terminating", {"name": "removed-earlier"}, **DELETING)
-    assert [each.meta.name for each in find_orphans(caches.inputs(), {HOSTNAME: [caches.plan()]})] == ["orphan"]
+    caches.record_set("orphan", CNAME)
+    caches.record_set("terminating", CNAME, **DELETING)
+    assert [each.meta.name for each in caches.decide().deleted] == ["orphan"]
 
 
 def test_record_set_in_a_terminating_zone_is_deleted_although_the_hostname_is_unresolved(caches: Caches) -> None:
     caches.zone(**DELETING)
     caches.record_set()
-    assert len(list(find_orphans(caches.inputs(), {HOSTNAME: [caches.plan()]}))) == 1
+    assert len(caches.decide().deleted) == 1
 
 
 @pytest.mark.parametrize(("rejection", "deleted"), [(EndpointReason.NOT_ALLOWED_BY_ZONE, False), (None, True)])
@@ -148,7 +158,7 @@ def test_replaced_type_is_deleted_only_if_the_hostname_is_resolved(
 ) -> None:
     caches.record_set("cname", CNAME)
     plan = caches.plan().with_failure(rejection, "") if rejection else caches.plan()
-    assert bool(list(find_orphans(caches.inputs(), {HOSTNAME: [plan]}))) is deleted
+    assert bool(caches.decide(plan).deleted) is deleted
 
 
 @pytest.mark.parametrize(
@@ -159,7 +169,7 @@ def test_only_dropped_active_targets_are_a_conflict(
     caches: Caches, target: str, standby: bool | None, expected: EndpointReason | None
 ) -> None:
     caches.endpoint("two", target, {"standby": standby})
-    assert reason(report_unused_targets(caches.plan("two"), caches.inputs("two"))) is expected
+    assert reason(report_unused_targets(caches.plan(), caches.source("two").key, caches.inputs())) is expected
 
 
 def test_status_of_a_failed_hostname_lists_what_is_still_published(caches: Caches) -> None:
@@ -168,7 +178,7 @@ def test_status_of_a_failed_hostname_lists_what_is_still_published(caches: Cache
     moving = replace(plan, previous=plan.desired)
 
     def summary(plan: HostnamePlan) -> tuple[list[str], str]:
-        (entry,) = report(caches, plan)["hostnames"]
+        (entry,) = caches.report("one", plan).dump()["hostnames"]
         return [each["type"] for each in entry["recordSets"]], entry["conditions"][0]["message"]
 
     assert summary(plan) == (["A"], "")
@@ -184,50 +194,111 @@ def test_endpoint_is_stalled_only_by_the_current_record_set(
     caches: Caches, spec: dict[str, Any], generation: int, stalled: bool
 ) -> None:
     caches.record_set(spec=spec, status=status(STALLED, "True", "RecordSetConflict", generation))
-    conditions = report(caches, caches.plan())["conditions"]
+    conditions = caches.report().dump()["conditions"]
     assert any(each["reason"] == "RecordSetConflict" for each in conditions) is stalled
 
 
-def test_only_relevant_changes_requeue_an_endpoint(caches: Caches, controller: EndpointController) -> None:
+def test_only_relevant_changes_requeue_a_hostname(caches: Caches) -> None:
     def requeues(keys: Any, old: object, new: object, key: ObjectKey = ONE) -> bool:
-        return ONE in set(keys(Change(key, old, new)))
+        return KEY in set(keys(Change(key, old, new)))
 
-    endpoint = caches.endpoint()
-    assert not requeues(controller._map_endpoint, endpoint, caches.endpoint())
-    assert requeues(controller._map_endpoint, endpoint, caches.endpoint(generation=3))
-    assert requeues(controller._map_provider, replace(endpoint, spec=None), endpoint)  # type: ignore[arg-type]
-    assert not requeues(controller._map_provider, endpoint, endpoint)
+    endpoint, affected = caches.endpoint(), AffectedHostnames(caches.context, caches.informers.endpoints, None)
+    assert not requeues(affected.by_endpoint, endpoint, caches.endpoint())
+    assert requeues(affected.by_endpoint, endpoint, caches.endpoint(generation=3))
+    assert requeues(affected.by_provider, replace(endpoint, spec=None), endpoint)  # type: ignore[arg-type]
+    assert not requeues(affected.by_provider, endpoint, endpoint)
     namespace, key = ObjectMeta(NAMESPACE), ObjectKey("", NAMESPACE)
-    assert not requeues(controller._map_namespace, namespace, namespace, key)
-    assert requeues(controller._map_namespace, namespace, replace(namespace, labels={"team": "a"}), key)
+    assert not requeues(affected.by_namespace, namespace, namespace, key)
+    assert requeues(affected.by_namespace, namespace, replace(namespace, labels={"team": "a"}), key)
 
 
-def test_terminating_zone_requeues_endpoints_that_no_longer_list_its_hostnames(
-    caches: Caches, controller: EndpointController
+def test_terminating_zone_requeues_hostnames_that_no_source_lists(caches: Caches) -> None:
+    caches.record_set(spec={"name": "removed"}, labels=owner_labels("gone"))
+    zone, affected = caches.zone(), AffectedHostnames(caches.context, caches.informers.endpoints, None)
+    assert HostnameKey(NAMESPACE, REMOVED) in set(affected.by_zone(Change(zone.key, zone, caches.zone(**DELETING))))
+
+
+async def test_status_describes_only_the_version_that_was_planned(
+    caches: Caches, controller: HostnameController
 ) -> None:
-    caches.record_set(labels=owner_labels("gone"))
-    zone = caches.zone()
-    assert ObjectKey(NAMESPACE, "gone") in set(controller._map_zone(Change(zone.key, zone, caches.zone(**DELETING))))
-
-
-async def test_status_that_changed_during_a_reconcile_is_corrected(
-    caches: Caches, controller: EndpointController
-) -> None:
-    read = caches.endpoint()
-    await controller._patch_status(read, read.status)
+    old, report = caches.source(), report_hostname(caches.source(), caches.decide())
+    controller.statuses.store(old, HOSTNAME, report)
+    caches.endpoint(generation=3)
+    controller.statuses.store(old, HOSTNAME, report)
+    await controller.statuses.reconcile(ONE)
     caches.client.patch_merge.assert_not_called()
 
-    # The watch delivers the write of the previous reconcile, which requeues nothing.
-    store(caches.informers.endpoints, "one", {"spec": read.spec.dump(), "status": {"observedGeneration": 1}})
-    await controller._patch_status(read, read.status)
-    caches.client.patch_merge.assert_called_once()
+    await controller.reconcile(KEY)
+    await controller.statuses.reconcile(ONE)
+    assert caches.client.patch_merge.call_args.args[1]["status"]["observedGeneration"] == 3
 
 
-async def test_go_finalizer_stays_while_record_sets_remain(caches: Caches, controller: EndpointController) -> None:
+async def test_status_that_someone_else_changes_is_corrected(caches: Caches, controller: HostnameController) -> None:
+    await controller.reconcile(KEY)
+    for stored, writes in ((caches.report().dump(), 0), ({"observedGeneration": 1}, 1)):
+        store(caches.informers.endpoints, "one", {"spec": caches.source().spec.dump(), "status": stored})
+        await controller.statuses.reconcile(ONE)
+        assert caches.client.patch_merge.call_count == writes
+
+
+async def test_go_finalizer_stays_while_record_sets_remain(caches: Caches, controller: HostnameController) -> None:
     caches.endpoint(finalizers=[GO_ENDPOINT_FINALIZER], **DELETING)
-    caches.record_set(**DELETING)
-    await controller.reconcile(ONE)
-    caches.client.patch_merge.assert_not_called()
+    caches.record_set(namespace="intruder", published=False)
+    for owner, writes in (("one", 0), ("successor", 1)):
+        caches.record_set(labels=owner_labels(owner), **DELETING)
+        await controller.statuses.reconcile(ONE)
+        assert caches.client.patch_merge.call_count == writes
+
+
+async def test_published_hostname_keeps_its_records_beside_many_refused_ones(caches: Caches) -> None:
+    refused = [f"a{number}.example.test" for number in range(MAX_SKIPPED_HOSTNAMES + 20)]
+    targets = [{"type": "IPAddress", "value": f"192.0.2.{number}"} for number in range(11)]
+    store(caches.informers.endpoints, "one", {"spec": {"hostnames": [*refused, HOSTNAME], "targets": targets}})
+    caches.record_set()
+    controller = HostnameController(caches.context, caches.informers, DeletionDelay(0), None, 1, max_hostnames=1)
+    for hostname in (*refused, HOSTNAME):
+        await controller.reconcile(HostnameKey(NAMESPACE, hostname))
+    assert caches.client.method_calls == []
+
+    await controller.statuses.reconcile(ONE)
+    entries = caches.client.patch_merge.call_args.args[1]["status"]["hostnames"]
+    assert [each["publication"]["state"] for each in entries] == ["Refused"] * MAX_SKIPPED_HOSTNAMES + ["Frozen"]
+
+
+@pytest.mark.parametrize(("skipped", "is_released"), [(HOSTNAME, False), (REMOVED, True)])
+async def test_source_without_an_address_releases_nothing(
+    caches: Caches, controller: HostnameController, skipped: str, is_released: bool
+) -> None:
+    retaining = zone_class("route53", parameters={"recordDeletionPolicy": "Retain"})
+    store(caches.context.zone_classes, "class", retaining)
+    waiting = encode_skipped([SkippedHostname(hostname=skipped, reason=EndpointReason.NO_TARGETS, message="")])
+    annotations = {OMITTED_HOSTNAMES_ANNOTATION: waiting}
+    store(caches.informers.endpoints, "one", {"spec": {"hostnames": []}}, annotations=annotations)
+    caches.record_set()
+    await controller.reconcile(KEY)
+    assert (caches.client.patch_merge.called, caches.client.delete.called) == (is_released, not is_released)
+
+
+def test_record_set_of_an_unreadable_source_is_kept_and_checked_again(caches: Caches) -> None:
+    existing = caches.record_set(spec={"name": "removed"})
+    store(caches.informers.endpoints, "one", {"spec": {"hostnames": 7}})
+    assert caches.decide(hostname=REMOVED).kept[existing.key].recheck_s == UNREADABLE_RETRY_S
+
+
+def test_record_set_without_a_known_hostname_stays_as_long_as_its_source(caches: Caches) -> None:
+    existing = caches.record_set(spec=IN_OLD_ZONE, annotations={})
+    assert caches.decide(hostname="").deleted == []
+    caches.endpoint(**DELETING)
+    assert caches.decide(hostname="").deleted == [existing]
+
+
+async def test_rejected_write_keeps_the_type_that_it_would_replace(
+    caches: Caches, controller: HostnameController
+) -> None:
+    caches.record_set("cname", CNAME)
+    caches.client.apply.side_effect = Forbidden("exceeded quota", code=403)
+    assert await controller.reconcile(KEY) is not None
+    caches.client.delete.assert_not_called()
 
 
 @pytest.mark.parametrize(("existing", "writes"), [({}, 0), ({"spec": OTHER_ADDRESS}, 1), (DELETING, 0)])
@@ -235,7 +306,7 @@ async def test_only_an_outdated_live_record_set_is_written(
     caches: Caches, existing: dict[str, Any], writes: int
 ) -> None:
     caches.record_set(caches.plan().desired[0].key.name, **existing)
-    await writer.RecordSetWriter(caches.client, MagicMock())._apply_hostname(caches.plan())
+    await writer.RecordSetWriter(caches.client, MagicMock())._apply_plan(caches.plan())
     assert caches.client.apply.call_count + caches.client.patch_merge.call_count == writes
 
 
@@ -243,29 +314,29 @@ async def test_only_an_outdated_live_record_set_is_written(
 def test_address_is_retired_unless_another_record_set_publishes_it(
     caches: Caches, monkeypatch: pytest.MonkeyPatch, other_publisher: bool, retired: list[str]
 ) -> None:
-    monkeypatch.setattr(writer.AddressRetirer, "_supports_withdrawal", lambda *_: True)
-    monkeypatch.setattr(writer, "_wants_withdrawals", lambda *_: True)
+    monkeypatch.setattr(retirement.AddressRetirer, "_supports_withdrawal", lambda *_: True)
+    monkeypatch.setattr(retirement, "_wants_withdrawals", lambda *_: True)
     removed = caches.record_set()
     if other_publisher:
         caches.record_set("manual", status=status("Accepted", "False", "RecordSetConflict"), labels={})
-    found = writer.AddressRetirer(caches.context)._find_retired(caches.inputs(), [], [removed])
+    found = retirement.AddressRetirer(caches.context)._find_retired(caches.inputs(), [], [removed])
     assert [each.address for each in found] == retired
 
 
 def test_waiting_record_set_does_not_keep_a_replaced_address_from_being_retired(
     caches: Caches, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(writer.AddressRetirer, "_supports_withdrawal", lambda *_: True)
-    monkeypatch.setattr(writer, "_wants_withdrawals", lambda *_: True)
+    monkeypatch.setattr(retirement.AddressRetirer, "_supports_withdrawal", lambda *_: True)
+    monkeypatch.setattr(retirement, "_wants_withdrawals", lambda *_: True)
     caches.record_set()
     caches.record_set("waiting", status=status("Accepted", "False", "RecordSetConflict"), labels={})
     caches.endpoint(target="192.0.2.2")
-    found = writer.AddressRetirer(caches.context)._find_retired(caches.inputs(), caches.plan().desired, [])
+    found = retirement.AddressRetirer(caches.context)._find_retired(caches.inputs(), caches.plan().desired, [])
     assert [each.address for each in found] == ["192.0.2.1"]
 
 
 def test_deleted_namespace_is_assumed_to_have_had_a_grant_only_for_the_endpoint(caches: Caches) -> None:
-    retirer, zone = writer.AddressRetirer(caches.context), caches.zone()
+    retirer, zone = retirement.AddressRetirer(caches.context), caches.zone()
     assert retirer._is_granted(caches.record_set(labels={**owner_labels(), OWNER_NAMESPACE_LABEL: "deleted"}), zone)
     assert not retirer._is_granted(caches.record_set(namespace="unknown"), zone)
 
@@ -279,7 +350,7 @@ async def test_cached_conversion_expires(caches: Caches, monkeypatch: pytest.Mon
 
     conversions = EndpointConversionClient(caches.client, lambda: now[0])
     monkeypatch.setattr(conversions, "_post", post)
-    (request,) = build_requests(HOSTNAME, caches.inputs())
+    (request,) = build_requests(caches.inputs())
     assert isinstance(request, HostnameRequest)
     assert request.input is not None
     for now[0], expected in ((0, 1), (1, 1), (CACHE_TTL_S + 1, 2)):
@@ -293,7 +364,7 @@ async def test_conversion_backoff_is_shared_between_hostnames(caches: Caches, mo
     post = AsyncMock(return_value=failure)
     conversions = EndpointConversionClient(caches.client, lambda: now_s)
     monkeypatch.setattr(conversions, "_post", post)
-    (request,) = build_requests(HOSTNAME, caches.inputs())
+    (request,) = build_requests(caches.inputs())
     assert isinstance(request, HostnameRequest)
     assert request.input is not None
     inputs = [request.input.model_copy(update={"name": f"app{number}"}) for number in range(40)]
@@ -367,9 +438,9 @@ def test_endpoint_with_records_needs_no_targets_field(caches: Caches) -> None:
 def test_record_set_in_the_previous_zone_stays_until_the_new_one_is_programmed(caches: Caches) -> None:
     caches.zone("zz-old", spec={"domainName": "test"})
     old = caches.record_set(spec=IN_OLD_ZONE)
-    assert list(find_orphans(caches.inputs(), {HOSTNAME: [caches.plan()]})) == []
+    assert caches.decide().deleted == []
     caches.record_set(caches.plan().desired[0].key.name, status=PROGRAMMED)
-    assert list(find_orphans(caches.inputs(), {HOSTNAME: [caches.plan()]})) == [old]
+    assert caches.decide().deleted == [old]
 
 
 @pytest.mark.parametrize(("problem", "announced", "deleted"), [("DuplicateOwner", 2, 0), ("Unreadable", 0, 2)])
@@ -381,5 +452,5 @@ async def test_deletion_of_both_families_is_announced_beside_a_twin(
         caches.record_set("a"),
         caches.record_set("aaaa", {"type": "AAAA", "a": None, "aaaa": {"addresses": ["2001:db8::1"]}}),
     ]
-    await writer.RecordSetWriter(caches.client, MagicMock())._delete_together(both, caches.inputs(), {})
+    await writer.RecordSetWriter(caches.client, MagicMock())._delete_together(both, caches.inputs(), [])
     assert (caches.client.patch_merge.await_count, caches.client.delete.await_count) == (announced, deleted)

@@ -286,7 +286,7 @@ async def test_unresolved_hostname_emits_event(harness: Harness) -> None:
 
 
 async def test_rejected_record_set_is_retried(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("controllers.apps.endpoint.controller.REJECTED_RETRY_S", 0.2)
+    monkeypatch.setattr("controllers.apps.endpoint.hostname_controller.REJECTED_RETRY_S", 0.2)
     blocker = WriteBlocker(harness, RECORD_SETS)
     await harness.zone("zone", "example.test")
     await harness.endpoint("one", ["app.example.test"])
@@ -300,7 +300,7 @@ async def test_rejected_record_set_is_retried(harness: Harness, monkeypatch: pyt
 async def test_record_set_is_created_after_conflicting_one_is_deleted(
     harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("controllers.apps.endpoint.controller.REJECTED_RETRY_S", 0.2)
+    monkeypatch.setattr("controllers.apps.endpoint.hostname_controller.REJECTED_RETRY_S", 0.2)
     await harness.zone("zone", "example.test")
     await harness.endpoint("one", ["app.example.test"])
     await harness.until_records(APP)

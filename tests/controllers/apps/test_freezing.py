@@ -19,8 +19,7 @@ from controllers.api.source_history import (
 )
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import SourceSettings
-from controllers.apps.endpoint.freezing import find_frozen, find_outdated_annotations, without_frozen
-from controllers.apps.endpoint.plan import find_orphans
+from controllers.apps.endpoint.freezing import find_outdated_annotations
 from controllers.apps.source.zones import SourceZones
 from kube.objects import ObjectKey
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, status, store
@@ -64,15 +63,14 @@ class Edited(Views):
         self.record_set(name, body, annotations=annotations | more.pop("annotations", {}), **more)
 
     def fate(self, name: str = "a") -> str:
-        inputs, plans = self.inputs(), self.plans("one")
-        frozen = find_frozen(inputs, plans)
-        if any(each.meta.name == name for each in find_orphans(without_frozen(inputs, frozen), plans)):
+        decision = self.decide()
+        if any(each.meta.name == name for each in decision.deleted):
             return DELETED
-        return FROZEN if any(each.record_set.meta.name == name for each in frozen) else KEPT
+        return FROZEN if any(key.name == name for key in decision.frozen) else KEPT
 
     def annotations_to_write(self) -> list[Mapping[str, str | None]]:
-        inputs, plans = self.inputs(), self.plans("one")
-        return [each for _, each in find_outdated_annotations(inputs, plans, find_frozen(inputs, plans))]
+        decision = self.decide()
+        return [each for _, each in find_outdated_annotations(decision.plans, decision.frozen.values())]
 
 
 @pytest.mark.parametrize("before", [{}, classes("nginx"), {"fallback": [{}]}])
@@ -188,7 +186,7 @@ def test_addresses_are_frozen_beside_the_text_of_a_source_that_is_still_selected
     text = {"origins": [{"kind": "DNSEndpoint"}], "targets": [], "records": [{"type": "TXT", "rdata": ["token"]}]}
     zone.endpoint("two", V4, text)
     assert zone.fate() == FROZEN
-    (frozen,) = find_frozen(zone.inputs(), zone.plans("one"))
+    (frozen,) = zone.decide().frozen.values()
     assert ObjectKey(NAMESPACE, "one") in frozen.endpoints
 
 
@@ -230,8 +228,7 @@ def test_earlier_label_selector_is_still_evaluated_and_unknown_until_then() -> N
 
     for labels, fate in (({"dns": "public", "version": "2"}, FROZEN), ({"dns": "private"}, DELETED)):
         results = SourceZones(zone.context).evaluate_selectors([HOSTNAME], (), {"labels": labels}, {})
-        endpoint = zone.inputs().endpoint
-        assert endpoint is not None
+        endpoint = zone.source()
         store(zone.informers.endpoints, "one", {"spec": endpoint.spec.dump() | {"selectorResults": results}})
         assert zone.fate() == fate
 

@@ -11,20 +11,12 @@ from controllers.api.endpoint import EndpointOptions, EndpointReason, Origin, me
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import LabelSelector, selector_matches
 from controllers.api.zone_sources import SourceKind, ZoneSources
-from controllers.apps.endpoint.controller import EndpointController
 from controllers.apps.endpoint.matching import LABELS, result_key
-from controllers.apps.endpoint.plan import (
-    HostnameRequest,
-    build_requests,
-    find_orphans,
-    plan_hostname,
-    removed_hostnames,
-    without_removed,
-)
+from controllers.apps.endpoint.plan import HostnameRequest, build_requests, plan_hostname
 from controllers.apps.endpoint.routing import convert_endpoint
 from controllers.apps.endpoint.selection import MAX_ZONES_PER_DOMAIN
-from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, build_status, find_private_addresses
-from controllers.apps.shared.deletion_delay import DeletionDelay
+from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, find_private_addresses
+from controllers.apps.endpoint.status_controller import StatusController
 from controllers.apps.shared.filters import parse_selector
 from controllers.apps.source.annotations import COMMON_NAMES, parse_annotations
 from controllers.apps.source.ingress import SOLVER_LABEL, parse_ingress, plan_ingress
@@ -53,34 +45,19 @@ class Views(Caches):
     def published_in(self, zone: str) -> None:
         self.record_set(f"in-{zone}", {"zoneRef": {"name": zone}})
 
-    def targets(self, endpoint: str) -> dict[str, list[str] | str]:
+    def targets(self) -> dict[str, list[str] | str]:
         """Return what each Zone gets, or why it keeps what it has."""
         found: dict[str, list[str] | str] = {}
-        for each in self.inputs(endpoint).placements(HOSTNAME):
+        for each in self.inputs().placements():
             values = [target.value for target in each.spec.targets or ()] if each.spec else []
             found[each.zone.meta.name] = each.hold.reason if each.hold else values
         return found
 
-    def plans(self, endpoint: str) -> Any:
-        inputs, plans = self.inputs(endpoint), []
-        for each in build_requests(HOSTNAME, inputs):
-            if isinstance(each, HostnameRequest):
-                fragments: Any = HOSTED.convert(each.input) if each.input else ()
-                plans.append(plan_hostname(each, fragments, inputs))
-            else:
-                plans.append(each)
-        return {HOSTNAME: plans}
-
-    def report(self, endpoint: str) -> Any:
-        inputs = self.inputs(endpoint)
-        assert inputs.endpoint is not None
-        return build_status(inputs.endpoint, inputs, self.plans(endpoint), "2020-01-01T00:00:00Z")
-
     def reason(self, endpoint: str) -> str:
         return str(self.report(endpoint).hostnames[0].conditions[0].reason)
 
-    def orphans(self, endpoint: str) -> list[str]:
-        return [each.meta.name for each in find_orphans(self.inputs(endpoint), self.plans(endpoint))]
+    def orphans(self) -> list[str]:
+        return [each.meta.name for each in self.decide().deleted]
 
 
 @pytest.fixture
@@ -113,9 +90,7 @@ def views() -> Views:
 def test_each_zone_merges_the_sources_that_it_selects(views: Views, outside: Any, inside: Any, expected: Any) -> None:
     views.view("outside", **outside)
     views.view("inside", **inside)
-    assert (
-        views.targets("public") == views.targets("internal") == dict(zip(("outside", "inside"), expected, strict=True))
-    )
+    assert views.targets() == views.targets() == dict(zip(("outside", "inside"), expected, strict=True))
 
 
 @pytest.mark.parametrize(
@@ -141,7 +116,7 @@ def test_one_route_must_match_all_fields_of_a_selector(selector: Any, expected: 
     origins = [{"kind": "HTTPRoute", "gateway": "gateways/edge"}]
     views.endpoint("edge", PUBLIC, {"origins": origins})
     views.view("zone", select=[selector])
-    assert views.targets("edge") == {"zone": expected}
+    assert views.targets() == {"zone": expected}
 
 
 @pytest.mark.parametrize(
@@ -171,7 +146,7 @@ def test_zone_gets_only_the_targets_of_the_gateways_that_it_selects(
     views.endpoint("route", first, {"origins": origins, "targets": [target(each) for each in sorted((first, second))]})
     views.view("selecting", select=[selector])
     views.view("default")
-    assert views.targets("route") == expected
+    assert views.targets() == expected
 
 
 def test_handwritten_endpoint_is_selected_by_its_own_labels() -> None:
@@ -179,7 +154,7 @@ def test_handwritten_endpoint_is_selected_by_its_own_labels() -> None:
     views.view("zone", select=[{"kinds": ["EndpointRecordSet"], "labels": {"matchLabels": {"dns": "yes"}}}])
     views.endpoint("one", PUBLIC, labels={"dns": "yes"})
     views.endpoint("two", PRIVATE)
-    assert views.targets("one") == {"zone": [PUBLIC]}
+    assert views.targets() == {"zone": [PUBLIC]}
 
 
 def test_endpoint_without_origins_changes_only_zones_that_need_no_selection() -> None:
@@ -187,10 +162,10 @@ def test_endpoint_without_origins_changes_only_zones_that_need_no_selection() ->
     views.endpoint("one", PRIVATE, labels={MANAGED_BY_LABEL: "dns-api-ingress"})
     views.ingress("other", PUBLIC)
     views.view("outside")
-    assert views.targets("one") == {"outside": [PRIVATE, PUBLIC]}
+    assert views.targets() == {"outside": [PRIVATE, PUBLIC]}
     views.view("inside", select=BY_INTERNAL)
     views.view("all", select=[{}])
-    assert views.targets("one") == {"outside": "SourceUnknown", "inside": "SourceUnknown", "all": [PRIVATE, PUBLIC]}
+    assert views.targets() == {"outside": "SourceUnknown", "inside": "SourceUnknown", "all": [PRIVATE, PUBLIC]}
     assert views.reason("one") == EndpointReason.SOURCE_UNKNOWN
 
 
@@ -202,7 +177,7 @@ def test_sources_of_an_unusable_zone_do_not_become_public(
 ) -> None:
     views.view("outside")
     views.zone("inside", zone_status, {"sources": {"select": BY_INTERNAL}}, **metadata)
-    assert views.targets("internal") == {"outside": [PUBLIC]}
+    assert views.targets() == {"outside": [PUBLIC]}
     assert views.reason("internal") == reason
 
 
@@ -211,8 +186,8 @@ def test_ambiguity_keeps_records_and_is_reported(views: Views) -> None:
     views.view("outside")
     views.view("inside")
     views.published_in("outside")
-    assert not any(each.desired for each in views.plans("one")[HOSTNAME])
-    assert views.orphans("one") == []
+    assert not any(each.desired for each in views.decide().plans)
+    assert views.orphans() == []
     assert [each.publication and each.publication.reason for each in views.report("one").hostnames] == ["AmbiguousZone"]
     views.view("inside", REJECTED)
     assert views.reason("one") == EndpointReason.RESOLVED
@@ -220,9 +195,9 @@ def test_ambiguity_keeps_records_and_is_reported(views: Views) -> None:
 
 def test_secondary_zone_is_no_alternative_to_a_writable_one(views: Views) -> None:
     views.zone("copy", spec={"secondary": {"primaries": ["192.0.2.1"]}})
-    assert list(views.targets("public")) == ["copy"]
+    assert list(views.targets()) == ["copy"]
     views.view("outside")
-    assert views.targets("public") == {"outside": [PRIVATE, PUBLIC]}
+    assert views.targets() == {"outside": [PRIVATE, PUBLIC]}
 
 
 def test_number_of_zones_for_a_domain_is_bounded(views: Views) -> None:
@@ -230,7 +205,7 @@ def test_number_of_zones_for_a_domain_is_bounded(views: Views) -> None:
         views.view(f"zone-{number}", select=BY_PUBLIC)
     assert views.reason("public") == EndpointReason.RESOLVED
     views.view("zone-extra", select=BY_PUBLIC)
-    assert list(views.targets("public").values()) == ["Ambiguous"] * MAX_ZONES_PER_DOMAIN
+    assert list(views.targets().values()) == ["Ambiguous"] * MAX_ZONES_PER_DOMAIN
 
 
 @pytest.mark.parametrize(
@@ -243,11 +218,10 @@ def test_records_leave_a_zone_that_no_longer_takes_them_after_the_delay(sources:
     views.view("outside", **sources)
     views.published_in("outside")
     assert views.reason("one") == reason
-    assert views.orphans("one") == ["in-outside"]
-    assert list(removed_hostnames(views.inputs())) == [HOSTNAME]
-    assert not list(find_orphans(without_removed(views.inputs(), [HOSTNAME]), views.plans("one")))
+    assert views.orphans() == ["in-outside"]
+    assert not views.decide(delay_s=5).deleted
     views.view("outside", REJECTED, **sources)
-    assert views.orphans("one") == []
+    assert views.orphans() == []
 
 
 def test_status_lists_only_the_zones_of_its_own_source(views: Views) -> None:
@@ -298,7 +272,7 @@ def test_fallback_gives_up_its_other_records_but_an_inferred_source_does_not() -
     views.ingress("internal", PRIVATE, inferred=None)
     views.view("fallback", select=BY_INTERNAL, fallback=BY_PUBLIC)
     views.view("merged", select=[{}])
-    assert [bool(each.spec and each.spec.records) for each in views.inputs("public").placements(HOSTNAME)] == [
+    assert [bool(each.spec and each.spec.records) for each in views.inputs().placements()] == [
         False,
         True,
     ]
@@ -309,7 +283,7 @@ def test_declared_target_beats_an_inferred_address() -> None:
     views.view("zone")
     views.ingress("solver", "10.0.0.5")
     views.ingress("app", "home.example.net", inferred=None)
-    assert views.targets("app") == {"zone": ["home.example.net"]}
+    assert views.targets() == {"zone": ["home.example.net"]}
     assert views.reason("app") == views.reason("solver") == EndpointReason.RESOLVED
 
 
@@ -420,19 +394,14 @@ def exposed(views: Views) -> Views:
 
 
 def test_warning_does_not_replace_the_message_of_a_failure(exposed: Views) -> None:
-    inputs, (plan,) = exposed.inputs("internal"), exposed.plans("internal")[HOSTNAME]
-    assert inputs.endpoint is not None
-    plans = {HOSTNAME: [plan.with_failure(EndpointReason.RECORD_SET_REJECTED, "No.")]}
-    assert (
-        build_status(inputs.endpoint, inputs, plans, "2020-01-01T00:00:00Z").hostnames[0].conditions[0].message == "No."
-    )
+    plan = exposed.plan().with_failure(EndpointReason.RECORD_SET_REJECTED, "No.")
+    assert exposed.report("internal", plan).hostnames[0].conditions[0].message == "No."
 
 
 def test_endpoint_gets_one_event_for_a_private_address_and_none_for_other_warnings(exposed: Views) -> None:
-    controller = EndpointController(exposed.context, exposed.informers, DeletionDelay(0), None, timeout_s=1)
+    controller = StatusController(exposed.context, exposed.informers, None)
     recorder: Any = exposed.context.recorder
-    endpoint, private = exposed.inputs("internal").endpoint, exposed.report("internal")
-    assert endpoint is not None
+    endpoint, private = exposed.source("internal"), exposed.report("internal")
     exposed.view("zone", select=BY_PUBLIC)
     not_selected = exposed.report("internal")
 
@@ -452,7 +421,7 @@ def test_provider_that_drops_the_health_check_publishes_nothing() -> None:
     views.zone()
     views.endpoint(override={"options": {"routing": {"healthChecks": ["http://"]}}})
     inputs = views.inputs()
-    (request,) = build_requests(HOSTNAME, inputs)
+    (request,) = build_requests(inputs)
     assert isinstance(request, HostnameRequest)
     assert request.input is not None
     with_check: Any = convert_endpoint(HOSTED, request.input)
@@ -467,7 +436,7 @@ def test_addresses_that_are_not_excluded_are_published() -> None:
     views = Views()
     views.ingress("one", PUBLIC, {"targets": [{"type": "IPAddress", "value": each} for each in (PRIVATE, PUBLIC)]})
     views.view("outside", excludeNetworks=["private"])
-    assert views.targets("one") == {"outside": [PUBLIC]}
+    assert views.targets() == {"outside": [PUBLIC]}
 
 
 BALANCER = "one-1.us-east-1.elb.amazonaws.com"
@@ -504,7 +473,7 @@ def test_annotations_override_defaults(
     name, _, text = annotation.partition("=")
     parsed = parse_annotations({f"external-dns.kubernetes.io/{name}": text} if name else {}, COMMON_NAMES | {"target"})
     views.ingress("one", value, {"options": parsed.options.dump()}, inferred=not parsed.targets)
-    (request,) = build_requests(HOSTNAME, views.inputs())
+    (request,) = build_requests(views.inputs())
     fragments = provider.convert(request.input) if isinstance(request, HostnameRequest) else ()
     parts = ([each.type, each.ttl, *(each.options or ())] for each in fragments)
     assert [" ".join(map(str, filter(None, each))) for each in parts] == expected
@@ -515,7 +484,7 @@ def test_proxy_default_applies_if_only_one_address_is_public() -> None:
     store(views.informers.capabilities, "cloudflare", CLOUDFLARE.capability(), namespace="")
     views.zone(spec={"provider": CLOUDFLARE.provider.dump(), "sources": {"defaults": {"proxied": True}}})
     views.ingress("one", PUBLIC, {"targets": [target(PUBLIC), target(PRIVATE)]})
-    (placement,) = views.inputs().placements(HOSTNAME)
+    (placement,) = views.inputs().placements()
     assert placement.spec is not None
     assert placement.spec.options.proxied, "an unproxied record would expose the public address"
 
@@ -543,24 +512,24 @@ def test_views_whose_selectors_differ_in_one_part_do_not_share_a_result(matching
     origins = [{"hostname": HOSTNAME, "origins": [{"kind": "Ingress"}]}]
     spec = {"hostnames": [HOSTNAME], "targets": [target(PRIVATE)], "overrides": origins, "selectorResults": results}
     store(views.informers.endpoints, "vault", {"spec": spec})
-    assert views.targets("vault") == {"inside": [PRIVATE], "outside": []}
+    assert views.targets() == {"inside": [PRIVATE], "outside": []}
 
 
 def test_default_target_gives_way_to_the_address_of_another_source() -> None:
     views = Views()
     views.view("zone", defaults={"targets": ["lb.test"]})
     views.ingress("empty", PRIVATE, {"targets": []}, inferred=None)
-    assert views.targets("empty") == {"zone": ["lb.test"]}
+    assert views.targets() == {"zone": ["lb.test"]}
     views.ingress("other", PUBLIC)
-    assert views.targets("empty") == {"zone": [PUBLIC]}
+    assert views.targets() == {"zone": [PUBLIC]}
 
 
 def test_hostname_patterns_tell_views_apart_and_an_invalid_one_keeps_the_records(views: Views) -> None:
     views.view("outside", hostnames={"include": ["app"]})
     views.view("inside", hostnames={"include": [r"app\..*"]})
-    assert views.targets("public") == {"outside": [], "inside": [PRIVATE, PUBLIC]}
+    assert views.targets() == {"outside": [], "inside": [PRIVATE, PUBLIC]}
     views.view("inside", hostnames={"include": ["("]})
-    assert views.targets("public") == {"outside": [], "inside": "Ambiguous"}
+    assert views.targets() == {"outside": [], "inside": "Ambiguous"}
 
 
 @pytest.mark.parametrize(
@@ -572,7 +541,7 @@ def test_zone_covers_only_the_children_of_other_classes(
 ) -> None:
     views.view("parent", coverChildZones=True)
     views.zone("child", spec={"domainName": HOSTNAME, "zoneClassRef": {"name": child_class}}, namespace=namespace)
-    assert list(views.targets("public")) == expected
+    assert list(views.targets()) == expected
 
 
 @pytest.mark.parametrize(
@@ -600,7 +569,7 @@ def test_zone_that_ignores_target_annotations_never_publishes_one(origin: Any, e
     views.endpoint("web", PUBLIC, {"origins": [origin]})
     views.view("public", select=[{}])
     views.view("lan", select=[{}], ignoreTargetAnnotations=True, defaults={"targets": ["10.0.0.99"]})
-    assert views.targets("web") == {"public": [PUBLIC], "lan": expected}
+    assert views.targets() == {"public": [PUBLIC], "lan": expected}
 
 
 TUNNEL = "0a1b.cfargotunnel.com"
@@ -623,6 +592,6 @@ def test_tunnel_in_a_routing_set_is_left_out(policy: Any, values: tuple[str, ...
     options = {"routing": {"sets": sets}}
     views.endpoint("web", PUBLIC, {"origins": [{"kind": "DNSEndpoint"}], "targets": typed[:1], "options": options})
     views.view("lan")
-    assert views.targets("web") == {"lan": expected}
-    (placement,) = views.inputs("web").placements(HOSTNAME)
+    assert views.targets() == {"lan": expected}
+    (placement,) = views.inputs().placements()
     assert "cfargotunnel" not in repr(placement.spec)

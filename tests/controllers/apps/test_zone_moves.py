@@ -11,8 +11,7 @@ import pytest
 from controllers.api.endpoint import CONVERSION_KIND, CONVERSION_PLURAL
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONES
-from controllers.apps.endpoint.inputs import EndpointInputs
-from controllers.apps.endpoint.plan import Plans, find_orphans
+from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.selection import is_usable
 from controllers.apps.endpoint.writer import RecordSetWriter
 from controllers.apps.registry import AppsConfig
@@ -77,7 +76,7 @@ async def test_records_in_old_zone_track_targets(harness: ProviderHarness) -> No
 async def test_failed_conversion_for_old_zone_is_retried(
     harness: ProviderHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("controllers.apps.endpoint.controller.DENIED_RETRY_S", 0.2)
+    monkeypatch.setattr("controllers.apps.endpoint.hostname_controller.DENIED_RETRY_S", 0.2)
     await publish_in_parent_zone(harness)
     await harness.provider_zone("long", "eu.example.test", UNREADY)
     await harness.until_records(SHORT, LONG)
@@ -112,7 +111,7 @@ async def test_failed_conversion_for_old_zone_is_retried(
 async def test_rejected_update_in_old_zone_is_retried(
     harness: ProviderHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("controllers.apps.endpoint.controller.REJECTED_RETRY_S", 0.3)
+    monkeypatch.setattr("controllers.apps.endpoint.hostname_controller.REJECTED_RETRY_S", 0.3)
     await publish_in_parent_zone(harness)
     await harness.provider_zone("long", "eu.example.test", UNREADY)
     await harness.until_records(SHORT, LONG)
@@ -199,16 +198,16 @@ async def test_rejected_zone_keeps_records_when_parent_zone_takes_over(
 
     apply, orphans = RecordSetWriter.apply, list[str]()
 
-    async def accept_zone_after_planning(writer: RecordSetWriter, inputs: EndpointInputs, plans: Plans) -> object:
+    async def accept_zone_after_planning(writer: RecordSetWriter, decision: Decision) -> object:
         async def is_usable_in_cache() -> bool:
-            return all(is_usable(zone) for _, zone in inputs.context.zones.items())
+            return all(is_usable(zone) for _, zone in decision.inputs.context.zones.items())
 
-        if inputs.key.name == "one":
+        if decision.inputs.owner.meta.name == "one":
             await harness.allow_class("All")
             await wait_until(is_usable_in_cache)
             # The deletion itself fails if the RecordSet's status is written first, so look at the decision.
-            orphans.extend(each.meta.uid for each in find_orphans(inputs, plans))
-        return await apply(writer, inputs, plans)
+            orphans.extend(each.meta.uid for each in decision.deleted)
+        return await apply(writer, decision)
 
     monkeypatch.setattr(RecordSetWriter, "apply", accept_zone_after_planning)
     # A label starts a reconcile that has nothing to write.

@@ -1,0 +1,201 @@
+"""The controller that keeps the RecordSets of each hostname of each namespace.
+
+`decide.py` says which RecordSets a hostname should have, and `retention.py` when the others are deleted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from functools import partial
+from typing import Any, Final
+
+import structlog
+
+from controllers.api.endpoint import EndpointReason
+from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.apps.endpoint.conversion_client import (
+    CONVERSION_TIMEOUT_S,
+    EndpointConversionClient,
+    EndpointConversionResult,
+    EndpointFailure,
+)
+from controllers.apps.endpoint.decide import decide
+from controllers.apps.endpoint.inputs import (
+    EndpointInformers,
+    HostnameInputs,
+    HostnameKey,
+    gather,
+    hostname_keys,
+    owner_key,
+)
+from controllers.apps.endpoint.limit import MAX_HOSTNAMES_PER_NAMESPACE, HostnameLimit
+from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest
+from controllers.apps.endpoint.retention import Decision
+from controllers.apps.endpoint.retirement import AddressRetirer
+from controllers.apps.endpoint.selection import deciding_zones
+from controllers.apps.endpoint.status import report_hostname
+from controllers.apps.endpoint.status_controller import StatusController
+from controllers.apps.endpoint.watches import AffectedHostnames
+from controllers.apps.endpoint.writer import RecordSetWriter
+from controllers.apps.shared.context import AppContext, AttachedApp
+from controllers.apps.shared.deletion_delay import DeletionDelay
+from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Blocked, Controller, Requeue, Watches, same_cost
+from kube.fairness import TimeSlice, Turn
+from kube.objects import ResourceRef
+
+_log = structlog.get_logger(__name__)
+
+WORKERS: Final = 16
+BACKLOG_RETRY_S: Final = 2.0
+DENIED_RETRY_S: Final = 60.0
+FAILED_RETRY_S: Final = 600.0
+REJECTED_RETRY_S: Final = 60.0
+REJECTION_REASONS: Final = frozenset({EndpointReason.RECORD_SET_REJECTED, EndpointReason.RECORD_SET_NOT_OWNED})
+"""Failures that can clear without a watch event, and so are retried on a timer."""
+
+
+def attach(
+    context: AppContext,
+    delay: DeletionDelay,
+    *,
+    namespace: str | None = None,
+    timeout_s: float = CONVERSION_TIMEOUT_S,
+    max_hostnames: int = MAX_HOSTNAMES_PER_NAMESPACE,
+) -> tuple[AttachedApp, EndpointInformers]:
+    """Create the endpoint app and its informers.
+
+    RecordSets are created in `namespace`, or in their EndpointRecordSet's namespace if it is None.
+    """
+    informers = EndpointInformers.create(context)
+
+    @contextmanager
+    def lead() -> Iterator[Sequence[Controller[Any]]]:
+        app = HostnameController(context, informers, delay, namespace, timeout_s, max_hostnames)
+        with closing(app):
+            yield app.controller, app.statuses.controller
+
+    return AttachedApp(lead, (informers.endpoints, informers.capabilities)), informers
+
+
+class HostnameController:
+    """The writer of generated RecordSets. Create one for each leader term."""
+
+    def __init__(
+        self,
+        context: AppContext,
+        informers: EndpointInformers,
+        delay: DeletionDelay,
+        namespace: str | None,
+        timeout_s: float,
+        max_hostnames: int = MAX_HOSTNAMES_PER_NAMESPACE,
+    ) -> None:
+        self._context = context
+        self._delay = delay
+        self._gather = partial(gather, context, informers, namespace=namespace)
+        self._conversions = EndpointConversionClient(
+            context.client, context.clock, timeout_s=timeout_s, local=context.local_conversions
+        )
+        published = set(hostname_keys(context.record_sets.values(), context))
+        self._limit = HostnameLimit(max_hostnames, map(self._gather, published))
+        self.statuses = StatusController(context, informers, namespace)
+        retirement = AddressRetirer(context)
+        self._writer = RecordSetWriter(context.client, retirement, self._validate_in_turn)
+        self.controller: Controller[HostnameKey] = Controller(
+            "endpoint",
+            self.reconcile,
+            workers=WORKERS,
+            batch_delay_s=BATCH_DELAY_S,
+            follow_ups=FOLLOW_UPS,
+            replaces_requeues=True,
+            initial_cost=same_cost,
+            on_blocked=self._report_blocked,
+        )
+        self._watches = Watches()
+        affected = AffectedHostnames(context, informers.endpoints, namespace)
+        self._watches.watch(informers.endpoints, affected.by_endpoint, self.controller)
+        self._watches.watch(informers.capabilities, affected.by_capability, self.controller)
+        self._watches.watch(context.providers, affected.by_provider, self.controller)
+        self._watches.watch(context.zone_classes, affected.by_zone_class, self.controller)
+        self._watches.watch(context.zones, affected.by_zone, self.controller)
+        self._watches.watch(context.record_sets, affected.by_record_set, self.controller)
+        self._watches.watch(context.namespaces, affected.by_namespace, self.controller)
+        self._watches.watch(context.withdrawals, retirement.observe_withdrawal, self.controller)
+        for key in affected.at_start():
+            self.controller.queue.add(key)  # Ahead of the initial pass.
+
+    def close(self) -> None:
+        """Unsubscribe from the informers, and forget the timers."""
+        self._watches.close()
+        self.statuses.close()
+        self._delay.clear()
+
+    async def reconcile(self, key: HostnameKey) -> Requeue | None:
+        """Gather a hostname's inputs, decide, write its RecordSets, and report to each of its sources."""
+        delays_s: list[float] = []
+        async with self._context.scheduler.turn(group=key.namespace, member=key.name) as turn:
+            inputs = self._gather(key)
+            if not self._admit(inputs):
+                decision = Decision.from_plans(inputs, [HostnamePlan(None, failure=self._limit.failure)], self._delay)
+            elif self._awaits_other_sources(inputs):
+                return Requeue(BACKLOG_RETRY_S)
+            else:
+                decision = await decide(inputs, partial(self._convert, turn, delays_s), self._delay)
+
+        decision, was_rejected = await self._writer.apply(decision)
+        await self._report(decision)
+
+        if was_rejected or any(each.failure and each.failure.reason in REJECTION_REASONS for each in decision.plans):
+            delays_s.append(REJECTED_RETRY_S)
+        delays_s += (each.recheck_s for each in decision.kept.values() if each.recheck_s is not None)
+        return Requeue(min(delays_s)) if delays_s else None
+
+    def _admit(self, inputs: HostnameInputs) -> bool:
+        fits = self._limit.admit(inputs)
+        if refused := self._limit.pop_next(inputs.key.namespace):
+            self.controller.enqueue(refused)
+        return fits
+
+    def _awaits_other_sources(self, inputs: HostnameInputs) -> bool:
+        """Return whether a new hostname could replace imported records with the targets of only some of its sources."""
+        if inputs.record_sets or not inputs.sources:
+            return False
+        zones = deciding_zones(inputs.hostname, inputs.zones_for_domain)
+        if not any(inputs.parameters_of(each).get("importRegistries") for each in zones):
+            return False
+        return any(each.may_request(inputs.key.namespace, [inputs.hostname]) for each in self._context.backlogs)
+
+    async def _convert(self, turn: Turn, delays_s: list[float], request: HostnameRequest) -> EndpointConversionResult:
+        """Convert a hostname's targets. Conversion APIs cannot be watched, so a failure adds a retry to `delays_s`."""
+        if request.input is None:
+            return ()
+        async with turn.pause():
+            converted = await self._conversions.convert(request.api, request.input)
+        match converted:
+            case EndpointFailure(reason=EndpointReason.CONVERSION_UNAVAILABLE):
+                delays_s.append(self._conversions.retry_after_s(request.api))
+            case EndpointFailure(reason=EndpointReason.CONVERSION_FAILED):
+                delays_s.append(FAILED_RETRY_S)
+            case EndpointFailure():
+                delays_s.append(DENIED_RETRY_S)
+        return converted
+
+    async def _validate_in_turn(self, ref: ResourceRef, manifest: Mapping[str, Any]) -> None:
+        """Validate a RecordSet. Without turns, all concurrent writes would do that in one iteration of the event loop."""
+        labels = manifest["metadata"]["labels"]
+        async with self._context.scheduler.turn(group=labels[OWNER_NAMESPACE_LABEL], member=labels[OWNER_NAME_LABEL]):
+            await self._context.admit(ref, manifest)
+
+    async def _report(self, decision: Decision) -> None:
+        for key, keep in decision.kept.items():
+            _log.debug("unplanned RecordSet kept", record_set=str(key), cause=keep.cause)
+        time_slice = TimeSlice()
+        for source in decision.inputs.sources:
+            self.statuses.store(source, decision.inputs.hostname, report_hostname(source, decision))
+            await time_slice.yield_if_spent()
+
+    def _report_blocked(self, blocked: Blocked[HostnameKey]) -> None:
+        inputs = self._gather(blocked.key)
+        owners = filter(None, map(owner_key, inputs.record_sets))
+        for key in sorted({*owners, *(each.key for each in inputs.sources)}):
+            self._context.blocked_endpoints.publish(Blocked(key, blocked.message, blocked.since, blocked.duration_s))

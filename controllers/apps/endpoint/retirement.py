@@ -1,0 +1,222 @@
+"""RecordWithdrawals, which track when a removed address has left DNS. They are only ever created here."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+import structlog
+
+from controllers.api.condition import Reason
+from controllers.api.endpoint_group import (
+    MANAGED_BY_LABEL,
+    OWNER_NAME_LABEL,
+    OWNER_NAMESPACE_LABEL,
+    RETIREMENT_ANNOTATION,
+)
+from controllers.api.group import HOSTED_ZONES, RECORD_SETS
+from controllers.api.meta import ProviderRef
+from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.record_withdrawal import (
+    ADDRESS_LABEL,
+    MAX_WITHDRAWALS,
+    RECORD_WITHDRAWALS,
+    RecordWithdrawal,
+    address_label,
+)
+from controllers.api.zone import Zone
+from controllers.apps.endpoint.inputs import (
+    RECORD_KEY_INDEX,
+    HostnameInputs,
+    accepted_reason,
+    lost_conflict,
+    record_key,
+)
+from controllers.apps.endpoint.plan import GeneratedRecordSet
+from controllers.apps.shared.context import AppContext
+from controllers.apps.shared.names import hashed_name
+from controllers.runtime.recorder import EventType
+from kube.errors import AlreadyExists, Forbidden, Invalid, KubeError, NotFound
+from kube.informer import Change
+from kube.objects import ObjectKey, ObjectReference
+from zonemodel.records.address import format_address
+
+_log = structlog.get_logger(__name__)
+
+OWNER_LABELS: Final = (MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL, OWNER_NAME_LABEL)
+ACTIVE_REASONS: Final = (Reason.ACCEPTED, Reason.RECORD_SET_CONFLICT)
+"""Accepted reasons of a RecordSet that owns its name or is waiting to take it over."""
+
+
+@dataclass(frozen=True, slots=True)
+class RetiredAddress:
+    """An address that is being removed from a RecordSet."""
+
+    record_set: RecordSet
+    zone: Zone
+    address: str
+
+
+class AddressRetirer:
+    """Creator of RecordWithdrawals for removed addresses. Create one for each leader term."""
+
+    def __init__(self, context: AppContext) -> None:
+        self._context = context
+        self._uncached: dict[ObjectKey, set[ObjectKey]] = {}
+        """Withdrawals not yet in the cache, by Zone. They count, because a Zone over its limit rejects all of them."""
+
+    async def create_withdrawals(
+        self, inputs: HostnameInputs, changes: Iterable[GeneratedRecordSet], removals: Iterable[RecordSet]
+    ) -> None:
+        """Create withdrawals for the pending changes. If this raises KubeError, the changes must not be applied."""
+        for retired in self._find_retired(inputs, list(changes), list(removals)):
+            await self._create_withdrawal(retired)
+
+    def _find_retired(
+        self, inputs: HostnameInputs, changes: Sequence[GeneratedRecordSet], removals: Sequence[RecordSet]
+    ) -> Iterator[RetiredAddress]:
+        """Yield the removed addresses. One that only moves to another Zone is not among them."""
+        updated = [each.existing for each in changes if each.existing is not None]
+        zones = ((existing, inputs.zone_for(existing)) for existing in (*updated, *removals))
+        retiring = [(each, zone) for each, zone in zones if zone and self._needs_withdrawal(inputs, each, zone)]
+        if not retiring:
+            return
+        retained = {address for each in changes for address in _addresses(each.spec)}
+        removed_keys = {each.key for each in removals}
+        affected_keys = {each.key for each in changes} | removed_keys
+        for existing, zone in retiring:
+            # A RecordSet that waits for the name gets it only if this one goes.
+            reasons = ACTIVE_REASONS if existing.key in removed_keys else (Reason.ACCEPTED,)
+            remaining = self._find_remaining(existing, reasons, affected_keys)
+            for address in _addresses(existing.spec):
+                if address not in retained and address not in remaining:
+                    yield RetiredAddress(existing, zone, address)
+
+    def _find_remaining(
+        self, existing: RecordSet, reasons: Sequence[Reason], affected_keys: Container[ObjectKey]
+    ) -> set[str]:
+        """Return the addresses of the other RecordSets with the same name and one of these Accepted `reasons`.
+
+        Only the same Zone counts, because another Zone for the same domain may use different name servers.
+        """
+        found = self._context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
+        others = (each for each in found if each.key not in affected_keys and not each.deleting)
+        return {address for each in others if accepted_reason(each) in reasons for address in _addresses(each.spec)}
+
+    def _needs_withdrawal(self, inputs: HostnameInputs, existing: RecordSet, zone: Zone) -> bool:
+        """Return whether removed addresses need a withdrawal. One would block the deletion of a terminating Zone."""
+        source = inputs.owner if inputs.sources else inputs.labeled_owner(existing)
+        annotations = (source or existing).meta.annotations
+        if zone.deleting or not _wants_withdrawals(zone, annotations):
+            return False
+        return (
+            self._supports_withdrawal(zone.spec.provider)
+            and not lost_conflict(existing, self._context)
+            and self._is_granted(existing, zone)
+        )
+
+    def _is_granted(self, existing: RecordSet, zone: Zone) -> bool:
+        """Return whether the Zone grants the record. Ungranted records must not use up the Zone's withdrawal limit.
+
+        If the endpoint's namespace has been deleted, assume that it had the grant.
+        """
+        owner = existing.meta.labels.get(OWNER_NAMESPACE_LABEL, "")
+        for name in {existing.meta.namespace, owner} - {zone.meta.namespace}:
+            namespace = self._context.namespaces.get(ObjectKey("", name))
+            if namespace is None and name == existing.meta.namespace:
+                return False
+            labels = namespace.labels if namespace is not None else None
+            spec = existing.spec
+            if labels is not None and not self._context.evaluate_grant(zone, labels, spec.name, spec.type).accepted:
+                return False
+        return True
+
+    def _supports_withdrawal(self, ref: ProviderRef) -> bool:
+        provider = self._context.providers.get(ObjectKey("", ref.name))
+        versions = provider.spec.versions if provider is not None else ()
+        relevant = [each for each in versions if each.name == ref.version or each.storage]
+        return bool(relevant) and all(each.record_withdrawal is not None for each in relevant)
+
+    def observe_withdrawal(self, change: Change[RecordWithdrawal]) -> tuple[()]:
+        """Record that a withdrawal has reached the cache. Enqueues nothing."""
+        for claim in (change.old, change.new):
+            if claim is not None:
+                zone = claim.spec.zone_ref.resolve_key(claim.meta.namespace)
+                self._uncached.get(zone, set()).discard(change.key)
+        return ()
+
+    async def _create_withdrawal(self, retired: RetiredAddress) -> None:
+        """Create a withdrawal unless it is cached. An earlier one may have been deleted before the cache had it."""
+        claim = _withdrawal_manifest(retired)
+        key = ObjectKey.parse(claim)
+        context = self._context
+        if context.withdrawals.get(key) is not None:
+            return
+        uncached = self._uncached.setdefault(retired.zone.key, set())
+        if context.count_withdrawals(retired.zone.key) + len(uncached - {key}) >= MAX_WITHDRAWALS:
+            self._warn(
+                retired, f"Zone {retired.zone.key} has reached the limit of {MAX_WITHDRAWALS} RecordWithdrawals."
+            )
+            return
+        uncached.add(key)
+        try:
+            await context.client.create(RECORD_WITHDRAWALS, claim)
+        except AlreadyExists:
+            return
+        except (Invalid, Forbidden, NotFound) as error:
+            uncached.discard(key)
+            _log.warning("RecordWithdrawal rejected", key=str(key), message=error.message)
+            self._warn(retired, "The API server rejected the RecordWithdrawal.")
+        except KubeError:
+            uncached.discard(key)
+            raise
+
+    def _warn(self, retired: RetiredAddress, detail: str) -> None:
+        self._context.recorder.event(
+            ObjectReference.from_meta(RECORD_SETS, retired.record_set.meta),
+            EventType.WARNING,
+            "EndpointWithdrawalNotClaimed",
+            f"Removal of {retired.address} from DNS will not be verified: {detail}",
+        )
+
+
+def _wants_withdrawals(zone: Zone, endpoint_annotations: Mapping[str, str]) -> bool:
+    """Return whether the Zone and the endpoint ask for withdrawals. Either one can refuse them."""
+    choices = (zone.meta.annotations.get(RETIREMENT_ANNOTATION), endpoint_annotations.get(RETIREMENT_ANNOTATION))
+    if "disabled" in choices:
+        return False
+    # Each withdrawal must be deleted by hand. In a hosted zone, Programmed already shows that a removal is served.
+    is_default = zone.spec.provider.name != HOSTED_ZONES.group
+    return is_default or "enabled" in choices
+
+
+def _addresses(spec: RecordSetSpec) -> list[str]:
+    found = [*(spec.a.addresses if spec.a is not None else ()), *(spec.aaaa.addresses if spec.aaaa is not None else ())]
+    return [format_address(each) for each in found]
+
+
+def _withdrawal_manifest(retired: RetiredAddress) -> dict[str, Any]:
+    existing, zone = retired.record_set, retired.zone
+    name = hashed_name(
+        f"withdrawal-{existing.spec.name.replace('*', 'any').replace('@', 'apex').replace('_', 'x')}",
+        (str(zone.key), zone.spec.domain_name, existing.spec.name, retired.address),
+    )
+    return {
+        "apiVersion": RECORD_WITHDRAWALS.api_version,
+        "kind": RECORD_WITHDRAWALS.kind,
+        "metadata": {
+            "namespace": existing.meta.namespace,
+            "name": name,
+            "labels": {
+                **{label: existing.meta.labels[label] for label in OWNER_LABELS},
+                ADDRESS_LABEL: address_label(retired.address),
+            },
+        },
+        "spec": {
+            "zoneRef": {"namespace": zone.meta.namespace, "name": zone.meta.name},
+            "provider": zone.spec.provider.dump(),
+            "name": existing.spec.name,
+            "address": retired.address,
+        },
+    }

@@ -1,0 +1,177 @@
+"""The hostnames that each watch event affects."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Final
+
+from controllers.api.condition import AdvisoryType, ConditionType, find_condition
+from controllers.api.endpoint import EndpointProviderCapability, EndpointRecordSet
+from controllers.api.endpoint_group import (
+    ADOPTION_ANNOTATION,
+    HOSTNAME_ANNOTATION,
+    MANAGED_BY_LABEL,
+    RETIREMENT_ANNOTATION,
+)
+from controllers.api.group import CONFIRM_CHANGE
+from controllers.api.provider import Provider
+from controllers.api.record_set import RecordSet
+from controllers.api.ttl import default_ttl_s
+from controllers.api.zone import Zone, other_place
+from controllers.api.zone_class import ZoneClass
+from controllers.apps.endpoint.inputs import (
+    NAMESPACE_INDEX,
+    OWNER_INDEX,
+    REQUEST_INDEX,
+    SUFFIX_INDEX,
+    WEIGHTED_INDEX,
+    HostnameKey,
+    endpoint_hostnames,
+    has_conflict,
+    hostname_keys,
+    owner_key,
+    waiting_for,
+    weighted_hostnames,
+)
+from controllers.apps.endpoint.plan import hosted_zone_id
+from controllers.apps.endpoint.selection import SOURCE_MANAGERS
+from controllers.apps.shared.context import AppContext
+from controllers.runtime.controller import old_and_new
+from kube.informer import Change, Informer
+from kube.objects import ObjectMeta
+
+ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION, CONFIRM_CHANGE)
+
+
+@dataclass(frozen=True, slots=True)
+class AffectedHostnames:
+    """A map function for each watched kind. `namespace` is that of all generated RecordSets, if they share one."""
+
+    context: AppContext
+    endpoints: Informer[EndpointRecordSet]
+    namespace: str | None
+
+    def at_start(self) -> Iterator[HostnameKey]:
+        """Yield the hostnames whose sources changed or went while no controller ran."""
+        for each in self.endpoints.values():
+            if each.deleting or each.status.observed_generation != each.meta.generation:
+                yield from self.of_source(each)
+        for record_set in self.context.record_sets.values():
+            if (owner := owner_key(record_set)) and self.endpoints.get(owner) is None:
+                yield from hostname_keys([record_set], self.context)
+
+    def of_source(self, source: EndpointRecordSet) -> list[HostnameKey]:
+        """Return the hostnames that a source lists, or whose RecordSets it still owns."""
+        owned = self.context.record_sets.by_index(OWNER_INDEX, source.key)
+        return list(dict.fromkeys(endpoint_hostnames(source) + hostname_keys(owned, self.context)))
+
+    def by_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[HostnameKey]:
+        if not is_same_request(change.old, change.new):
+            for each in old_and_new(change):
+                yield from self.of_source(each)
+                yield from self._sharing_weights(each)
+
+    def by_capability(self, change: Change[EndpointProviderCapability]) -> Iterator[HostnameKey]:
+        return self._all()
+
+    def by_provider(self, change: Change[Provider]) -> Iterator[HostnameKey]:
+        old, new = change.old, change.new
+        if old is None or new is None or old.spec != new.spec:
+            yield from self._all()
+
+    def by_zone_class(self, change: Change[ZoneClass]) -> Iterator[HostnameKey]:
+        if default_ttl_s(change.old) == default_ttl_s(change.new):
+            return
+        for key, zone in self.context.zones.items():
+            if zone.spec.zone_class_ref.resolve_key(key.namespace) == change.key:
+                yield from self._in_domain(zone.spec.domain_name)
+
+    def by_zone(self, change: Change[Zone]) -> Iterator[HostnameKey]:
+        for domain in changed_domains(change):
+            yield from self._in_domain(domain)
+            yield from hostname_keys(self.context.record_sets_of(change.key), self.context)
+
+    def by_record_set(self, change: Change[RecordSet]) -> Iterator[HostnameKey]:
+        if change.old is None and change.new is not None and self._is_first_of_new_source(change.new):
+            return
+        for each in old_and_new(change):
+            yield from hostname_keys([each], self.context)
+            # The state of an equal request follows the holder's RecordSets. Requests that wait do not affect each other.
+            if each.status.conditions and not has_conflict(each):
+                yield from hostname_keys(waiting_for(each, self.context), self.context)
+
+    def by_namespace(self, change: Change[ObjectMeta]) -> Iterator[HostnameKey]:
+        old, new = change.old, change.new
+        if old is not None and new is not None and old.labels == new.labels:
+            return
+        if self.namespace == change.key.name:
+            yield from self._all()
+        for each in self.endpoints.by_index(NAMESPACE_INDEX, change.key.name):
+            yield from endpoint_hostnames(each)
+            yield from self._sharing_weights(each)
+
+    def _is_first_of_new_source(self, record_set: RecordSet) -> bool:
+        """Such a RecordSet's appearance changes neither a plan nor a status. Its first status causes another event."""
+        owner = owner_key(record_set)
+        source = self.endpoints.get(owner) if owner is not None else None
+        if source is None or source.status.conditions or record_set.status.conditions:
+            return False
+        return is_generated(source) and record_set.meta.annotations.get(HOSTNAME_ANNOTATION) in source.spec.hostnames
+
+    def _sharing_weights(self, source: EndpointRecordSet) -> Iterator[HostnameKey]:
+        """Yield the hostnames of all namespaces whose RecordSets can have a source's weighted members."""
+        own = set(weighted_hostnames(source))
+        for hostname in source.spec.hostnames:
+            # A source without weights can override or invalidate the members of others in its namespace.
+            namespaces = {key.namespace for key in self.endpoints.keys_by_index(WEIGHTED_INDEX, hostname)}
+            if hostname in own or source.meta.namespace in namespaces:
+                for key in self.endpoints.keys_by_index(REQUEST_INDEX, hostname):
+                    yield HostnameKey(key.namespace, hostname)
+
+    def _in_domain(self, domain: str) -> Iterator[HostnameKey]:
+        for each in self.endpoints.by_index(SUFFIX_INDEX, domain):
+            yield from endpoint_hostnames(each)
+
+    def _all(self) -> Iterator[HostnameKey]:
+        for each in self.endpoints.values():
+            yield from endpoint_hostnames(each)
+
+
+def is_generated(source: EndpointRecordSet) -> bool:
+    return source.meta.labels.get(MANAGED_BY_LABEL) in SOURCE_MANAGERS
+
+
+def is_same_request(old: EndpointRecordSet | None, new: EndpointRecordSet | None) -> bool:
+    """Return whether both versions of a source exist, and differ in nothing that its plans depend on."""
+    return old is not None and new is not None and _metadata_fingerprint(old.meta) == _metadata_fingerprint(new.meta)
+
+
+def changed_domains(change: Change[Zone]) -> set[str]:
+    """Return a Zone's domains before and after a change, if the change matters to their hostnames."""
+    old, new = change.old, change.new
+    if old is not None and new is not None and _zone_fingerprint(old) == _zone_fingerprint(new):
+        return set()
+    return {each.spec.domain_name for each in old_and_new(change)}
+
+
+def _metadata_fingerprint(meta: ObjectMeta) -> tuple[object, ...]:
+    return meta.uid, meta.generation, meta.annotations, meta.labels, meta.deleting
+
+
+def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
+    annotations = [zone.meta.annotations.get(name) for name in ZONE_ANNOTATIONS]
+    accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
+    delegated = find_condition(zone.status.conditions, AdvisoryType.DELEGATED)
+    return (
+        zone.meta.uid,
+        zone.spec,
+        zone.deleting,
+        annotations,
+        accepted,
+        delegated.status if delegated is not None else None,
+        zone.status.name_servers,
+        zone.status.source_history,
+        hosted_zone_id(zone),
+        other_place(zone),
+    )
