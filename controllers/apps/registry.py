@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Any, Final
 
 from controllers.api.endpoint import EndpointRecordSet
-from controllers.apps.endpoint import hostname_controller as endpoint
 from controllers.apps.endpoint.conversion_client import CONVERSION_TIMEOUT_S
+from controllers.apps.endpoint.hostname_controller import HostnameController
+from controllers.apps.endpoint.inputs import EndpointInformers
 from controllers.apps.endpoint.limit import MAX_HOSTNAMES_PER_NAMESPACE
 from controllers.apps.include import controller as include
 from controllers.apps.reverse import controller as reverse
@@ -22,6 +24,7 @@ from controllers.apps.source.istio import ISTIO_GATEWAY_SOURCE, VIRTUAL_SERVICE_
 from controllers.apps.source.service import SERVICE_SOURCES
 from controllers.apps.source.traefik import INGRESS_ROUTES, TRAEFIK_SOURCE
 from controllers.apps.source.writer import NO_TARGETS_GRACE_S, manager_label
+from controllers.runtime.controller import Controller
 from kube.informer import Informer
 
 _SOURCES_BY_KIND: Final = {
@@ -64,14 +67,17 @@ def attach_apps(config: AppsConfig, context: AppContext) -> Iterator[AttachedApp
     """Create the endpoint, include and reverse apps, and the enabled sources. Call this before starting any informer."""
     context = replace(context, disabled_managers=_disabled_managers(config.sources))
     delay = DeletionDelay(config.deletion_delay_s)
-    app, informers = endpoint.attach(
-        context,
-        delay,
-        namespace=config.record_set_namespace,
-        timeout_s=config.conversion_timeout_s,
-        max_hostnames=config.max_hostnames,
-    )
-    yield app
+    informers = EndpointInformers.create(context)
+
+    @contextmanager
+    def lead() -> Iterator[Sequence[Controller[Any]]]:
+        app = HostnameController(
+            context, informers, delay, config.record_set_namespace, config.conversion_timeout_s, config.max_hostnames
+        )
+        with closing(app):
+            yield app.controller, app.statuses.controller
+
+    yield AttachedApp(lead, (informers.endpoints, informers.capabilities))
     yield include.attach(context, config.record_set_namespace)
     yield reverse.attach(context)
     yield from attach_enabled_sources(config, context, informers.endpoints, delay)

@@ -327,7 +327,7 @@ TargetConflict:
   action: Give the sources the same target, use at most 100 IP addresses, or remove the hostname from one of them.
 TooManyHostnames:
   meaning: The endpoint exceeds the limit of 500 hostnames for one object, or its namespace has reached its own limit. Published hostnames are not affected.
-  action: For one object, split the hostnames across several. For a namespace, remove some, or raise the chart's `endpoint.maxHostnamesPerNamespace` or the flag `--endpoint-max-hostnames`. Refused hostnames are tried again every minute.
+  action: For one object, split the hostnames across several. For a namespace, remove some, or raise the chart's `endpoint.maxHostnamesPerNamespace` or the flag `--endpoint-max-hostnames`. Refused hostnames appear as soon as there is room.
 Tracked:
   meaning: Ownership tracking works in the zone.
   action: None.

@@ -212,7 +212,7 @@ def test_other_tasks_run_while_a_provider_plans_a_whole_zone(fleet: Fleet, monke
 
 
 def share_www(site: Site, name: str, target: str) -> None:
-    source = ingress(name) | {"spec": {"rules": [{"host": f"www.{site.domain}"}]}}
+    source: dict[str, Any] = ingress(name) | {"spec": {"rules": [{"host": f"www.{site.domain}"}]}}
     source["metadata"]["annotations"] = {"external-dns.alpha.kubernetes.io/target": target}
     site.cluster.apply(source)
 

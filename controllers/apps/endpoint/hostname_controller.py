@@ -5,8 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from collections.abc import Mapping
 from functools import partial
 from typing import Any, Final
 
@@ -15,7 +14,6 @@ import structlog
 from controllers.api.endpoint import EndpointReason
 from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.apps.endpoint.conversion_client import (
-    CONVERSION_TIMEOUT_S,
     EndpointConversionClient,
     EndpointConversionResult,
     EndpointFailure,
@@ -38,7 +36,7 @@ from controllers.apps.endpoint.status import report_hostname
 from controllers.apps.endpoint.status_controller import StatusController
 from controllers.apps.endpoint.watches import AffectedHostnames
 from controllers.apps.endpoint.writer import RecordSetWriter
-from controllers.apps.shared.context import AppContext, AttachedApp
+from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Blocked, Controller, Requeue, Watches, same_cost
 from kube.fairness import TimeSlice, Turn
@@ -55,31 +53,8 @@ REJECTION_REASONS: Final = frozenset({EndpointReason.RECORD_SET_REJECTED, Endpoi
 """Failures that can clear without a watch event, and so are retried on a timer."""
 
 
-def attach(
-    context: AppContext,
-    delay: DeletionDelay,
-    *,
-    namespace: str | None = None,
-    timeout_s: float = CONVERSION_TIMEOUT_S,
-    max_hostnames: int = MAX_HOSTNAMES_PER_NAMESPACE,
-) -> tuple[AttachedApp, EndpointInformers]:
-    """Create the endpoint app and its informers.
-
-    RecordSets are created in `namespace`, or in their EndpointRecordSet's namespace if it is None.
-    """
-    informers = EndpointInformers.create(context)
-
-    @contextmanager
-    def lead() -> Iterator[Sequence[Controller[Any]]]:
-        app = HostnameController(context, informers, delay, namespace, timeout_s, max_hostnames)
-        with closing(app):
-            yield app.controller, app.statuses.controller
-
-    return AttachedApp(lead, (informers.endpoints, informers.capabilities)), informers
-
-
 class HostnameController:
-    """The writer of generated RecordSets. Create one for each leader term."""
+    """The writer of generated RecordSets, in `namespace` or else beside their sources. Create one for each term."""
 
     def __init__(
         self,

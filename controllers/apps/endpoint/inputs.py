@@ -76,7 +76,7 @@ class EndpointInformers:
         capabilities = Informer(context.client, ENDPOINT_PROVIDER_CAPABILITIES, parse_endpoint_provider_capability)
         capabilities.add_index(CAPABILITY_INDEX, lambda capability: (capability.spec.provider,))
         context.zones.add_index(DOMAIN_INDEX, lambda zone: (zone.spec.domain_name,))
-        context.record_sets.add_index(OWNER_INDEX, _owners)
+        context.record_sets.add_index(OWNER_INDEX, lambda each: filter(None, [owner_key(each)]))
         context.record_sets.add_index(RECORD_KEY_INDEX, lambda each: (record_key(each),))
         return cls(endpoints, capabilities)
 
@@ -340,11 +340,6 @@ def has_conflict(record_set: RecordSet) -> bool:
 def accepted_reason(record_set: RecordSet) -> str | None:
     accepted = find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
     return accepted.reason if accepted is not None else None
-
-
-def _owners(record_set: RecordSet) -> tuple[ObjectKey, ...]:
-    owner = owner_key(record_set)
-    return (owner,) if owner is not None else ()
 
 
 def _requested_hostnames(endpoint: EndpointRecordSet) -> list[str]:

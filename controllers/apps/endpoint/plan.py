@@ -121,8 +121,8 @@ class GeneratedRecordSet:
         stale = any(each in existing.meta.annotations and each not in self.annotations for each in OPTIONAL_ANNOTATIONS)
         return (
             not stale
-            and _contains_all(existing.meta.labels, self.labels)
-            and _contains_all(existing.meta.annotations, self.annotations)
+            and self.labels.items() <= existing.meta.labels.items()
+            and self.annotations.items() <= existing.meta.annotations.items()
         )
 
     @property
@@ -524,10 +524,6 @@ def is_programmed(record_set: RecordSet) -> bool:
     if found is None or found.observed_generation != record_set.meta.generation:
         return False
     return found.status is ConditionStatus.TRUE
-
-
-def _contains_all(existing: Mapping[str, str], desired: Mapping[str, str]) -> bool:
-    return all(existing.get(name) == value for name, value in desired.items())
 
 
 def previous_zones(plan: HostnamePlan, inputs: HostnameInputs) -> list[Zone]:

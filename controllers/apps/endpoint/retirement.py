@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -67,10 +67,10 @@ class AddressRetirer:
         """Withdrawals not yet in the cache, by Zone. They count, because a Zone over its limit rejects all of them."""
 
     async def create_withdrawals(
-        self, inputs: HostnameInputs, changes: Iterable[GeneratedRecordSet], removals: Iterable[RecordSet]
+        self, inputs: HostnameInputs, changes: Sequence[GeneratedRecordSet], removals: Sequence[RecordSet]
     ) -> None:
         """Create withdrawals for the pending changes. If this raises KubeError, the changes must not be applied."""
-        for retired in self._find_retired(inputs, list(changes), list(removals)):
+        for retired in self._find_retired(inputs, changes, removals):
             await self._create_withdrawal(retired)
 
     def _find_retired(

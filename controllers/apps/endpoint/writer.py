@@ -88,10 +88,8 @@ class RecordSetWriter:
             await run_concurrently(map(self._delete, record_sets))
 
     async def _announce_deletion(self, existing: RecordSet, value: str) -> None:
-        meta = existing.meta
-        patch = {"metadata": {"uid": meta.uid, "annotations": {LEAVING_ANNOTATION: value}}}
         try:
-            await self._client.patch_merge(RECORD_SETS, patch, namespace=meta.namespace, name=meta.name)
+            await self._annotate(existing.meta, {LEAVING_ANNOTATION: value})
         except REJECTION_ERRORS:
             await self._delete(existing)  # A RecordSet that cannot be edited must not stay published.
 

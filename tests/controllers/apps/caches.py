@@ -153,7 +153,7 @@ class Caches:
         }
         store(self._all_units, zone.name, {"spec": spec | more}, namespace=zone.namespace, generation=next(_VERSIONS))
 
-    def source(self, name: str = "one") -> EndpointRecordSet:
+    def cached_endpoint(self, name: str = "one") -> EndpointRecordSet:
         found = self.informers.endpoints.get(ObjectKey(NAMESPACE, name))
         assert found is not None
         return found
@@ -180,5 +180,5 @@ class Caches:
 
     def report(self, name: str = "one", *plans: HostnamePlan) -> Any:
         """Return the status of a source."""
-        reports = {HOSTNAME: report_hostname(self.source(name), self.decide(*plans))}
-        return build_status(self.source(name), reports, self.context, "2020-01-01T00:00:00Z")
+        reports = {HOSTNAME: report_hostname(self.cached_endpoint(name), self.decide(*plans))}
+        return build_status(self.cached_endpoint(name), reports, self.context, "2020-01-01T00:00:00Z")

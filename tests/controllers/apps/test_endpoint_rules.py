@@ -18,7 +18,7 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.group import GO_ENDPOINT_FINALIZER
 from controllers.apps.endpoint import retirement, writer
-from controllers.apps.endpoint.conversion_api import parse_front_proxy
+from controllers.apps.endpoint.conversion_api import ConversionApi, parse_front_proxy
 from controllers.apps.endpoint.conversion_client import CACHE_TTL_S, EndpointConversionClient, EndpointFailure
 from controllers.apps.endpoint.hostname_controller import HostnameController
 from controllers.apps.endpoint.inputs import HostnameKey, owner_key
@@ -63,6 +63,10 @@ def caches() -> Caches:
 
 @pytest.fixture
 def controller(caches: Caches) -> HostnameController:
+    async def convert(_: object, request: dict[str, Any]) -> object:
+        return ConversionApi(HOSTED).handle(request)
+
+    caches.client.create = convert
     return HostnameController(caches.context, caches.informers, DeletionDelay(0), None, timeout_s=1)
 
 
@@ -169,7 +173,7 @@ def test_only_dropped_active_targets_are_a_conflict(
     caches: Caches, target: str, standby: bool | None, expected: EndpointReason | None
 ) -> None:
     caches.endpoint("two", target, {"standby": standby})
-    assert reason(report_unused_targets(caches.plan(), caches.source("two").key, caches.inputs())) is expected
+    assert reason(report_unused_targets(caches.plan(), caches.cached_endpoint("two").key, caches.inputs())) is expected
 
 
 def test_status_of_a_failed_hostname_lists_what_is_still_published(caches: Caches) -> None:
@@ -221,7 +225,7 @@ def test_terminating_zone_requeues_hostnames_that_no_source_lists(caches: Caches
 async def test_status_describes_only_the_version_that_was_planned(
     caches: Caches, controller: HostnameController
 ) -> None:
-    old, report = caches.source(), report_hostname(caches.source(), caches.decide())
+    old, report = caches.cached_endpoint(), report_hostname(caches.cached_endpoint(), caches.decide())
     controller.statuses.store(old, HOSTNAME, report)
     caches.endpoint(generation=3)
     controller.statuses.store(old, HOSTNAME, report)
@@ -236,7 +240,7 @@ async def test_status_describes_only_the_version_that_was_planned(
 async def test_status_that_someone_else_changes_is_corrected(caches: Caches, controller: HostnameController) -> None:
     await controller.reconcile(KEY)
     for stored, writes in ((caches.report().dump(), 0), ({"observedGeneration": 1}, 1)):
-        store(caches.informers.endpoints, "one", {"spec": caches.source().spec.dump(), "status": stored})
+        store(caches.informers.endpoints, "one", {"spec": caches.cached_endpoint().spec.dump(), "status": stored})
         await controller.statuses.reconcile(ONE)
         assert caches.client.patch_merge.call_count == writes
 
@@ -269,7 +273,7 @@ async def test_published_hostname_keeps_its_records_beside_many_refused_ones(cac
 async def test_source_without_an_address_releases_nothing(
     caches: Caches, controller: HostnameController, skipped: str, is_released: bool
 ) -> None:
-    retaining = zone_class("route53", parameters={"recordDeletionPolicy": "Retain"})
+    retaining = zone_class(spec={"parameters": {"recordDeletionPolicy": "Retain"}})
     store(caches.context.zone_classes, "class", retaining)
     waiting = encode_skipped([SkippedHostname(hostname=skipped, reason=EndpointReason.NO_TARGETS, message="")])
     annotations = {OMITTED_HOSTNAMES_ANNOTATION: waiting}

@@ -228,7 +228,7 @@ def test_earlier_label_selector_is_still_evaluated_and_unknown_until_then() -> N
 
     for labels, fate in (({"dns": "public", "version": "2"}, FROZEN), ({"dns": "private"}, DELETED)):
         results = SourceZones(zone.context).evaluate_selectors([HOSTNAME], (), {"labels": labels}, {})
-        endpoint = zone.source()
+        endpoint = zone.cached_endpoint()
         store(zone.informers.endpoints, "one", {"spec": endpoint.spec.dump() | {"selectorResults": results}})
         assert zone.fate() == fate
 

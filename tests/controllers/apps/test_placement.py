@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from controllers.api.endpoint import EndpointOptions, EndpointReason, Origin, merge_options
-from controllers.api.endpoint_group import MANAGED_BY_LABEL
+from controllers.api.endpoint_group import MANAGED_BY_LABEL, SELECTED_BY_ANNOTATION
 from controllers.api.meta import LabelSelector, selector_matches
 from controllers.api.zone_sources import SourceKind, ZoneSources
 from controllers.apps.endpoint.matching import LABELS, result_key
@@ -43,7 +43,10 @@ class Views(Caches):
         self.endpoint(name, target, {"origins": origins, **(override or {})})
 
     def published_in(self, zone: str) -> None:
-        self.record_set(f"in-{zone}", {"zoneRef": {"name": zone}})
+        """Store a RecordSet that the Zone's current settings have selected, so that it is not frozen."""
+        inputs = self.inputs()
+        (digest,) = (inputs.settings_of(each).digest for each in self.context.zones.values() if each.meta.name == zone)
+        self.record_set(f"in-{zone}", {"zoneRef": {"name": zone}}, annotations={SELECTED_BY_ANNOTATION: digest})
 
     def targets(self) -> dict[str, list[str] | str]:
         """Return what each Zone gets, or why it keeps what it has."""
@@ -401,7 +404,7 @@ def test_warning_does_not_replace_the_message_of_a_failure(exposed: Views) -> No
 def test_endpoint_gets_one_event_for_a_private_address_and_none_for_other_warnings(exposed: Views) -> None:
     controller = StatusController(exposed.context, exposed.informers, None)
     recorder: Any = exposed.context.recorder
-    endpoint, private = exposed.source("internal"), exposed.report("internal")
+    endpoint, private = exposed.cached_endpoint("internal"), exposed.report("internal")
     exposed.view("zone", select=BY_PUBLIC)
     not_selected = exposed.report("internal")
 
