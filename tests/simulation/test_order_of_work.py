@@ -327,10 +327,11 @@ def test_sources_that_share_a_hostname_get_the_last_places(monkeypatch: pytest.M
         cluster.world.sleep(2)
         expose(site, "www", OLD)
         cluster.world.sleep(2)
-        cluster.delete(ingress("old"))
-        wait_for_records(site, "old", timeout_s=SETTLE_S)
-        cluster.world.poll_until(lambda: not generated_names(site), lambda: "no RecordSets", SETTLE_S)
         share_www(site, "canary", OLD)
+        share_www(site, "preview", OLD)
+        cluster.world.sleep(SETTLE_S)
+        assert generated_names(site) == ["old"]
+        cluster.delete(ingress("old"))
         wait_for_records(site, "www", f"A {OLD}", timeout_s=2 * SETTLE_S)
 
 

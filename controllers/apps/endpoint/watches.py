@@ -93,7 +93,7 @@ class AffectedHostnames:
             yield from hostname_keys(self.context.record_sets_of(change.key), self.context)
 
     def by_record_set(self, change: Change[RecordSet]) -> Iterator[HostnameKey]:
-        if change.old is None and change.new is not None and self._is_first_of_new_source(change.new):
+        if change.old is None and change.new is not None and self._is_first_of_its_source(change.new):
             return
         for each in old_and_new(change):
             yield from hostname_keys([each], self.context)
@@ -111,11 +111,11 @@ class AffectedHostnames:
             yield from endpoint_hostnames(each)
             yield from self._sharing_weights(each)
 
-    def _is_first_of_new_source(self, record_set: RecordSet) -> bool:
+    def _is_first_of_its_source(self, record_set: RecordSet) -> bool:
         """Such a RecordSet's appearance changes neither a plan nor a status. Its first status causes another event."""
         owner = owner_key(record_set)
         source = self.endpoints.get(owner) if owner is not None else None
-        if source is None or source.status.conditions or record_set.status.conditions:
+        if source is None or source.status.generated_record_set_count or record_set.status.conditions:
             return False
         return is_generated(source) and record_set.meta.annotations.get(HOSTNAME_ANNOTATION) in source.spec.hostnames
 
