@@ -174,7 +174,8 @@ class WatchPolicy:
     backoff: Backoff = _BACKOFF
 
 
-def _is_older(version: str, other: str) -> bool:
+def is_older(version: str, other: str) -> bool:
+    """Compare two resourceVersions. Those that are not numbers have no order, so neither is older."""
     return version.isdecimal() and other.isdecimal() and int(version) < int(other)
 
 
@@ -366,8 +367,7 @@ class Informer(ObjectCache[T]):
         has_selector = options["label_selector"] or options["field_selector"]
         if has_selector and cached is None:
             return True  # Only the server knows whether the object matches. If it does not, no event comes.
-        # Versions that are not numbers have no order, so neither is older.
-        return not _is_older(self._latest_version, write.version)
+        return not is_older(self._latest_version, write.version)
 
     def invalidate(self) -> None:
         """End the current watch or backoff and list again. The cache stays readable."""
@@ -487,8 +487,8 @@ class Informer(ObjectCache[T]):
         """Fetch a full list, then replace the cache atomically."""
         earlier_writes = self._unseen.snapshot()
         listing, version, undecodable = await self._list_all(self._policy.page_limit)
-        rolled_back = _is_older(version, self._latest_version) or any(
-            _is_older(entry.version.resource_version, cached.resource_version)
+        rolled_back = is_older(version, self._latest_version) or any(
+            is_older(entry.version.resource_version, cached.resource_version)
             for key, entry in listing.items()
             if entry is not None and (cached := self._store.version(key)) is not None
         )
@@ -566,7 +566,7 @@ class Informer(ObjectCache[T]):
     def _check_version_order(self, version: str) -> None:
         """Raise Gone if the resourceVersion decreases, which happens when the server is restored from a backup."""
         resumed = self._resume_from or ""
-        if _is_older(version, resumed):
+        if is_older(version, resumed):
             raise Gone(f"{self._resource}: resourceVersion went backwards from {resumed} to {version}")
 
     def _store_event(self, event: WatchEvent) -> ObjectKey:

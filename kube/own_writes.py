@@ -70,10 +70,12 @@ class OwnWrites:
         return not self._waits
 
     def call_when_cached(self, callback: Callable[[], None]) -> None:
-        """Call `callback` when the informers show every write, or after TIMEOUT_S. Use this once, after the block."""
+        """Call `callback` when the informers show every write, or after TIMEOUT_S. It replaces an earlier callback."""
         if self.is_cached:
             callback()
             return
+        if self._timer is not None:
+            self._timer.cancel()
         self._callback = callback
         self._timer = asyncio.get_running_loop().call_later(TIMEOUT_S, self._give_up)
 
@@ -146,3 +148,14 @@ def collect() -> Iterator[OwnWrites]:
     finally:
         writes.is_collecting = False  # A task that outlives the block keeps its copy of the context.
         _WRITERS.reset(token)
+
+
+async def wait_until_cached() -> None:
+    """Wait until the informers show what the enclosing block has written so far, for at most TIMEOUT_S.
+
+    This is for a reconcile that must read its inputs a second time. Unlike a held key, it occupies a worker.
+    """
+    if writers := _WRITERS.get():
+        cached = asyncio.Event()
+        writers[-1].call_when_cached(cached.set)
+        await cached.wait()

@@ -44,7 +44,7 @@ from controllers.apps.update.view import (
 )
 from controllers.apps.update.writer import PendingError, Transaction, read_undo_log
 from controllers.runtime.controller import Controller, Requeue, Watches
-from kube import system
+from kube import own_writes, system
 from kube.errors import BadRequest, Forbidden, Invalid, KubeError, TooLarge
 from kube.fairness import TimeSlice
 from kube.informer import Change
@@ -255,8 +255,9 @@ class UpdateReconciler:
 
     async def _commit(self, scope: Scope, transaction: Transaction, undo: Changes) -> None:
         self._stale.add(scope)
-        await transaction.commit(undo)
-        await self._wait(scope, transaction.is_cached)
+        with own_writes.collect() as writes:
+            await transaction.commit(undo)
+        await self._wait(scope, lambda: writes.is_cached)
         self._stale.discard(scope)
 
     async def _recover(self, scope: Scope) -> None:

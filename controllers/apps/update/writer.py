@@ -85,7 +85,6 @@ class Transaction:
         self._upserts = {key: self._build_manifest(key) for key, content in self._changes.items() if content.values}
         self._deletions = [key for key in self._changes if key not in self._upserts]
         self._adopted = {claim.key: claim for claim in self._live.values() if not dynamic_scopes(claim)}
-        self._versions: dict[ObjectKey, int] = {}
 
     @property
     def needs_undo_log(self) -> bool:
@@ -139,16 +138,6 @@ class Transaction:
         if holder is not None:
             await self._annotate(holder, {UNDO_ANNOTATION: None})
 
-    def is_cached(self) -> bool:
-        """Return whether the informer has received all writes."""
-        get = self._context.record_sets.get
-        deleted = (get(self._live[key].key) for key in self._deletions)
-        return all(
-            each is None or (each.deleting and UNDO_ANNOTATION not in each.meta.annotations) for each in deleted
-        ) and all(
-            (each := get(key)) and int(each.meta.resource_version) >= version for key, version in self._versions.items()
-        )
-
     async def _write_all(self, keys: list[RRsetKey], *, dry_run: bool = False) -> None:
         for start in range(0, len(keys), _CONCURRENCY):
             writes = [self._write(key, dry_run=dry_run) for key in keys[start : start + _CONCURRENCY]]
@@ -182,20 +171,16 @@ class Transaction:
             stored = await self._client.patch_merge(
                 RECORD_SETS, patch, namespace=namespace, name=old.meta.name, field_manager=manager
             )
-        meta = ObjectMeta.parse(stored)
-        self._versions[meta.key] = int(meta.resource_version)
-        return meta
+        return ObjectMeta.parse(stored)
 
     async def _annotate(
         self, meta: ObjectMeta, annotations: Mapping[str, str | None], manager: str | None = None
     ) -> None:
         patch = {"metadata": self._patch_metadata(meta, annotations)}
         with suppress(NotFound):
-            stored = await self._client.patch_merge(
+            await self._client.patch_merge(
                 RECORD_SETS, patch, namespace=meta.namespace, name=meta.name, field_manager=manager
             )
-            if meta.key in self._versions:
-                self._versions[meta.key] = int(stored["metadata"]["resourceVersion"])
 
     def _patch_metadata(self, meta: ObjectMeta, annotations: Mapping[str, str | None]) -> dict[str, Any]:
         if meta.key not in self._adopted:

@@ -68,10 +68,11 @@ from controllers.core.state.parts import ClaimResult, MergedZoneUnit
 from controllers.core.state.places import has_places, is_at_rest, is_switch_acknowledged, locate, name_servers_of
 from controllers.core.zoneunit.composition import Composition
 from controllers.core.zoneunit.deletion import can_undelete
-from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter
+from controllers.core.zoneunit.writer import ZoneUnitWriter
 from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import send_patch, status_patch
+from kube import own_writes
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.fairness import TimeSlice
@@ -117,8 +118,7 @@ class MoveReconciler:
         self._informers = informers
         self._recorder = recorder
         self._places = PlaceReader(informers.zone_classes.get, informers.providers.get, ContractCache())
-        self._expectations = Expectations()
-        self._writer = ZoneUnitWriter(client, self._expectations)
+        self._writer = ZoneUnitWriter(client)
         self._memories: dict[ObjectKey, _Memory] = {}
         self.controller = Controller(
             "move",
@@ -145,8 +145,6 @@ class MoveReconciler:
         zone, units = self._informers.zones.get(key), self._units_of(key)
         if key in self._informers.zones.undecodable:
             return None  # The cache has an earlier version, if any.
-        if not self._expectations.satisfied(key, units):
-            return Requeue(POLL_S)
         if zone is None or is_at_rest(zone, units):
             self._memories.pop(key, None)
             return None
@@ -155,9 +153,11 @@ class MoveReconciler:
             return None
 
         step = self._start(zone, gather(self._informers, self._places.contracts, key, claimants=()))
-        status = await step.align() or await step.advance()
+        with own_writes.collect() as writes:
+            status = await step.align() or await step.advance()
+        are_units_unchanged = writes.is_cached and self._units_of(key) == units
         # The last deletions of records are copied first, because the provider may retain what a deleted place has.
-        if step.must_retire_with_zone and self._expectations.satisfied(key, units):
+        if step.must_retire_with_zone and are_units_unchanged:
             await step.retire_with_zone()
         await self._write_status(zone, status)
         return _next_check(status)

@@ -93,13 +93,13 @@ from controllers.core.zoneunit.projection import (
 )
 from controllers.core.zoneunit.rules.rename import find_replacement_zone
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
-from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter, find_plain_edits
+from controllers.core.zoneunit.writer import ZoneUnitWriter, find_plain_edits
 from controllers.generated.unreported import UnreportedChanges
 from controllers.runtime import metrics
 from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import RejectionCache, run_concurrently, send_patch, status_patch
-from kube import system
+from kube import own_writes, system
 from kube.client import Client
 from kube.errors import Invalid, NotFound
 from kube.fairness import TimeSlice
@@ -112,10 +112,9 @@ from zonemodel.name import ancestors, is_at_or_below
 class OverlapTracker:
     """A tracker of Zones whose domains are equal or nested, where a change to one can affect another's acceptance."""
 
-    def __init__(self, informers: CoreInformers, expectations: Expectations) -> None:
+    def __init__(self, informers: CoreInformers) -> None:
         self._informers = informers
         self._directory = informers.directory
-        self._expectations = expectations
         self._writing: set[ObjectKey] = set()
 
     def must_wait(self, inputs: ZoneInputs, composition: Composition) -> bool:
@@ -126,20 +125,22 @@ class OverlapTracker:
 
     @contextmanager
     def writing(self, inputs: ZoneInputs, composition: Composition) -> Iterator[None]:
-        """Make overlapping Zones wait while a composition that acquires names is written."""
+        """Make overlapping Zones wait while a composition that acquires names is written, and until any write is cached."""
         if _acquires_names(inputs, composition):
             self._writing.add(inputs.key)
         try:
-            yield
+            with own_writes.collect() as writes:
+                yield
         finally:
-            self._writing.discard(inputs.key)
+            self._writing.add(inputs.key)
+            writes.call_when_cached(partial(self._writing.discard, inputs.key))
 
     def _has_unseen_write(self, zone: Zone, *, is_new: bool) -> bool:
         """Return whether an overlapping Zone has a ZoneUnit write that could affect this Zone and is not in the informer cache yet."""
         for other in self.zones_at(*overlap_keys(zone.spec.domain_name)):
             units = self._informers.all_units.by_index(ZONE_INDEX, other.key)
             relevant = not units or (is_new and is_at_or_below(zone.spec.domain_name, other.spec.domain_name))
-            if relevant and (other.key in self._writing or not self._expectations.satisfied(other.key, units)):
+            if relevant and other.key in self._writing:
                 return True
         return False
 
@@ -210,13 +211,12 @@ class CoreReconciler:
         self._endpoint_namespaces = frozenset([endpoint_namespace] if endpoint_namespace else [])
         self._wall_clock = wall_clock
         self._clock = clock
-        self._expectations = Expectations(clock)
-        self._writer = ZoneUnitWriter(client, self._expectations)
+        self._writer = ZoneUnitWriter(client)
         self._caches: defaultdict[ObjectKey, CompositionCache] = defaultdict(CompositionCache)
         self._provisional: dict[ObjectKey, dict[tuple[str, ObjectKey], float]] = {}
         self._unreported = UnreportedChanges(wall_clock)
         self._bursts = Bursts(clock)
-        self._overlaps = OverlapTracker(informers, self._expectations)
+        self._overlaps = OverlapTracker(informers)
         self._contracts = ContractCache()
         self._delegation_reports = delegation_reports or DelegationReports()
         self._batch_window = BatchWindow(clock)
@@ -264,9 +264,6 @@ class CoreReconciler:
             return Requeue(POLL_S)
         cache = self._caches[key]
         cache.progress.forget_sent()
-        if not self._expectations.satisfied(key, self._informers.all_units.by_index(ZONE_INDEX, key)):
-            return Requeue(POLL_S)
-
         cache.resume(is_quiet=self._unreported.remaining_s)
         # The authority rule needs current inputs, so no other task runs between gathering and `writing`.
         inputs = await self._gather_current(key, cache)

@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any, Final
+from typing import Any
 
 import structlog
 
@@ -39,60 +39,12 @@ from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.composition import Composition
 from controllers.core.zoneunit.write_failure import WriteFailure, blocked_members, errors_by_claim, fallback_specs
 from controllers.runtime.writes import delete_unchanged, run_concurrently
-from kube import system
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound, TooLarge
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from zonemodel.model import Model
 
-EXPECTATION_TIMEOUT_S: Final = 10.0
-
-
-@dataclass(frozen=True, slots=True)
-class _Expectation:
-    """A write that replaced resourceVersion `before`. If it changed the spec, it also replaced `generation`."""
-
-    before: str
-    generation: int | None
-    deadline: float
-
-    def is_in(self, cached: ObjectMeta | None) -> bool:
-        if cached is None:
-            return bool(self.before)
-        # The write was conditional on `before`. If the cache had that version, any other one includes the write.
-        # After a retry, the cache may also have earlier ones, which have the same generation.
-        return cached.resource_version != self.before and cached.generation != self.generation
-
-
-class Expectations:
-    """ZoneUnit writes that the informer cache does not show yet. A zone is not composed while any are pending."""
-
-    def __init__(self, clock: Callable[[], float] = system.monotonic) -> None:
-        self._clock = clock
-        self._written: dict[ObjectKey, dict[ObjectKey, _Expectation]] = {}
-
-    def expect_write(self, zone: ObjectKey, unit: ObjectKey, before: str, generation: int | None = None) -> None:
-        """Record a write that replaced resourceVersion `before`, which is empty for a create, and perhaps `generation`."""
-        deadline = self._clock() + EXPECTATION_TIMEOUT_S
-        self._written.setdefault(zone, {})[unit] = _Expectation(before, generation, deadline)
-
-    def satisfied(self, zone: ObjectKey, units: Iterable[ZoneUnit]) -> bool:
-        """Return whether all writes for a zone have reached the cache or timed out."""
-        pending = self._written.get(zone)
-        if not pending:
-            return True
-        cached = {unit.key: unit.meta for unit in units}
-        now = self._clock()
-        for unit, expectation in list(pending.items()):
-            if expectation.is_in(cached.get(unit)) or now >= expectation.deadline:
-                del pending[unit]
-        if not pending:
-            del self._written[zone]
-        return zone not in self._written
-
-
 _log = structlog.get_logger(__name__)
-_ObjectId = tuple[str, ObjectKey]
 
 
 @dataclass(slots=True)
@@ -130,10 +82,8 @@ class _PartWrites:
 class ZoneUnitWriter:
     """A writer that applies compositions through the Kubernetes API."""
 
-    def __init__(self, client: Client, expectations: Expectations) -> None:
+    def __init__(self, client: Client) -> None:
         self._client = client
-        self._expectations = expectations
-        self._released: dict[ObjectKey, dict[_ObjectId, str]] = {}
 
     async def add_finalizers(self, inputs: ZoneInputs, composition: Composition) -> Mapping[ObjectKey, str]:
         """Add the finalizer to the Zone and to each RecordSet that will be in the ZoneUnit.
@@ -154,10 +104,7 @@ class ZoneUnitWriter:
         return {key: "" for key in dynamic if key.namespace in postponed} | failures
 
     async def remove_finalizers(self, inputs: ZoneInputs, composition: Composition) -> Mapping[ObjectKey, str]:
-        """Remove the finalizer from terminating claims that are cleaned up. Return failures like `add_finalizers`.
-
-        An object that was already patched is skipped while the cache still shows its old version.
-        """
+        """Remove the finalizer from terminating claims that are cleaned up. Return failures like `add_finalizers`."""
         terminating = [
             (RECORD_SETS, claim.meta)
             for claim in inputs.record_sets
@@ -165,15 +112,8 @@ class ZoneUnitWriter:
         ]
         if inputs.zone is not None and inputs.zone.meta.deleting and not composition.zone_needs_finalizer:
             terminating.append((ZONES, inputs.zone.meta))
-        before = self._released.pop(inputs.key, {})
-        versions = {_object_id(ref, meta): meta.resource_version for ref, meta in terminating}
-        released = {object_id: version for object_id, version in before.items() if versions.get(object_id) == version}
-        if terminating:
-            self._released[inputs.key] = released
         return await _run_finalizer_patches(
-            (meta.key, partial(self._remove_finalizer_once, ref, meta, released))
-            for ref, meta in terminating
-            if _object_id(ref, meta) not in released
+            (meta.key, partial(self._remove_finalizer, ref, meta)) for ref, meta in terminating
         )
 
     async def write_zone_units(self, inputs: ZoneInputs, composition: Composition) -> Mapping[int, WriteFailure]:
@@ -250,15 +190,14 @@ class ZoneUnitWriter:
 
     async def _prune_part(self, inputs: ZoneInputs, unit: ZoneUnit, composition: Composition) -> None:
         """Remove an unneeded part. It is emptied in one reconcile and deleted in the next, as admission requires."""
-        zone = inputs.key
         emptied = inputs.supports_parts and composition.parts is not None and unit.spec.part not in composition.parts
         if unit.meta.deleting:
             if PROVIDER_FINALIZERS.isdisjoint(unit.meta.finalizers):
                 await self._remove_finalizer(ZONE_UNITS, unit.meta)
         elif composition.delete_units or (emptied and not unit.spec.record_sets):
-            await self._delete(zone, unit)
+            await delete_unchanged(self._client, ZONE_UNITS, unit.meta)
         elif emptied:
-            await self._patch(zone, unit, unit.spec.model_copy(update={"record_sets": ()}))
+            await self._patch(unit, unit.spec.model_copy(update={"record_sets": ()}))
 
     async def _discard_merged_parts(
         self, inputs: ZoneInputs, composition: Composition, failures: Mapping[int, WriteFailure]
@@ -271,12 +210,12 @@ class ZoneUnitWriter:
         unneeded = [unit for unit in inputs.units if unit.spec.part not in composition.parts and not unit.deleting]
         discarded = [unit for unit in unneeded if merged.issuperset(item.key for item in unit.spec.record_sets)]
         for unit in discarded:
-            await self._discard(inputs.key, unit)
+            await self._discard(unit)
         if discarded:
             # The provider may have applied another part last, as if it were the whole zone.
             await self._request_reconcile(inputs.units[0].key, f"merged-{discarded[-1].meta.uid}")
 
-    async def _discard(self, zone: ObjectKey, unit: ZoneUnit) -> None:
+    async def _discard(self, unit: ZoneUnit) -> None:
         """Delete a part so that it never has a deletionTimestamp. Raises Conflict if it changes, or regains a finalizer."""
         patch = {"metadata": {"uid": unit.meta.uid, "finalizers": None}}
         with suppress(NotFound):
@@ -284,7 +223,6 @@ class ZoneUnitWriter:
                 ZONE_UNITS, patch, name=unit.meta.name, namespace=unit.meta.namespace
             )
             await delete_unchanged(self._client, ZONE_UNITS, ObjectMeta.parse(released))
-        self._expectations.expect_write(zone, unit.key, unit.meta.resource_version, unit.meta.generation)
 
     async def _create(self, inputs: ZoneInputs, spec: ZoneUnitSpec, *, mark: bool) -> None:
         name = part_name(spec.zone.place_key.name, spec.part)
@@ -301,9 +239,8 @@ class ZoneUnitWriter:
             "spec": spec.dump(),
         }
         await self._client.create(ZONE_UNITS, manifest)
-        self._expectations.expect_write(inputs.key, ObjectKey(inputs.key.namespace, name), "")
 
-    async def _patch(self, zone: ObjectKey, unit: ZoneUnit, spec: ZoneUnitSpec, *, mark: bool = False) -> None:
+    async def _patch(self, unit: ZoneUnit, spec: ZoneUnitSpec, *, mark: bool = False) -> None:
         """Update a part's spec. Raises Conflict if it was composed from an outdated part."""
         try:
             await self._send_spec(unit, spec, mark=mark)
@@ -314,9 +251,6 @@ class ZoneUnitWriter:
             if latest is None or not _is_still_valid(spec, unit, latest):
                 raise
             await self._send_spec(latest, spec, mark=mark)
-            self._expectations.expect_write(zone, unit.key, latest.meta.resource_version, unit.meta.generation)
-        else:
-            self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
 
     async def _read(self, ref: ResourceRef, meta: ObjectMeta) -> dict[str, Any] | None:
         """Return the object with this name from the API server. It is listed, because the manager may not `get` it."""
@@ -340,16 +274,16 @@ class ZoneUnitWriter:
 
     async def _write(self, writes: _PartWrites, spec: ZoneUnitSpec) -> None:
         """Create or update a part. The first write of a change that spans parts also sets the mark."""
-        zone, unit = writes.inputs.key, writes.unit(spec.part)
+        unit = writes.unit(spec.part)
         if not _differs(unit, spec):
             return
         mark = writes.needs_mark and not writes.marked
         if unit is None:
             await self._create(writes.inputs, spec, mark=mark)
         else:
-            await self._patch(zone, unit, spec, mark=mark)
+            await self._patch(unit, spec, mark=mark)
         if mark:
-            writes.marked.add(ObjectKey(zone.namespace, part_name(spec.zone.place_key.name, spec.part)))
+            writes.marked.add(ObjectKey(writes.inputs.key.namespace, part_name(spec.zone.place_key.name, spec.part)))
 
     async def _write_fallback(self, writes: _PartWrites, spec: ZoneUnitSpec, error: KubeError) -> WriteFailure:
         """Write as much of a rejected spec as the API server accepts, and return what is stored."""
@@ -375,10 +309,6 @@ class ZoneUnitWriter:
         patch = {"metadata": {"annotations": {WRITE_IN_PROGRESS: None}}}
         with suppress(NotFound):
             await self._client.patch_merge(ZONE_UNITS, patch, name=key.name, namespace=key.namespace)
-
-    async def _delete(self, zone: ObjectKey, unit: ZoneUnit) -> None:
-        if await delete_unchanged(self._client, ZONE_UNITS, unit.meta):
-            self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
 
     async def _forward_reconcile_request(self, inputs: ZoneInputs) -> None:
         """Copy the Zone's reconcile-request annotation to part 0, which the provider watches."""
@@ -406,10 +336,6 @@ class ZoneUnitWriter:
             await self._set_finalizers(ref, meta, [*meta.finalizers, CORE_FINALIZER])
         except NotFound as error:
             raise _as_conflict(error) from error
-
-    async def _remove_finalizer_once(self, ref: ResourceRef, meta: ObjectMeta, released: dict[_ObjectId, str]) -> None:
-        await self._remove_finalizer(ref, meta)
-        released[_object_id(ref, meta)] = meta.resource_version
 
     async def _remove_finalizer(self, ref: ResourceRef, meta: ObjectMeta) -> None:
         if CORE_FINALIZERS.intersection(meta.finalizers):
@@ -547,10 +473,6 @@ def _withdraws_accepted_item(spec: ZoneUnitSpec, composed_from: ZoneUnit, latest
     are_refused = {result.key for result in latest.status.record_sets if result.is_refusal}
     accepted_since = were_refused - are_refused
     return any(item.deletion_requested and item.key in accepted_since for item in spec.record_sets)
-
-
-def _object_id(ref: ResourceRef, meta: ObjectMeta) -> _ObjectId:
-    return ref.kind, meta.key
 
 
 def _as_conflict(error: NotFound) -> Conflict:

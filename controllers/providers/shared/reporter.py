@@ -1,6 +1,6 @@
 """Computes a provider's status and finalizer patches; the calling controller sends them with `send_patches`.
 
-`StatusReporter` is a state machine. It delays transient conditions, remembers writes that the informer has not seen yet,
+`StatusReporter` is a state machine. It delays transient conditions, remembers what the current reconcile has written,
 and falls back to a short status when the full one is too large.
 """
 
@@ -54,7 +54,7 @@ from controllers.runtime.controller import Requeue
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import Patch, PatchSequence, RejectionCache, status_patch
 from kube.errors import Invalid, NotFound, TooLarge
-from kube.mutation_cache import MutationCache
+from kube.informer import is_older
 from kube.objects import ObjectKey, ObjectReference, ResourceRef
 
 
@@ -90,6 +90,15 @@ class _ReportState:
     delayed_since: dict[StatusDelay, float] = field(default_factory=dict)
 
 
+@dataclass(frozen=True, slots=True)
+class _StoredPart:
+    """The fields of a part that a reconcile changes, and reads again afterwards."""
+
+    version: str
+    status: ZoneUnitStatus
+    has_finalizer: bool
+
+
 class StatusReporter:
     """A builder of status and finalizer patches for one provider's ZoneUnits.
 
@@ -106,14 +115,17 @@ class StatusReporter:
         self._context = context
         self._delays_s = delays_s
         self._related = related
-        self._statuses: MutationCache[ZoneUnitStatus] = MutationCache(context.now)
-        self._finalizers: MutationCache[bool] = MutationCache(context.now)
+        self._written: dict[ObjectKey, dict[ObjectKey, _StoredPart]] = {}
         self._rejections: RejectionCache[ObjectKey] = RejectionCache(context.now)
         self._states: dict[ObjectKey, _ReportState] = {}
 
+    def start_reconcile(self, zone: ObjectKey) -> None:
+        """Forget what the zone's last reconcile wrote, which the informer now shows. Every reconcile calls this first."""
+        self._written.pop(zone, None)
+
     def get_status(self, part: ZoneUnit) -> ZoneUnitStatus:
-        """Return a part's status, including writes that the informer has not seen yet."""
-        return self._statuses.latest(part.key, part.meta, part.status) or part.status
+        """Return a part's status, including the writes of this reconcile."""
+        return self._get_stored(part).status
 
     def is_echo(self, old: ZoneUnit, new: ZoneUnit) -> bool:
         """Return whether a part has only received the status that was last computed for it."""
@@ -134,17 +146,12 @@ class StatusReporter:
     def forget_zone(self, zone: ObjectKey) -> None:
         self._states.pop(zone, None)
 
-    def forget_unit(self, part: ObjectKey) -> None:
-        self._statuses.forget(part)
-        self._finalizers.forget(part)
-
     def add_finalizers(self, parts: Iterable[ZoneUnit]) -> list[PatchSequence]:
         """Return the patches that add the provider's finalizer. Send them before creating any external resource."""
         return [
             self._add_finalizer(part)
             for part in parts
-            if not part.deleting
-            and not self._finalizers.latest(part.key, part.meta, PROVIDER_FINALIZER in part.meta.finalizers)
+            if not part.deleting and not self._get_stored(part).has_finalizer
         ]
 
     def save_state(
@@ -220,6 +227,15 @@ class StatusReporter:
     def _get_state(self, zone: ObjectKey) -> _ReportState:
         return self._states.setdefault(zone, _ReportState())
 
+    def _get_stored(self, part: ZoneUnit) -> _StoredPart:
+        written = self._written.get(part.spec.zone.place_key, {}).get(part.key)
+        return written or _StoredPart(
+            part.meta.resource_version, part.status, PROVIDER_FINALIZER in part.meta.finalizers
+        )
+
+    def _set_stored(self, part: ZoneUnit, stored: _StoredPart) -> None:
+        self._written.setdefault(part.spec.zone.place_key, {})[part.key] = stored
+
     def _add_finalizer(self, part: ZoneUnit) -> PatchSequence:
         if part.meta.finalizers:
             operations: list[PatchOperation] = [
@@ -233,7 +249,7 @@ class StatusReporter:
             ]
         # A create is always tracked, and this is the first write after it.
         version = yield Patch(ZONE_UNITS, part.key, [*operations, *stop_tracking_fields(part.meta)])
-        self._finalizers.record(part.key, version, True)
+        self._set_stored(part, replace(self._get_stored(part), version=version, has_finalizer=True))
 
     def _patch_status(
         self, part: ZoneUnit, old: ZoneUnitStatus, new: ZoneUnitStatus, *, is_intent: bool = False
@@ -262,7 +278,7 @@ class StatusReporter:
             raise
         if version is None:
             return
-        self._statuses.record(part.key, version, new)
+        self._set_stored(part, replace(self._get_stored(part), version=version, status=new))
         if new.zone is not None:
             previous = old.zone.conditions if old.zone is not None else ()
             for condition in changed_conditions(previous, new.zone.conditions):
@@ -280,8 +296,9 @@ class StatusReporter:
         return newest
 
     def _latest_version(self, part: ZoneUnit) -> str:
-        """Return the part's latest known resourceVersion, including this reporter's writes."""
-        return self._finalizers.version(part.key, self._statuses.version(part.key, part.meta.resource_version))
+        """Return the part's latest known resourceVersion, including this reconcile's writes."""
+        written = self._get_stored(part).version
+        return part.meta.resource_version if is_older(written, part.meta.resource_version) else written
 
     def _emit_event(self, part: ZoneUnit, condition: Condition) -> None:
         kind = EventType.WARNING if condition.status is ConditionStatus.FALSE else EventType.NORMAL

@@ -58,7 +58,7 @@ class StatusReporter:
         self._get_manifest = get_manifest
         self._now = now
         self._reports: dict[ObjectKey, StatusReport] = {}
-        self._written_versions: dict[ObjectKey, str] = {}
+        self._written: set[ObjectKey] = set()
         self._queue = WorkerPool("report", self._write_status)
 
     def report(self, key: ObjectKey, report: StatusReport) -> bool:
@@ -72,25 +72,21 @@ class StatusReporter:
     def forget(self, key: ObjectKey) -> None:
         """Discard the state of a deleted HostedZone."""
         self._reports.pop(key, None)
-        self._written_versions.pop(key, None)
+        self._written.discard(key)
 
     def forget_writes(self) -> None:
-        """Stop waiting for the cache to show writes that a restore has discarded."""
-        for key in self._written_versions:
+        """Check every entry again, because a restore can discard a write without an event."""
+        for key in self._written:
             self._queue.add(key)
-        self._written_versions.clear()
+        self._written.clear()
 
     async def run(self) -> None:
         await self._queue.run(_WORKERS)
 
     async def _write_status(self, key: ObjectKey) -> None:
         manifest, report = self._get_manifest(key), self._reports.get(key)
-        if (
-            manifest is None
-            or report is None
-            or not _is_current(manifest.resource_version, self._written_versions.get(key))
-        ):
-            return  # Deleted, or the cache predates our last write, whose watch event will requeue the key.
+        if manifest is None or report is None:
+            return
         own = next((entry for entry in manifest.servers if entry.name == self._name), None)
         if own is not None and _to_report(own) == report:
             return
@@ -104,8 +100,8 @@ class StatusReporter:
             )
         except NotFound:
             return
-        restored = own is None and key in self._written_versions
-        self._written_versions[key] = str(obj["metadata"]["resourceVersion"])
+        restored = own is None and key in self._written
+        self._written.add(key)
         if not restored and (own is None or own.digest != report.digest):
             await self._prune(key, obj, report.digest)
 
@@ -137,12 +133,11 @@ class StatusReporter:
             return
         try:
             operations = _build_removal_patch(entries, indexes)
-            pruned = await self._client.patch_json(
+            await self._client.patch_json(
                 HOSTED_ZONES, operations, name=key.name, namespace=key.namespace, subresource="status"
             )
         except (Invalid, Conflict, BadRequest, NotFound):
             return  # The list changed concurrently. Pruning is retried with the next snapshot.
-        self._written_versions[key] = str(pruned["metadata"]["resourceVersion"])
         log.info(
             "Removed stale server entries from HostedZone status.",
             key=str(key),
@@ -188,13 +183,6 @@ def _to_report(entry: ServerStatus) -> StatusReport:
     return StatusReport(
         entry.observed_generation, entry.serial, entry.digest, entry.state, entry.message, entry.notifications
     )
-
-
-def _is_current(seen: str, written: str | None) -> bool:
-    """Return whether resourceVersion `seen` includes our last write. Non-numeric versions are assumed to."""
-    if written is None or not seen.isdecimal() or not written.isdecimal():
-        return True
-    return int(seen) >= int(written)
 
 
 def _parse_time(text: str) -> datetime:

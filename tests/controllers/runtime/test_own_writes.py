@@ -181,3 +181,17 @@ async def test_worker_pool_sees_its_own_writes(client: Client) -> None:
         await pool.join()
         worker.cancel()
     assert seen == [1, 2]
+
+
+async def test_reconcile_can_wait_for_its_writes_so_far(client: Client) -> None:
+    seen = []
+
+    async def write_twice(client: Client) -> None:
+        await edit(client)
+        await own_writes.wait_until_cached()
+        seen.append(recorder.state)
+        await create(client)
+
+    async with run_informer(client) as recorder:
+        assert await held_s(client, write_twice) == 2 * LAG_S
+    assert seen == [{"old": 2}]

@@ -188,12 +188,9 @@ class ZoneUnitReconciler:
         self._scheduler = scheduler
         self._reporter = StatusReporter(context)
 
-    def forget_unit(self, key: ObjectKey) -> None:
-        """Drop the cached state of a deleted ZoneUnit."""
-        self._reporter.forget_unit(key)
-
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Report the latest probe results and schedule the next probe."""
+        self._reporter.start_reconcile(key)
         view = gather_zone_unit(self._context, key)
         match determine_phase(view, self._context.binding):
             case ZoneUnitPhase.IGNORE:
@@ -317,7 +314,6 @@ def setup_zone_unit_controller(
     reconciler = ZoneUnitReconciler(client, context, scheduler)
     controller = Controller("external-zone-unit", reconciler.reconcile, batch_delay_s=BATCH_DELAY_S)
     keys = KeyMapper(context)
-    watches.on_delete(context.informers.zone_units, reconciler.forget_unit)
     watches.watch(context.informers.zone_units, keys.zones_for_zone_unit, controller)
     watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
     watches.watch(context.informers.providers, keys.zones_for_provider, controller)

@@ -69,7 +69,6 @@ from controllers.providers.shared.gauges import DNSSEC_ERROR, SIGNATURE_EXPIRY
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, KubeError, RetryableError
 from kube.informer import Change, Informer
-from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey
 from zonemodel.name import ancestors
 from zonemodel.records import RecordType
@@ -96,7 +95,6 @@ class KeyManager:
         self.parents = parents
         self.clock = ClockWatcher(context.wall_clock, context.now)
         self.secrets = Informer(client, SECRETS, KeySecret.parse, namespace=namespace)
-        self._written: MutationCache[KeySecret] = MutationCache(context.now)
         self._zones: dict[ObjectKey, ZoneKeys] = {}
 
     @asynccontextmanager
@@ -121,14 +119,16 @@ class KeyManager:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     def zones_for_secret(self, change: Change[KeySecret]) -> list[ObjectKey]:
-        if change.new is None:
-            self._written.forget(change.key)
         # A standby place follows the Secret of another server group.
         return [key for key, zone in self._zones.items() if zone.secret_key == change.key or zone.is_moving]
 
     def zones_for_clock_jump(self, jump: ClockJump) -> list[ObjectKey]:
         _log.warning("system clock jumped", seconds=jump.size_s, signed_zones=len(self._zones))
         return list(self._zones)
+
+    def has_keys(self, key: ObjectKey) -> bool:
+        """Return whether DNSSEC applied to a zone when it was last prepared."""
+        return key in self._zones
 
     def forget(self, key: ObjectKey) -> None:
         """Drop a zone's cached state. Its Secret stays, because the parent may still have the DS record."""
@@ -146,8 +146,8 @@ class KeyManager:
         if active is None or active.group is None or view.conflicting_zones:
             return
         domain = view.parts[0].spec.zone.domain_name
-        own = self._get_secret(self._secret_key(view.key.namespace, domain, view.group))
-        kept = self._get_secret(self._secret_key(view.key.namespace, domain, active.group))
+        own = self.secrets.get(self._secret_key(view.key.namespace, domain, view.group))
+        kept = self.secrets.get(self._secret_key(view.key.namespace, domain, active.group))
         if own is not None and kept is not None and own.private_keys.items() <= kept.private_keys.items():
             await self._delete(own)
 
@@ -176,7 +176,7 @@ class KeyManager:
             KubeError: Writing the Secret failed in a way that a retry can fix. Other failures are in the result.
         """
         secret_key = self._secret_key(inputs.key.namespace, inputs.domain, inputs.group)
-        secret = self._get_secret(secret_key)
+        secret = self.secrets.get(secret_key)
         handed_over = self._find_handed_over_secret(inputs, secret)
         ring = _newest_ring(handed_over or secret, inputs.published)
         if not _dnssec_applies(ring, inputs):
@@ -254,10 +254,6 @@ class KeyManager:
     def _secret_key(self, namespace: str, domain: str, group: str) -> ObjectKey:
         return ObjectKey(self._namespace, secret_name(namespace, domain, group))
 
-    def _get_secret(self, key: ObjectKey) -> KeySecret | None:
-        cached = self.secrets.get(key)
-        return self._written.latest(key, cached.meta if cached else None, cached)
-
     def _require_access(self) -> None:
         if not self._namespace:
             raise KeyUnavailableError(
@@ -285,7 +281,7 @@ class KeyManager:
         """Return the Secret of the namespace that the zone is moving from, unless it has been copied already."""
         if inputs.moved_from is None:
             return None
-        source = self._get_secret(self._secret_key(inputs.moved_from, inputs.domain, inputs.group))
+        source = self.secrets.get(self._secret_key(inputs.moved_from, inputs.domain, inputs.group))
         if source is None or source.ring is None or not source.ring.is_in_use:
             return None
         own_ring = own.ring if own else None
@@ -316,7 +312,7 @@ class KeyManager:
         zone.ds_mismatch = False
         zone.clock_offset_s = self.clock.offset_s()
 
-        source = self._get_secret(self._secret_key(inputs.key.namespace, inputs.domain, active.group))
+        source = self.secrets.get(self._secret_key(inputs.key.namespace, inputs.domain, active.group))
         ring = _newest_ring(source, active.published)
         if source is not None and ring is not None and ring.is_in_use:
             # A rollover that was requested during the move takes place after it.
@@ -530,7 +526,6 @@ class KeyManager:
                 raise KeyUnavailableError(zone.problem) from error
             return False  # The existing keys can still refresh signatures.
         secret = KeySecret.parse(stored)
-        self._written.record(zone.secret_key, secret.meta.resource_version, secret)
         zone.load(secret, secret.ring or ring)
         return True
 

@@ -74,9 +74,9 @@ from controllers.providers.shared.status import StatusDelay
 from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Channel, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventType
 from controllers.runtime.writes import send_patches
+from kube import own_writes
 from kube.client import Client
 from kube.informer import Change
-from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectReference
 
 CREATED: Final = "HostedZoneCreated"
@@ -128,9 +128,8 @@ class ZoneUnitReconciler:
         self._context = context
         self._informers = informers
         self._intervals = intervals
-        self._mutations: MutationCache[HostedObject] = MutationCache(context.now)
         self.writer = HostedZoneWriter(client)
-        self._publisher = SnapshotPublisher(self.writer, self._mutations, context.wall_clock)
+        self._publisher = SnapshotPublisher(self.writer, context.wall_clock)
         delays_s = {StatusDelay.PENDING: intervals.pending_s, StatusDelay.OUTAGE: intervals.outage_s}
         self._reporter = StatusReporter(context, delays_s, partial(ObjectReference.from_key, HOSTED_ZONES))
         self._caches: dict[ObjectKey, ZoneCache] = {}
@@ -141,21 +140,14 @@ class ZoneUnitReconciler:
         self.secondaries = SecondaryZones(client, self.refreshed.publish, context.wall_clock)
         self.catalogs = Catalogs(context.informers.zone_units, informers.hosted_zones)
 
-    def forget_object(self, key: ObjectKey) -> None:
-        """Drop the cached state of a deleted HostedZone."""
-        self._mutations.forget(key)
-
-    def forget_unit(self, key: ObjectKey) -> None:
-        """Drop the cached state of a deleted ZoneUnit."""
-        self._reporter.forget_unit(key)
-
     def is_own_status(self, change: Change[ZoneUnit]) -> bool:
         """Return whether an event only shows a status that this reconciler has written."""
         return change.old is not None and change.new is not None and self._reporter.is_echo(change.old, change.new)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Publish the zone's snapshot and update its status from the name servers' reports."""
-        view = gather(self._context, self._informers, self._mutations, key)
+        self._reporter.start_reconcile(key)
+        view = gather(self._context, self._informers, key)
         decision = decide_publication(view, self._context.binding)
         self._dnssec.export_expiry(view)
         match decision.action:
@@ -235,7 +227,10 @@ class ZoneUnitReconciler:
 
     async def _renew_signatures(self, key: ObjectKey) -> float:
         """Keep the published records signed while nothing new can be published. Return the delay until the next check."""
-        view = gather(self._context, self._informers, self._mutations, key)
+        if self._dnssec.has_keys(key):
+            # This reconcile may have stored keys or a snapshot before it failed. Older ones must not be signed again.
+            await own_writes.wait_until_cached()
+        view = gather(self._context, self._informers, key)
         main, manifest = view.main, view.manifest
         if main is None or manifest is None or not manifest.spec.soa_signatures:
             return inf
@@ -458,7 +453,6 @@ def setup_zone_unit_controller(
         initial_cost=lambda key: len(context.informers.zone_units.keys_by_index(ZONE_INDEX, key)),
     )
     keys = KeyMapper(context, by_domain=True)
-    watches.on_delete(context.informers.zone_units, reconciler.forget_unit)
 
     def zones_for_zone_unit(change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
         if not reconciler.is_own_status(change):
@@ -496,7 +490,6 @@ def setup_zone_unit_controller(
             if isinstance(obj, ManifestObject) and (change.old is None or change.new is None):
                 yield from keys.zones_with_domain(obj.spec.domain_name)
 
-    watches.on_delete(informers.hosted_zones, reconciler.forget_object)
     watches.watch(informers.hosted_zones, zones_for_hosted_zone, controller)
     watches.watch(informers.endpoint_slices, zones_for_endpoint_slice, controller)
     return (

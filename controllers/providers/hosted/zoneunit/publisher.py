@@ -28,7 +28,7 @@ from controllers.providers.hosted.zoneunit.content import (
     reject_dangling_replacements,
 )
 from controllers.providers.hosted.zoneunit.generated import GeneratedZone
-from controllers.providers.hosted.zoneunit.layout import PagePlan, SnapshotLayout, build_layout, infer_page_count
+from controllers.providers.hosted.zoneunit.layout import SnapshotLayout, build_layout, infer_page_count
 from controllers.providers.hosted.zoneunit.name_servers import redirecting_keys
 from controllers.providers.hosted.zoneunit.serial import SerialAllocator, supersedes
 from controllers.providers.hosted.zoneunit.snapshot import (
@@ -45,7 +45,6 @@ from controllers.providers.hosted.zoneunit.snapshot import (
 from controllers.providers.hosted.zoneunit.stale import StaleServerTracker
 from controllers.providers.hosted.zoneunit.ttl_history import build_annotations
 from controllers.providers.hosted.zoneunit.view import (
-    HostedObject,
     HostedView,
     ManifestObject,
     PageObject,
@@ -57,7 +56,6 @@ from controllers.providers.shared.view import ItemCache
 from controllers.runtime.metrics import DRIFT_REPAIRS
 from controllers.runtime.writes import run_concurrently
 from kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError
-from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION, ServerState
 from zonemodel.name import Fqdn
@@ -217,16 +215,10 @@ class _Commit:
 
 
 class SnapshotPublisher:
-    """A snapshot publisher that records its writes in `mutations` until the informer sees them."""
+    """The publisher of a zone's snapshots, as a manifest and its pages."""
 
-    def __init__(
-        self,
-        writer: HostedZoneWriter,
-        mutations: MutationCache[HostedObject],
-        wall_clock: Callable[[], datetime],
-    ) -> None:
+    def __init__(self, writer: HostedZoneWriter, wall_clock: Callable[[], datetime]) -> None:
         self._writer = writer
-        self._mutations = mutations
         self._serials = SerialAllocator(wall_clock)
         self._wall_clock = wall_clock
 
@@ -308,8 +300,7 @@ class SnapshotPublisher:
     ) -> ManifestObject:
         """Like `_commit`, but with the primary's serial. The history gets no entries, because no RecordSet has any."""
         assert zone.serial is not None, "a copy has a serial"
-        missing_pages = (page for page in layout.pages if not self._page_exists(view, page))
-        await run_concurrently(self._create_page(view, main, page) for page in missing_pages)
+        await self._create_missing_pages(view, main, layout)
 
         existing = view.manifest
         if existing is not None:
@@ -322,7 +313,6 @@ class SnapshotPublisher:
 
         plan = ManifestPlan(layout, zone.serial, None, _build_mark(main), (), view.group, zone.secondary)
         manifest = await self._writer.publish(view.key, main, plan, existing)
-        self._mutations.record(view.key, manifest.meta.resource_version, manifest)
         history.record_manifest(manifest.meta, zone.serial)
         history.advance(layout.digest, zone.serial, {}, (page.name for page in layout.pages))
         return manifest
@@ -334,7 +324,6 @@ class SnapshotPublisher:
         active = [meta for meta in metas if not meta.deleting]
         for meta in active:
             await self._writer.delete(meta)
-            self._mutations.forget(meta.key)
         state.forget_publication()
         return len(active)
 
@@ -368,8 +357,6 @@ class SnapshotPublisher:
                 waits_s.append(remaining_s)
 
         await run_concurrently(self._writer.delete(page.meta) for page in unused)
-        for page in unused:
-            self._mutations.forget(page.meta.key)
         return min(waits_s, default=None)
 
     async def _sync_history(
@@ -430,8 +417,7 @@ class SnapshotPublisher:
         self, view: HostedView, main: ZoneUnit, layout: SnapshotLayout, history: SnapshotHistory, signing: Signing
     ) -> ManifestObject:
         """Write the missing pages and then, unless it is up to date, the manifest. Record the result in `history`."""
-        missing_pages = (page for page in layout.pages if not self._page_exists(view, page))
-        await run_concurrently(self._create_page(view, main, page) for page in missing_pages)
+        await self._create_missing_pages(view, main, layout)
 
         existing, discarded_serial = view.manifest, None
         if existing is not None:
@@ -450,7 +436,6 @@ class SnapshotPublisher:
         plan = self._plan_manifest(commit, view.group)
         is_repair = commit.repairs_manifest  # This compares with the history, which is about to change.
         manifest = await self._writer.publish(view.key, main, plan, existing)
-        self._mutations.record(view.key, manifest.meta.resource_version, manifest)
 
         history.record_manifest(manifest.meta, plan.serial)
         if commit.changes_content:
@@ -499,14 +484,9 @@ class SnapshotPublisher:
     def _now_s(self) -> int:
         return int(self._wall_clock().timestamp())
 
-    async def _create_page(self, view: HostedView, main: ZoneUnit, page: PagePlan) -> None:
-        meta = await self._writer.create_page(view.key, main, page, view.group)
-        self._mutations.record(meta.key, meta.resource_version, PageObject(meta, view.key, page.digest))
-
-    def _page_exists(self, view: HostedView, page: PagePlan) -> bool:
-        if page.name in view.pages:
-            return True
-        return self._mutations.latest(ObjectKey(view.key.namespace, page.name), None, None) is not None
+    async def _create_missing_pages(self, view: HostedView, main: ZoneUnit, layout: SnapshotLayout) -> None:
+        missing = (page for page in layout.pages if page.name not in view.pages)
+        await run_concurrently(self._writer.create_page(view.key, main, page, view.group) for page in missing)
 
 
 def _awaits_names(view: HostedView, main: ZoneUnit) -> bool:

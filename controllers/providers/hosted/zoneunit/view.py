@@ -51,7 +51,6 @@ from controllers.providers.shared.view import (
 from controllers.providers.shared.zoneclass_rules import evaluate_zone_class
 from kube.client import Client
 from kube.informer import Informer
-from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import (
     AWAITS_CUT_ANNOTATION,
@@ -232,16 +231,14 @@ def _replaces(new: ZoneUnit, old: ZoneUnit) -> bool:
     return is_renamed or is_moved
 
 
-def gather(
-    context: ControllerContext, informers: HostedInformers, mutations: MutationCache[HostedObject], key: ObjectKey
-) -> HostedView:
+def gather(context: ControllerContext, informers: HostedInformers, key: ObjectKey) -> HostedView:
     """Read a zone's reconcile inputs from the informer caches."""
     zone_unit = gather_zone_unit(context, key)
     found = informers.hosted_zones.by_index(ZONE_INDEX, key)
-    manifest = _get_manifest(informers, mutations, key)
+    manifest = _get_manifest(informers, key)
     group = zone_unit.parts[0].spec.zone.group if zone_unit.parts else _group_of_snapshot(manifest)
     slices = informers.slices_of(group)
-    same_domain = _find_conflicting_zones(context, informers, mutations, zone_unit.parts[0]) if zone_unit.parts else ()
+    same_domain = _find_conflicting_zones(context, informers, zone_unit.parts[0]) if zone_unit.parts else ()
     other = find_other_place(context.informers.zone_units, zone_unit.parts[0]) if zone_unit.parts else None
     return HostedView(
         key=key,
@@ -257,7 +254,7 @@ def gather(
         conflicting_zones=tuple(each for each in same_domain if each.group == group),
         group=group,
         other_place=other,
-        other_manifest=_get_manifest(informers, mutations, other.key) if other is not None else None,
+        other_manifest=_get_manifest(informers, other.key) if other is not None else None,
     )
 
 
@@ -266,21 +263,18 @@ def _group_of_snapshot(manifest: ManifestObject | None) -> str:
 
 
 def _find_conflicting_zones(
-    context: ControllerContext, informers: HostedInformers, mutations: MutationCache[HostedObject], part: ZoneUnit
+    context: ControllerContext, informers: HostedInformers, part: ZoneUnit
 ) -> Iterator[ConflictingZone]:
     for unit in context.informers.zone_units.by_index(DOMAIN_INDEX, part.spec.zone.domain_name):
         if unit.spec.zone.place_key != part.spec.zone.place_key:
             zone_class = get_zone_class(context, unit)
-            manifest = _get_manifest(informers, mutations, unit.key)
+            manifest = _get_manifest(informers, unit.key)
             yield ConflictingZone(unit, zone_class, manifest, get_stored_class(context, zone_class))
 
 
-def _get_manifest(
-    informers: HostedInformers, mutations: MutationCache[HostedObject], key: ObjectKey
-) -> ManifestObject | None:
+def _get_manifest(informers: HostedInformers, key: ObjectKey) -> ManifestObject | None:
     cached = informers.hosted_zones.get(key)
-    latest = mutations.latest(key, cached.meta if cached is not None else None, cached)
-    return latest if isinstance(latest, ManifestObject) else None
+    return cached if isinstance(cached, ManifestObject) else None
 
 
 class PublishAction(Enum):

@@ -118,7 +118,7 @@ class HostedZoneWriter:
     async def _fetch_spec(self, key: ObjectKey) -> HostedZoneSpec:
         return HostedZoneSpec.model_validate((await self.fetch(key))["spec"])
 
-    async def create_page(self, key: ObjectKey, owner: ZoneUnit, page: PagePlan, group: str) -> ObjectMeta:
+    async def create_page(self, key: ObjectKey, owner: ZoneUnit, page: PagePlan, group: str) -> None:
         """Create a page, or reuse an identical one. Raises KubeError if another object has its name."""
         spec = {
             "page": {
@@ -128,7 +128,7 @@ class HostedZoneWriter:
             }
         }
         try:
-            obj = await self._client.create(
+            await self._client.create(
                 HOSTED_ZONES, _build_object(key.namespace, page.name, owner, spec, labels=group_labels(group))
             )
         except AlreadyExists:
@@ -136,7 +136,6 @@ class HostedZoneWriter:
             parsed = parse_hosted_object(obj)
             if not isinstance(parsed, PageObject) or parsed.digest != page.digest:
                 raise _name_conflict_error(parsed) from None
-        return ObjectMeta.parse(obj, all_annotations=True)
 
     async def publish(
         self, key: ObjectKey, owner: ZoneUnit, plan: ManifestPlan, previous: ManifestObject | None

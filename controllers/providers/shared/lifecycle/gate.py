@@ -27,8 +27,8 @@ from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, own
 from zonemodel.records import RecordType, encode_bodies
 from zonemodel.records.txt import join_strings
 
-_HOST_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.HTTPS, RecordType.SVCB})
-"""An alias is listed with the type that it answers with."""
+_TRAFFIC_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.HTTPS, RecordType.SVCB})
+"""The types that decide where a hostname's traffic goes. An alias is listed with the type that it answers with."""
 _CUT_TYPES: Final = frozenset({RecordType.NS, RecordType.DNAME})
 _MAX_LISTED: Final = 3
 _FIX: Final = "Use another name, or ask the Zone's owner for a grant that lists this one."
@@ -62,7 +62,7 @@ def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> I
     live = {
         (plan.item.source.tenant, plan.item.name)
         for plan in plans
-        if plan.held and plan.item.source.type in _HOST_TYPES
+        if plan.held and plan.item.source.type in _TRAFFIC_TYPES
     }
     leaving = {plan.item.name_and_type: plan.item.source for plan in plans if plan.held and plan.item.deleting}
     refused = {(plan.item.source.tenant, *plan.item.name_and_type) for plan in plans if plan.foreign and plan.blocked}
@@ -183,12 +183,12 @@ def _find_competing(item: Item, holders: Holders) -> list[RemoteRecord]:
 def _find_deciding(item: Item, hostnames: Sequence[Fqdn], listing: Listing) -> list[RemoteRecord]:
     """Return the records that decide where the clients of an item's name, or of these other hostnames, go."""
     # The NS records at the apex are the zone's own.
-    own_types = _HOST_TYPES if item.source.name == APEX else _HOST_TYPES | {RecordType.NS}
+    own_types = _TRAFFIC_TYPES if item.source.name == APEX else _TRAFFIC_TYPES | {RecordType.NS}
     at_name = [record for record in listing.at_name(item.name) if record.type in own_types]
     controlled = (record for name in hostnames for record in listing.at_name(name))
     above = (record for name in names_above(item) for record in listing.at_name(name))
     return [
         *at_name,
-        *(record for record in controlled if record.type in _HOST_TYPES),
+        *(record for record in controlled if record.type in _TRAFFIC_TYPES),
         *(record for record in above if record.type in _CUT_TYPES),
     ]

@@ -91,7 +91,6 @@ class Lifecycle:
 
     def forget_unit(self, part: ObjectKey) -> None:
         """Drop the cached state of a deleted ZoneUnit."""
-        self._reporter.forget_unit(part)
         self._owners.forget(part)
 
     def zones_using_identity(self, identity: ObjectKey) -> list[ObjectKey]:
@@ -100,6 +99,7 @@ class Lifecycle:
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Reconcile all ZoneUnit parts of a zone. Raises KubeError."""
+        self._reporter.start_reconcile(key)
         view = gather_zone_unit(self._context, key)
         phase = determine_phase(view, self._context.binding)
         resync = Requeue(self._provider.intervals.resync_s)

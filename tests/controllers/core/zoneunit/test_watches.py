@@ -12,7 +12,6 @@ from controllers.api.zone import Zone
 from controllers.core.state.authority import domain_keys
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.controller import OverlapTracker
-from controllers.core.zoneunit.writer import Expectations
 from kube.informer import Change
 from tests.controllers.core.build import ZONE, inputs, record_set, units, zone
 
@@ -30,7 +29,7 @@ def tracker() -> OverlapTracker:
     informers: Any = SimpleNamespace(
         zones=SimpleNamespace(by_index=by_domain), directory=SimpleNamespace(unit_of=lambda _: UNIT)
     )
-    return OverlapTracker(informers, Expectations())
+    return OverlapTracker(informers)
 
 
 def test_child_zone_is_enqueued_only_when_the_spec_of_its_parent_changes(tracker: OverlapTracker) -> None:

@@ -19,8 +19,6 @@ from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
 from controllers.core.zoneunit.writer import (
-    EXPECTATION_TIMEOUT_S,
-    Expectations,
     ZoneUnitWriter,
     _differs,
     _is_still_valid,
@@ -29,7 +27,7 @@ from kube.client import Client, PropagationPolicy
 from kube.errors import Conflict, Forbidden, Invalid, StatusCause, TooLarge
 from kube.objects import ResourceRef
 from kube.transport import ClientConfig
-from tests.controllers.core.build import ZONE, deleting, inputs, meta, provider, record_set, unit, units, zone
+from tests.controllers.core.build import deleting, inputs, meta, provider, record_set, unit, units, zone
 
 EMPTY_COMPOSITION = Composition(MergedZoneUnit({}, {}, {}), None, {}, zone_needs_finalizer=True)
 
@@ -122,7 +120,7 @@ async def test_part_is_emptied_before_it_is_deleted() -> None:
     for spec, requested in ((further, "change"), (further.model_copy(update={"record_sets": ()}), "delete")):
         client = Recorder()
         parts = [unit(main, metadata=with_finalizer), unit(spec, metadata=with_finalizer)]
-        await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(units=parts), composed)
+        await ZoneUnitWriter(client).write_zone_units(inputs(units=parts), composed)
         assert client.requested == [f"{requested} example.part-1"]
 
 
@@ -130,7 +128,7 @@ async def test_invalid_item_does_not_block_zone_unit_creation() -> None:
     client = Recorder()
     large = record_set("large", type="TXT", txt={"values": ["x" * 3000]})
     composed = compose(inputs(record_set("bad", "bad"), large))
-    write_failures = await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(), composed)
+    write_failures = await ZoneUnitWriter(client).write_zone_units(inputs(), composed)
     assert client.requested == ["create example bad,large", "create example large"]
     reported = apply_write_failures(composed, write_failures).record_results
     assert {key.name: each.reason for key, each in reported.items()} == {
@@ -144,9 +142,7 @@ async def test_only_part_0_is_created_empty(part: int, made: list[str]) -> None:
     client, composed = Recorder(), compose(inputs(record_set("bad", "bad")))
     assert composed.parts is not None
     spec = composed.parts[0].model_copy(update={"part": part})
-    write_failures = await ZoneUnitWriter(client, Expectations()).write_zone_units(
-        inputs(), replace(composed, parts={part: spec})
-    )
+    write_failures = await ZoneUnitWriter(client).write_zone_units(inputs(), replace(composed, parts={part: spec}))
     assert client.requested[1:] == made
     assert (write_failures[part].stored is None) is bool(part)
 
@@ -159,7 +155,7 @@ async def test_rejected_finalizer_is_reported_and_does_not_block_others(error: E
     composed = compose(inputs(*claims))
     client.failure = error
     zone_inputs = inputs(*claims, zone=zone({"finalizers": [CORE_FINALIZER]}))
-    failures = await ZoneUnitWriter(client, Expectations()).add_finalizers(zone_inputs, composed)
+    failures = await ZoneUnitWriter(client).add_finalizers(zone_inputs, composed)
     assert failures == {claims[0].key: "no"}
     left = apply_finalizer_failures(composed, failures)
     assert left.parts is not None
@@ -176,9 +172,7 @@ async def test_oversized_reconcile_request_does_not_fail_the_write() -> None:
     asking = zone({"finalizers": [CORE_FINALIZER], "annotations": {RECONCILE_REQUEST: "x" * 200_000}})
     part = unit(composed.parts[0], metadata={"finalizers": [CORE_FINALIZER]})
     client.failure = TooLarge("no", code=413, reason="RequestEntityTooLarge")
-    written = await ZoneUnitWriter(client, Expectations()).write_zone_units(
-        inputs(zone=asking, units=[part]), EMPTY_COMPOSITION
-    )
+    written = await ZoneUnitWriter(client).write_zone_units(inputs(zone=asking, units=[part]), EMPTY_COMPOSITION)
     assert written == {}
     assert client.requested == ["example"]
 
@@ -188,7 +182,7 @@ async def test_finalizer_is_kept_while_the_record_set_has_an_item() -> None:
     with_finalizer = Composition(
         EMPTY_COMPOSITION.current, None, {}, zone_needs_finalizer=True, needs_finalizer=frozenset({claim.key})
     )
-    await ZoneUnitWriter(client, Expectations()).remove_finalizers(inputs(claim), with_finalizer)
+    await ZoneUnitWriter(client).remove_finalizers(inputs(claim), with_finalizer)
     assert client.requested == []
 
 
@@ -199,7 +193,7 @@ async def test_core_finalizer_is_removed_after_the_provider_finalizer(
     client, composed = Recorder(), compose(inputs(record_set("www")))
     assert composed.parts is not None
     part = unit(composed.parts[0], metadata=deleting(finalizers=[CORE_FINALIZER, *providers]))
-    await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(units=[part]), EMPTY_COMPOSITION)
+    await ZoneUnitWriter(client).write_zone_units(inputs(units=[part]), EMPTY_COMPOSITION)
     assert client.requested == requested
 
 
@@ -207,20 +201,9 @@ def terminating(version: str) -> RecordSet:
     return record_set("www", metadata={**deleting(), "finalizers": [CORE_FINALIZER], "resourceVersion": version})
 
 
-async def test_finalizer_removal_is_not_repeated_while_the_cache_is_stale() -> None:
-    client = Recorder()
-    writer = ZoneUnitWriter(client, Expectations())
-    for version in ("7", "7", "8"):
-        await writer.remove_finalizers(inputs(terminating(version)), EMPTY_COMPOSITION)
-    assert len(client.requested) == 2
-    await writer.remove_finalizers(inputs(), EMPTY_COMPOSITION)
-    await writer.remove_finalizers(inputs(terminating("8")), EMPTY_COMPOSITION)
-    assert len(client.requested) == 3, "state for deleted objects must be dropped"
-
-
 async def test_finalizer_removal_is_retried_after_a_conflict() -> None:
     client = Recorder()
-    writer = ZoneUnitWriter(client, Expectations())
+    writer = ZoneUnitWriter(client)
     client.failure = Conflict("modified", code=409, reason="Conflict")
     assert await writer.remove_finalizers(inputs(terminating("7")), EMPTY_COMPOSITION) == {terminating("7").key: ""}
     assert await writer.remove_finalizers(inputs(terminating("7")), EMPTY_COMPOSITION) == {}
@@ -234,7 +217,7 @@ async def test_finalizer_conflict_postpones_a_whole_dynamic_update() -> None:
     given, client = inputs(*dynamic, static), Recorder()
     composed = replace(compose(given), zone_needs_finalizer=False)
     client.failure = Conflict("stale")
-    failures = await ZoneUnitWriter(client, Expectations()).add_finalizers(given, composed)
+    failures = await ZoneUnitWriter(client).add_finalizers(given, composed)
     parts = apply_finalizer_failures(composed, failures).parts
     assert parts is not None
     assert [item.key for item in parts[0].record_sets] == [static.key]
@@ -244,7 +227,7 @@ async def test_further_part_is_created_without_its_invalid_item() -> None:
     client, composed = Recorder(), compose(inputs(record_set("bad", "bad"), record_set("good")))
     assert composed.parts is not None
     further = replace(composed, parts={1: composed.parts[0].model_copy(update={"part": 1})})
-    await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(), further)
+    await ZoneUnitWriter(client).write_zone_units(inputs(), further)
     assert client.requested[1:] == ["create example.part-1 good"]
 
 
@@ -256,13 +239,13 @@ async def test_zone_is_released_only_when_it_is_terminating_and_cleaned_up(
     metadata: dict[str, Any], is_needed: bool, requested: list[str]
 ) -> None:
     client, composed = Recorder(), replace(EMPTY_COMPOSITION, zone_needs_finalizer=is_needed)
-    await ZoneUnitWriter(client, Expectations()).remove_finalizers(inputs(zone=zone(metadata)), composed)
+    await ZoneUnitWriter(client).remove_finalizers(inputs(zone=zone(metadata)), composed)
     assert client.requested == requested
 
 
 async def test_zone_units_of_an_empty_terminating_zone_are_deleted() -> None:
     client, given = Recorder(), inputs(zone=zone(deleting()), units=units(compose(inputs())))
-    await ZoneUnitWriter(client, Expectations()).write_zone_units(given, compose(given))
+    await ZoneUnitWriter(client).write_zone_units(given, compose(given))
     assert client.requested == ["delete example"]
 
 
@@ -270,22 +253,13 @@ async def test_reconcile_request_is_copied_once_and_only_to_part_0() -> None:
     request = {"annotations": {RECONCILE_REQUEST: "now"}}
     client, composed = Recorder(), compose(inputs(record_set("www")))
     assert composed.parts is not None
-    writer, main = ZoneUnitWriter(client, Expectations()), composed.parts[0]
+    writer, main = ZoneUnitWriter(client), composed.parts[0]
     both = replace(composed, parts={0: main, 1: main.model_copy(update={"part": 1})})
     await writer.write_zone_units(inputs(zone=zone(request)), both)
     assert [each["metadata"]["name"] for each in client.created if "annotations" in each["metadata"]] == ["example"]
     client.requested.clear()
     await writer.write_zone_units(inputs(zone=zone(request), units=[unit(main, metadata=request)]), EMPTY_COMPOSITION)
     assert client.requested == []
-
-
-def test_write_that_never_reaches_the_cache_stops_blocking_the_zone() -> None:
-    now = 0.0
-    expectations = Expectations(lambda: now)
-    expectations.expect_write(ZONE, ZONE, "")
-    assert not expectations.satisfied(ZONE, [])
-    now = EXPECTATION_TIMEOUT_S
-    assert expectations.satisfied(ZONE, [])
 
 
 async def test_status_rejection_with_causes_is_raised_without_another_request(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -296,7 +270,7 @@ async def test_status_rejection_with_causes_is_raised_without_another_request(mo
     monkeypatch.setattr(client, "patch_json", reject)
     monkeypatch.setattr(client, "list", None)
     with pytest.raises(Invalid):
-        await ZoneUnitWriter(client, Expectations()).write_status(RECORD_SETS, claim.meta, claim.status)
+        await ZoneUnitWriter(client).write_status(RECORD_SETS, claim.meta, claim.status)
 
 
 @pytest.mark.parametrize(("second", "is_marked"), [("edited", True), ("unchanged", False), ("revoked", False)])
@@ -315,7 +289,7 @@ async def test_write_is_marked_only_if_a_dynamic_update_changes_several_parts(se
     a, b = whole.spec.record_sets
     desired = split(a.model_copy(update=updates["edited"]), b.model_copy(update=updates[second]))
     client, given = Recorder(), inputs(*claims, units=stored)
-    await ZoneUnitWriter(client, Expectations()).write_zone_units(given, replace(compose(given), parts=desired))
+    await ZoneUnitWriter(client).write_zone_units(given, replace(compose(given), parts=desired))
     assert "change example" in client.requested
     assert any(WRITE_IN_PROGRESS in str(operations) for operations in client.patches) is is_marked
 
@@ -365,7 +339,7 @@ async def test_unsupported_part_is_discarded_only_after_part_0_has_its_items(
     elif problem == "reverted item":
         composed = apply_finalizer_failures(composed, {claims[1].key: ""})
 
-    await ZoneUnitWriter(client, Expectations()).write_zone_units(zone_inputs, composed)
+    await ZoneUnitWriter(client).write_zone_units(zone_inputs, composed)
 
     patched = [(call.kwargs["name"], call.args[1]["metadata"]) for call in merge_patches.call_args_list]
     if problem is not None:

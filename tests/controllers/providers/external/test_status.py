@@ -262,7 +262,7 @@ class FakeReporter:
 
     def requeue_after(self, *_: object) -> None: ...
 
-    forget_zone = requeue_after
+    start_reconcile = forget_zone = requeue_after
 
     def add_finalizers(self, *_: object) -> list[PatchSequence]:
         return []

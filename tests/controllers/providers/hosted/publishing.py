@@ -25,7 +25,6 @@ from controllers.providers.hosted.zoneunit.view import (
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter
 from kube.client import Client
 from kube.errors import AlreadyExists, NotFound
-from kube.mutation_cache import MutationCache
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY, build_items, header, unit, zone_class
 from zonemodel.hosted_zone import HostedZoneSpec
 from zonemodel.snapshot import Snapshot, assemble
@@ -90,7 +89,6 @@ class Publishing:
         self.clock = lambda: float(next(ticks))
         self.publisher = SnapshotPublisher(
             HostedZoneWriter(cast(Client, self.store)),
-            MutationCache(self.clock),
             lambda: START + timedelta(seconds=self.passed_s),
         )
         self.cache, self.signing = ZoneCache(), Signing(self.signing.config)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from datetime import timedelta
 from math import inf
 from unittest.mock import AsyncMock, Mock
@@ -14,6 +15,7 @@ from controllers.providers.hosted.parameters import DAY_S, DnssecPolicy
 from controllers.providers.hosted.zoneunit import controller
 from controllers.providers.hosted.zoneunit.view import PublishAction, PublishDecision
 from controllers.providers.shared.reporter import StatusReporter
+from kube import own_writes
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY, build_items
 from tests.controllers.providers.hosted.harness import INTERVALS, item
 from tests.controllers.providers.hosted.publishing import START, Publishing
@@ -82,6 +84,26 @@ async def test_aging_signatures_are_renewed(steps: Steps) -> None:
     steps.zone.passed_s = 20 * DAY_S
     await steps.renew()
     assert steps.signatures != before
+
+
+async def test_renewal_reads_the_snapshot_that_its_reconcile_has_published(steps: Steps) -> None:
+    zone = steps.zone
+    await steps.publish_signed()
+    stale = zone.view().manifest
+    zone.passed_s = 20 * DAY_S
+    await zone.publish(item("www"), item("new"))
+    zone.overrides["manifest"] = stale
+    informer = own_writes.UnseenWrites(lambda _: not zone.overrides)
+
+    def deliver_event() -> None:
+        zone.overrides.clear()
+        informer.check(KEY)
+
+    with own_writes.collect():
+        informer.expect(own_writes.Write(KEY, "uid", "2"))
+        asyncio.get_running_loop().call_later(1, deliver_event)
+        assert await steps.renew() > DAY_S
+    assert "new" in zone.names()
 
 
 async def test_fresh_signatures_are_replaced_when_the_keys_change(steps: Steps) -> None:

@@ -118,11 +118,9 @@ class ZoneUnitReconciler:
         self._book = book
         self._reporter = StatusReporter(context, {StatusDelay.PENDING: 0.0, StatusDelay.OUTAGE: 0.2})
 
-    def forget_unit(self, key: ObjectKey) -> None:
-        self._reporter.forget_unit(key)
-
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         view, reporter = gather_zone_unit(self._context, key), self._reporter
+        reporter.start_reconcile(key)
         book, main = self._book, view.main
         match determine_phase(view, self._context.binding):
             case ZoneUnitPhase.IGNORE:
@@ -195,7 +193,6 @@ def setup_zone_unit_controller(
     reconciler = ZoneUnitReconciler(client, context, identities, book)
     controller = Controller("notebook-zone-unit", reconciler.reconcile, batch_delay_s=BATCH_DELAY_S)
     keys = KeyMapper(context)
-    watches.on_delete(context.informers.zone_units, reconciler.forget_unit)
     watches.watch(context.informers.zone_units, keys.zones_for_zone_unit, controller)
     watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
     watches.watch(context.informers.providers, keys.zones_for_provider, controller)

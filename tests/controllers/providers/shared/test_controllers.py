@@ -16,7 +16,6 @@ from controllers.providers.external.config import BINDING
 from controllers.providers.registration import ProviderContext, ProviderOptions, ProviderRegistration
 from controllers.providers.shared.context import SharedInformers
 from controllers.providers.shared.keys import KeyMapper
-from controllers.providers.shared.reporter import StatusReporter
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
@@ -77,11 +76,7 @@ def test_zone_class_status_change_reconciles_no_zone(mapper: KeyMapper) -> None:
 
 
 @pytest.mark.parametrize("provider", REGISTRATIONS, ids=lambda each: each.name)
-async def test_provider_watches_only_while_leading(
-    provider: ProviderRegistration, context: ProviderContext, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    forgotten: list[ObjectKey] = []
-    monkeypatch.setattr(StatusReporter, "forget_unit", lambda _, key: forgotten.append(key))
+async def test_provider_watches_only_while_leading(provider: ProviderRegistration, context: ProviderContext) -> None:
     attached, shared = provider.enable(ProviderOptions("system", provider.binding)).attach(context), context.informers
     informers: list[Informer[Any]] = [shared.providers, shared.zone_classes, shared.zone_units, *attached.informers]
     async with attached.lead() as running:
@@ -89,10 +84,9 @@ async def test_provider_watches_only_while_leading(
         assert all(each._handlers for each in informers)
         for controller in running.controllers:
             controller._start_initial_pass()  # Until then, some controllers only collect their keys.
-        for new, expected in ((unit(), []), (None, [unit().key])):
+        for new in (unit(), None):
             for handler in shared.zone_units._handlers:
                 handler(Change(unit().key, unit(), new))
-            assert forgotten == expected
         running.conversions.notify(ObjectKey("team", "class"))
         assert len(queues["zone-unit"]) == len(queues["zone-class"]) == 1
     assert not any(each._handlers for each in informers)

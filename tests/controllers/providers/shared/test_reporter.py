@@ -121,6 +121,14 @@ async def test_first_status_tolerates_only_a_newer_spec(
         await send_patches(client, writer.report(stale.spec.zone.ref.key, [stale], RESULT, [()], [()]))
 
 
+async def test_written_status_is_remembered_for_one_reconcile(client: Client) -> None:
+    unit, writer = await create_unit(client), reporter(client)
+    await send_patches(client, writer.save_state(unit, {"step": "one"}))
+    assert writer.get_status(unit) != unit.status
+    writer.start_reconcile(unit.spec.zone.place_key)
+    assert writer.get_status(unit) == unit.status
+
+
 async def test_consecutive_writes_succeed_before_cache_updates(client: Client) -> None:
     unit = await create_unit(client)
     writer = reporter(client)
