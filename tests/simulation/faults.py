@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from typing import Any, Final, cast
@@ -17,6 +18,7 @@ from tests.simulation.world import Process
 
 TAKEOVER_S: Final = 25.0
 """Long enough for a Lease to expire and for the other manager to start its controllers."""
+_WATCH: Final = re.compile(rb"GET \S*/(?P<plural>\w+)\?watch=true")
 _HTTP_WRITES: Final = (b"POST /", b"PUT /", b"PATCH /", b"DELETE /")
 
 
@@ -68,6 +70,18 @@ def delayed_watch(cluster: Cluster, component: str, plural: str) -> AbstractCont
         return packet.destination.name == component and path in packet.request
 
     return cluster.world.network.blocking(is_event)
+
+
+def lag_watches(cluster: Cluster, bounds_s: Callable[[str, str], tuple[float, float]]) -> None:
+    """From now on, delay each watch event by a random time within `bounds_s(component, plural)`. Their order stays."""
+
+    def lag_s(packet: Packet) -> float:
+        watch = _WATCH.match(packet.request)
+        if watch is None:
+            return 0.0
+        return cluster.world.scheduler.uniform(*bounds_s(packet.destination.name, watch["plural"].decode()))
+
+    cluster.world.network.lag_s = lag_s
 
 
 def cut_off(cluster: Cluster, component: str, other: str = API) -> AbstractContextManager[None]:

@@ -63,6 +63,8 @@ class Network:
         """Pairs of a process name and an address to which it cannot connect."""
         self.services: dict[str, list[str]] = {}
         """Virtual addresses. Each connection to one goes to a random address in its list."""
+        self.lag_s: Callable[[Packet], float] | None = None
+        """Returns the further delay of the data that a TCP server sends."""
         self._held: dict[VirtualSocket, None] = {}
         self._sequence = count()
         self.descriptors = count(FIRST_DESCRIPTOR)
@@ -111,9 +113,9 @@ class Network:
         wildcard = WILDCARDS[":" in host]
         return self._bound.get((kind, host, port)) or self._bound.get((kind, wildcard, port))
 
-    def send(self, arrive: Callable[[], None]) -> None:
-        """Call `arrive` after a random delay."""
-        due = self._world.now + self._world.scheduler.uniform(*LATENCY_S)
+    def send(self, arrive: Callable[[], None], lag_s: float = 0.0) -> None:
+        """Call `arrive` after `lag_s` and a random delay."""
+        due = self._world.now + lag_s + self._world.scheduler.uniform(*LATENCY_S)
         heapq.heappush(self._in_flight, (due, next(self._sequence), arrive))
 
     def next_arrival(self) -> float:
@@ -298,7 +300,10 @@ class VirtualSocket:
         if peer is None or not self._is_open:
             return
         peer._arriving.append(partial(peer._receive, data))
-        self._network.send(peer._on_arrival)
+        lag_s = 0.0
+        if self._network.lag_s is not None and peer._is_client:
+            lag_s = self._network.lag_s(Packet(self.process, peer.process, peer._request))
+        self._network.send(peer._on_arrival, lag_s)
 
     # Receiving
 

@@ -7,7 +7,7 @@ import traceback
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cache, partial
 from typing import Final
 
 from tests.simulation import faults
@@ -109,6 +109,7 @@ def _run_contested(seed: int, numbers: Sequence[int]) -> Report:
 def _run_one_by_one(seed: int, numbers: Sequence[int], installation: Installation) -> Report:
     dice = Dice(str(seed)).about("exact")
     with run_cluster(installation.features, seed) as cluster:
+        _lag_watches(cluster, dice.about("lag"))
         writes = _trace_writes(cluster)
         run = ExactRun(cluster, installation)
         taken: list[int] = []
@@ -136,6 +137,7 @@ def _run_upgrades(seed: int, numbers: Sequence[int]) -> Report:
         dice = Dice(str(seed)).about("values").about(number)
         installation = upgrades.draw_installation(dice, seed + number)
         with run_cluster(installation.features, seed) as cluster:
+            _lag_watches(cluster, dice.about("lag"))
             writes = _trace_writes(cluster)
             release = upgrades.Release(cluster, installation)
             release.note(f"step {number}: edit and revert the values of {installation}")
@@ -151,6 +153,17 @@ def _run_upgrades(seed: int, numbers: Sequence[int]) -> Report:
     return report
 
 
+def _lag_watches(cluster: Cluster, dice: Dice) -> None:
+    """Give each watch of each component a lag of its own, so that some caches are always behind others."""
+
+    @cache
+    def bounds_s(component: str, plural: str) -> tuple[float, float]:
+        longest_s = dice.about(component).pick(plural, (0.005, 0.05, 0.5))
+        return longest_s / 10, longest_s
+
+    faults.lag_watches(cluster, bounds_s)
+
+
 def _with_log(transcript: list[str], cluster: Cluster) -> list[str]:
     log = [str(each) for each in cluster.world.log if each.level != "info"]
     return sorted([*transcript, *log], key=lambda line: float(line.partition(" ")[0]))
@@ -164,6 +177,7 @@ def _run_overlapping(seed: int, numbers: Sequence[int]) -> Report:
     dice = Dice(str(seed))
     installation = draw_installation(dice.about("installation"))
     with run_cluster(installation.features, seed) as cluster:
+        _lag_watches(cluster, dice.about("lag"))
         writes = _trace_writes(cluster)
         run = Run(cluster, installation, edits.repeat_edit)
         taken: list[int] = []

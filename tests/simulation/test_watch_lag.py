@@ -1,0 +1,82 @@
+"""Late watch events cause few rejected writes, because a reconcile sees what the previous one wrote."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any
+
+import pytest
+
+from kube.client import Client
+from kube.errors import KubeError
+from tests.simulation import faults
+from tests.simulation.cluster import MANAGERS, Cluster, Features, run_cluster
+from tests.simulation.site import SHOP, Site, create_namespaces
+from tests.simulation.test_orphans import run_tracked_zone
+from tests.simulation.test_tracked_zone import NEW, OLD, expose, ingress
+
+pytestmark = pytest.mark.slow
+
+LAG_S = (0.05, 0.5)
+MAX_REJECTED_SHARE = 0.06
+LABELS = [f"app{number}" for number in range(6)]
+SETTLE_S = 15.0
+
+
+def count_writes(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> tuple[Counter[str], Counter[str]]:
+    """Return the managers' writes and the rejected ones among them, by resource. Leases and Events do not count."""
+    sent: Counter[str] = Counter()
+    rejected: Counter[str] = Counter()
+    request = Client._request
+
+    async def count(client: Client, method: str, path: str, *arguments: Any, **options: Any) -> bytes:
+        in_namespace = path.partition("/namespaces/")[2]
+        resource = "/".join(in_namespace.split("/")[1::2])
+        is_managers_write = method != "GET" and cluster.world.current.name in MANAGERS
+        is_counted = is_managers_write and resource not in ("", "leases", "events")
+        sent[resource] += is_counted
+        try:
+            return await request(client, method, path, *arguments, **options)
+        except KubeError:
+            rejected[resource] += is_counted
+            raise
+
+    monkeypatch.setattr(Client, "_request", count)
+    return sent, rejected
+
+
+def check_rejections(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Create, edit and delete six Ingresses."""
+    cluster = site.cluster
+    sent, rejected = count_writes(cluster, monkeypatch)
+    faults.lag_watches(cluster, lambda component, _: LAG_S if component in MANAGERS else (0, 0))
+
+    def settle(*addresses: str) -> None:
+        started = cluster.world.now
+        for label in LABELS:
+            site.public.wait_for(label, *addresses)
+        assert cluster.world.now - started > 4 * LAG_S[0], "a change passes through four watches"
+        cluster.world.sleep(SETTLE_S)
+
+    for address in (OLD, NEW):
+        for label in LABELS:
+            expose(site, label, address)
+        settle(address)
+    cluster.delete(*(ingress(label, SHOP) for label in LABELS))
+    settle()
+    assert rejected.total() / sent.total() <= MAX_REJECTED_SHARE, (rejected, sent)
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_few_writes_are_rejected_in_a_hosted_zone(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    with run_cluster(Features(sources=frozenset({"ingress"})), seed) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "example")
+        site.create()
+        cluster.apply(site.public.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}]))
+        check_rejections(site, monkeypatch)
+
+
+def test_few_writes_are_rejected_in_a_tracked_zone(monkeypatch: pytest.MonkeyPatch) -> None:
+    with run_tracked_zone("route53") as (site, _):
+        check_rejections(site, monkeypatch)
