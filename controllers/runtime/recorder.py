@@ -16,6 +16,7 @@ from enum import StrEnum
 from typing import Any, Final
 
 import structlog
+from cachetools import LRUCache
 
 from controllers.runtime import metrics
 from kube import system
@@ -100,7 +101,7 @@ class _KeyedRateLimit:
     def __init__(self, rate_per_s: float, burst: int) -> None:
         self._rate_per_s = rate_per_s
         self._burst = burst
-        self._buckets: OrderedDict[int, TokenBucket] = OrderedDict()
+        self._buckets: LRUCache[int, TokenBucket] = LRUCache(_CACHE_SIZE)
 
     def try_acquire(self, key: Hashable) -> bool:
         now = asyncio.get_running_loop().time()
@@ -108,9 +109,6 @@ class _KeyedRateLimit:
         bucket = self._buckets.get(digest)
         if bucket is None:
             bucket = self._buckets[digest] = TokenBucket(self._rate_per_s, self._burst, now)
-        self._buckets.move_to_end(digest)
-        if len(self._buckets) > _CACHE_SIZE:
-            self._buckets.popitem(last=False)
         return bucket.try_acquire(now)
 
 
@@ -134,7 +132,7 @@ class EventRecorder:
         self._clock = clock
         self._is_generated = is_generated
         self._pending: OrderedDict[_EventKey, _PendingEvent] = OrderedDict()
-        self._recorded: OrderedDict[_EventKey, _RecordedEvent] = OrderedDict()
+        self._recorded: LRUCache[_EventKey, _RecordedEvent] = LRUCache(_CACHE_SIZE)
         self._object_limit = _KeyedRateLimit(self._policy.object_rate_per_s, self._policy.object_burst)
         self._normal_limit = _KeyedRateLimit(self._policy.normal_rate_per_s, self._policy.normal_burst)
         self._routine_limit = _KeyedRateLimit(self._policy.routine_rate_per_s, self._policy.routine_burst)
@@ -218,17 +216,11 @@ class EventRecorder:
             except NotFound:
                 pass  # The Event has expired; create a new one.
             else:
-                self._cache_event(event_key, _RecordedEvent(cached.key, count, now))
+                self._recorded[event_key] = _RecordedEvent(cached.key, count, now)
                 return
         manifest = self._build_event(event_key, pending)
         await self._client.create(EVENTS, manifest)
-        self._cache_event(event_key, _RecordedEvent(ObjectKey.parse(manifest), pending.count, now))
-
-    def _cache_event(self, event_key: _EventKey, recorded: _RecordedEvent) -> None:
-        self._recorded[event_key] = recorded
-        self._recorded.move_to_end(event_key)
-        if len(self._recorded) > _CACHE_SIZE:
-            self._recorded.popitem(last=False)
+        self._recorded[event_key] = _RecordedEvent(ObjectKey.parse(manifest), pending.count, now)
 
     def _build_event(self, event_key: _EventKey, pending: _PendingEvent) -> dict[str, Any]:
         regarding = event_key.regarding

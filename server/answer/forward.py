@@ -10,6 +10,7 @@ from contextlib import aclosing, suppress
 from typing import Final
 
 import structlog
+from cachetools import FIFOCache
 from dns.rcode import Rcode
 
 from kube import system
@@ -52,7 +53,7 @@ class UpdateForwarder:
         self._keys = keys
         self._pending: Counter[object] = Counter()
         self._buckets: dict[object, TokenBucket] = {}
-        self._verified: dict[object, TokenBucket] = {}
+        self._verified: FIFOCache[object, TokenBucket] = FIFOCache(_MAX_VERIFIED)
         self._next_rejection_at = -math.inf
         self._is_draining = False
         self._is_idle = asyncio.Event()
@@ -119,8 +120,6 @@ class UpdateForwarder:
         sender = (query.client, _read_key_name(query))
         if rcode in _PROCESSED and sender[1] is not None:
             self._verified[sender] = self._verified.pop(sender, _new_bucket(UDP_VERIFIED_RATE_PER_S))
-            if len(self._verified) > _MAX_VERIFIED:
-                del self._verified[next(iter(self._verified))]
         elif rcode == Rcode.NOTAUTH:
             self._verified.pop(sender, None)
 

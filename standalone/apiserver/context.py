@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, field
 from typing import TypeVar
+
+from cachetools import FIFOCache
 
 from kube.timestamp import format_now
 from standalone.apiserver.admission import AdmissionChain
@@ -21,25 +22,6 @@ from standalone.store.record import Key, Record
 from standalone.store.store import Store
 
 MAX_FRAME_CACHE_BYTES = 2 * 1024 * 1024
-
-
-class FrameCache:
-    """A size-limited cache of encoded watch events, so that each event is encoded once for all watchers."""
-
-    def __init__(self) -> None:
-        self._frames: OrderedDict[Hashable, bytes] = OrderedDict()
-        self._bytes = 0
-
-    def get(self, key: Hashable) -> bytes | None:
-        return self._frames.get(key)
-
-    def put(self, key: Hashable, frame: bytes) -> None:
-        """Add a frame, evicting the oldest frames if the cache is full."""
-        self._frames[key] = frame
-        self._bytes += len(frame)
-        while self._bytes > MAX_FRAME_CACHE_BYTES:
-            _, dropped = self._frames.popitem(last=False)
-            self._bytes -= len(dropped)
 
 
 BUILTIN_STRATEGIES: Mapping[tuple[str, str], Strategy] = {
@@ -63,7 +45,8 @@ class ApiContext:
     registry: Registry
     admission: AdmissionChain = field(default_factory=AdmissionChain)
     now: Callable[[], str] = format_now
-    frames: FrameCache = field(default_factory=FrameCache)
+    frames: FIFOCache[Hashable, bytes] = field(default_factory=lambda: FIFOCache(MAX_FRAME_CACHE_BYTES, getsizeof=len))
+    """Encoded watch events, so that each is encoded once for all watchers."""
     executor: SerialExecutor = field(default_factory=SerialExecutor)
     slow_executor: SerialExecutor = field(default_factory=SerialExecutor)
     """Runs validation that can take seconds, so that it does not delay writes of other kinds."""

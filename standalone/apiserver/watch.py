@@ -94,7 +94,8 @@ class Watch:
         if frame is None:
             body = encode_object(resource, record, self.response_format, at_version=event.version)
             frame = _encode_frame(event_type, body)
-            self.api.frames.put(cache_key, frame)
+            if len(frame) <= self.api.frames.maxsize:
+                self.api.frames[cache_key] = frame
         return frame
 
     def _encode_bookmark(self, annotations: dict[str, str] | None = None) -> bytes:

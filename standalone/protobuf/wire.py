@@ -1,4 +1,4 @@
-"""A minimal protobuf decoder that produces JSON values and skips unknown fields."""
+"""Conversion of protobuf messages to JSON values, without generated classes. Unknown fields are skipped."""
 
 from __future__ import annotations
 
@@ -6,69 +6,35 @@ import base64
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from enum import IntEnum
 from typing import Any
 
 import orjson
+from google.protobuf import empty_pb2, unknown_fields  # type: ignore[import-untyped] # no stubs are installed
+from google.protobuf.message import DecodeError  # type: ignore[import-untyped] # no stubs are installed
 
 from kube.timestamp import format_time
 
-
-class WireType(IntEnum):
-    """The protobuf wire types, excluding the deprecated group types."""
-
-    VARINT = 0
-    FIXED64 = 1
-    LENGTH = 2
-    FIXED32 = 5
-
-
-_MAX_VARINT_BYTES = 10
-_FIXED_BYTES = {WireType.FIXED64: 8, WireType.FIXED32: 4}
+_VARINT, _LENGTH_DELIMITED = 0, 2
+"""The only wire types that the supported Kubernetes messages use."""
 
 
 def iter_fields(data: bytes) -> Iterator[tuple[int, int | bytes]]:
-    """Yield (field number, value) pairs. Varints are ints and all other values are bytes.
+    """Yield (field number, value) for each varint and each length-delimited field, in order.
 
-    Raises ValueError if the message is truncated or uses an unsupported wire type.
+    Raises ValueError if the message is truncated or malformed.
     """
-    position, end = 0, len(data)
-    while position < end:
-        key, position = _read_varint(data, position)
-        number, wire_type = key >> 3, key & 7
-        if number == 0:
-            raise ValueError(f"field number 0 at byte {position}")
-        if wire_type == WireType.VARINT:
-            value, position = _read_varint(data, position)
-            yield number, value
-            continue
-        if wire_type == WireType.LENGTH:
-            size, position = _read_varint(data, position)
-        elif wire_type in _FIXED_BYTES:
-            size = _FIXED_BYTES[WireType(wire_type)]
-        else:
-            raise ValueError(f"field {number}: wire type {wire_type} is not supported")
-        if position + size > end:
-            raise ValueError(f"field {number}: length is {size} bytes, but only {end - position} remain")
-        yield number, data[position : position + size]
-        position += size
+    try:
+        parsed = empty_pb2.Empty.FromString(data)  # It declares no fields, so it keeps all of them as unknown.
+    except DecodeError:
+        raise ValueError("the message is truncated or malformed") from None
+    for field in unknown_fields.UnknownFieldSet(parsed):
+        if field.wire_type in (_VARINT, _LENGTH_DELIMITED):
+            yield field.field_number, field.data
 
 
 def to_int64(value: int) -> int:
     """Interpret an unsigned varint as a signed 64-bit integer."""
     return value - (1 << 64) if value >= 1 << 63 else value
-
-
-def _read_varint(data: bytes, position: int) -> tuple[int, int]:
-    value = 0
-    for count in range(_MAX_VARINT_BYTES):
-        if position + count >= len(data):
-            raise ValueError("truncated varint")
-        byte = data[position + count]
-        value |= (byte & 0x7F) << (7 * count)
-        if byte < 0x80:
-            return value & ((1 << 64) - 1), position + count + 1
-    raise ValueError(f"the varint at byte {position} is longer than {_MAX_VARINT_BYTES} bytes")
 
 
 Converter = Callable[[int | bytes], Any]

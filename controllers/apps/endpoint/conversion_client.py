@@ -6,12 +6,12 @@ Backoff is shared per API, so that endpoints do not each wait for an unavailable
 from __future__ import annotations
 
 import asyncio
-from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
 import structlog
+from cachetools import TTLCache
 from pydantic import ValidationError
 
 from controllers.api.endpoint import (
@@ -130,12 +130,6 @@ CACHE_TTL_S: Final = 600.0
 BACKOFF: Final = Backoff(first_s=1.0, base_s=2.0, cap_s=30.0)
 
 
-@dataclass(frozen=True, slots=True)
-class _CacheEntry:
-    result: EndpointConversionResult
-    until: float
-
-
 @dataclass(slots=True)
 class _Outage:
     failures: int
@@ -162,15 +156,17 @@ class EndpointConversionClient:
         self._client = client
         self._clock = clock
         self._timeout_s = timeout_s
-        self._cache: OrderedDict[tuple[ResourceRef, ConversionInput], _CacheEntry] = OrderedDict()
+        self._cache = TTLCache[tuple[ResourceRef, ConversionInput], EndpointConversionResult](
+            MAX_CACHE_ENTRIES, CACHE_TTL_S, clock
+        )
         self._outages: dict[ResourceRef, _Outage] = {}
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_REQUESTS)
 
     async def convert(self, api: ResourceRef, conversion_input: ConversionInput) -> EndpointConversionResult:
         """Convert an endpoint to RecordSet fragments. API errors are returned as an EndpointFailure."""
         cached = self._cache.get((api, conversion_input))
-        if cached is not None and cached.until > self._clock():
-            return cached.result
+        if cached is not None:
+            return cached
         async with self._semaphore:
             outage = self._outages.get(api)
             if outage is not None and outage.until > self._clock():
@@ -208,10 +204,7 @@ class EndpointConversionClient:
             return
         self._outages.pop(api, None)
         if not isinstance(result, EndpointFailure):
-            self._cache[api, conversion_input] = _CacheEntry(result, self._clock() + CACHE_TTL_S)
-            self._cache.move_to_end((api, conversion_input))
-            if len(self._cache) > MAX_CACHE_ENTRIES:
-                self._cache.popitem(last=False)
+            self._cache[api, conversion_input] = result
 
     def _record_outage(self, api: ResourceRef, result: EndpointFailure, started: float) -> None:
         """Extend the API's backoff. Requests that were in flight together count as one failure."""

@@ -16,6 +16,8 @@ from itertools import accumulate
 from operator import xor
 from typing import Any, Final
 
+from cachetools import FIFOCache
+
 from controllers.api.derived import Derivation, find_derivation
 from controllers.api.endpoint_group import OWNER_NAME_LABEL, source_endpoint
 from controllers.api.group import API_VERSION, CHANGED_BY_ANNOTATION, DELETED_BY_ANNOTATION, ZONES
@@ -149,7 +151,7 @@ class HistoryRecorder:
         self._trusts_users = trusts_users
         self._client, self._informers = client, informers
         self._zones: defaultdict[ObjectKey, _ZoneState] = defaultdict(_ZoneState)
-        self._superseded: dict[tuple[ObjectKey, int], ObjectMeta] = {}
+        self._superseded: FIFOCache[tuple[ObjectKey, int], ObjectMeta] = FIFOCache(MAX_SUPERSEDED)
         self._controller = Controller(
             "history",
             self._reconcile,
@@ -187,8 +189,6 @@ class HistoryRecorder:
         """Remember recent authors, because a RecordSet can change again before its ZoneUnit is observed."""
         if change.old and (change.new is None or change.new.meta.generation != change.old.meta.generation):
             self._superseded[change.key, change.old.meta.generation] = change.old.meta
-            if len(self._superseded) > MAX_SUPERSEDED:
-                del self._superseded[next(iter(self._superseded))]
 
     def _observe_unit(self, change: Change[ZoneUnit]) -> None:
         zone = old_and_new(change)[-1].spec.zone.ref.key

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final
 
+from cachetools import FIFOCache
+
 from controllers.api.group import GROUP
 from controllers.api.meta import ProviderRef
 from controllers.api.provider import ConversionWebhook, Provider, ProviderVersion
@@ -183,7 +185,9 @@ class ContractCache:
     """A cache of compiled Provider versions. An entry is recompiled when its version changes."""
 
     def __init__(self) -> None:
-        self._compiled: dict[tuple[str, str], tuple[ProviderVersion, Contract | UnresolvedVersion]] = {}
+        self._compiled: FIFOCache[tuple[str, str], tuple[ProviderVersion, Contract | UnresolvedVersion]] = FIFOCache(
+            CACHE_SIZE
+        )
 
     def resolve(self, provider: Provider | None, ref: ProviderRef) -> Contract | UnresolvedVersion:
         """Return the contract of a served version. `provider` is None if the Provider does not exist."""
@@ -212,8 +216,5 @@ class ContractCache:
         if cached is not None and (cached[0] is version or cached[0] == version):
             return cached[1]
         compiled = compile_contract(provider, version)
-        self._compiled.pop(key, None)
-        if len(self._compiled) >= CACHE_SIZE:
-            self._compiled.pop(next(iter(self._compiled)))
         self._compiled[key] = (version, compiled)
         return compiled
