@@ -80,6 +80,10 @@ class WorkQueue(Generic[K]):
         """Whether no key is queued or being processed."""
         return not self._queued and not self._processing
 
+    def is_waiting(self, key: K) -> bool:
+        """Return whether a key was added since `get` last returned it. Delayed and background keys do not count."""
+        return key in self._queued or key in self._dirty
+
     def add(self, key: K, *, is_urgent: bool = False) -> None:
         """Enqueue a key unless it is already queued. An urgent one goes to the front of its namespace's backlog."""
         self._background.pop(key, None)

@@ -78,6 +78,19 @@ async def test_only_the_group_of_an_expensive_turn_rests(cpu: Cpu) -> None:
     assert await wait_s("costly", 0) == pytest.approx(fairness.MAX_REST_S, abs=iterations_s)
 
 
+async def test_paused_turn_is_not_charged_and_waits_in_line_again(cpu: Cpu) -> None:
+    scheduler = FairScheduler()
+    loop = asyncio.get_running_loop()
+    before = loop.time()
+    async with scheduler.turn("group", "paused") as turn:
+        cpu.used_s += 0.001
+        async with turn.pause(), scheduler.turn("group", "costly"):
+            cpu.used_s += 0.5
+        cpu.used_s += 0.002
+        assert turn.cpu_s == pytest.approx(0.003)
+        assert loop.time() - before >= 0.5
+
+
 async def test_backlog_of_one_namespace_does_not_delay_another() -> None:
     queue: WorkQueue[ObjectKey] = WorkQueue(namespace_limit=2)
     backlog = [ObjectKey("busy", str(number)) for number in range(5)]

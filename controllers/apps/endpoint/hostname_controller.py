@@ -40,7 +40,7 @@ from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Blocked, Controller, Requeue, Watches, same_cost
 from kube.fairness import TimeSlice, Turn
-from kube.objects import ResourceRef
+from kube.objects import ObjectKey, ResourceRef
 
 _log = structlog.get_logger(__name__)
 
@@ -73,7 +73,8 @@ class HostnameController:
         )
         published = set(hostname_keys(context.record_sets.values(), context))
         self._limit = HostnameLimit(max_hostnames, map(self._gather, published))
-        self.statuses = StatusController(context, informers, namespace)
+        self._unfinished: set[HostnameKey] = set()
+        self.statuses = StatusController(context, informers, namespace, self._will_report)
         retirement = AddressRetirer(context)
         self._writer = RecordSetWriter(context.client, retirement, self._validate_in_turn)
         self.controller: Controller[HostnameKey] = Controller(
@@ -108,6 +109,7 @@ class HostnameController:
     async def reconcile(self, key: HostnameKey) -> Requeue | None:
         """Gather a hostname's inputs, decide, write its RecordSets, and report to each of its sources."""
         delays_s: list[float] = []
+        self._unfinished.add(key)
         async with self._context.scheduler.turn(group=key.namespace, member=key.name) as turn:
             inputs = self._gather(key)
             if not self._admit(inputs):
@@ -118,12 +120,16 @@ class HostnameController:
                 decision = await decide(inputs, partial(self._convert, turn, delays_s), self._delay)
 
         decision, was_rejected = await self._writer.apply(decision)
+        self._unfinished.discard(key)
         await self._report(decision)
 
         if was_rejected or any(each.failure and each.failure.reason in REJECTION_REASONS for each in decision.plans):
             delays_s.append(REJECTED_RETRY_S)
         delays_s += (each.recheck_s for each in decision.kept.values() if each.recheck_s is not None)
         return Requeue(min(delays_s)) if delays_s else None
+
+    def _will_report(self, key: ObjectKey) -> bool:
+        return key in self._unfinished or self.controller.queue.is_waiting(HostnameKey(*key))
 
     def _admit(self, inputs: HostnameInputs) -> bool:
         fits = self._limit.admit(inputs)

@@ -67,7 +67,7 @@ class EndpointInformers:
     def create(cls, context: AppContext) -> EndpointInformers:
         """Create the informers and add indexes to the shared ones. Call this before starting any informer."""
         endpoints = Informer(context.client, ENDPOINT_RECORD_SETS, parse_endpoint_record_set)
-        endpoints.add_index(SUFFIX_INDEX, lambda endpoint: _domains(_requested_hostnames(endpoint)))
+        endpoints.add_index(SUFFIX_INDEX, _requested_domains)
         endpoints.add_index(NAMESPACE_INDEX, lambda endpoint: (endpoint.meta.namespace,))
         endpoints.add_index(HOSTNAME_INDEX, endpoint_hostnames)
         endpoints.add_index(REQUEST_INDEX, lambda endpoint: endpoint.spec.hostnames)
@@ -234,10 +234,8 @@ def gather(
     target_namespace = namespace or key.namespace
     record_sets = [each for each in _find_labeled(context, key) if is_trusted(each, context, namespace)]
     sources = _order_sources(context, informers.endpoints.by_index(HOSTNAME_INDEX, key), record_sets, target_namespace)
-    grantees = {}
-    for name in (key.namespace, target_namespace):
-        meta = context.namespaces.get(ObjectKey("", name))
-        grantees[name] = meta.labels if meta is not None else None
+    namespaces = {name: context.namespaces.get(ObjectKey("", name)) for name in (key.namespace, target_namespace)}
+    grantees = {name: meta.labels if meta is not None else None for name, meta in namespaces.items()}
     return HostnameInputs(key, sources, record_sets, target_namespace, grantees, context, informers)
 
 
@@ -347,5 +345,5 @@ def _requested_hostnames(endpoint: EndpointRecordSet) -> list[str]:
     return [*endpoint.spec.hostnames, *(each.hostname for each in read_skipped_hostnames(endpoint))]
 
 
-def _domains(hostnames: Iterable[str]) -> set[str]:
-    return {domain for hostname in hostnames for domain in domain_suffixes(hostname)}
+def _requested_domains(endpoint: EndpointRecordSet) -> set[str]:
+    return {domain for hostname in _requested_hostnames(endpoint) for domain in domain_suffixes(hostname)}

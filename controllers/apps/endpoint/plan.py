@@ -237,9 +237,8 @@ def _find_conversion_api(provider: ProviderRef, inputs: HostnameInputs) -> Resou
     for local in inputs.context.local_conversions:
         if local.provider == provider:
             return local.resource
-    return EndpointFailure(
-        EndpointReason.CONVERSION_UNSUPPORTED, f"No EndpointProviderCapability exists for provider {label}."
-    )
+    message = f"No EndpointProviderCapability exists for provider {label}."
+    return EndpointFailure(EndpointReason.CONVERSION_UNSUPPORTED, message)
 
 
 def plan_hostname(
@@ -408,9 +407,8 @@ def _check_grant(
         if namespace == zone.meta.namespace:
             continue
         if labels is None:
-            return EndpointFailure(
-                EndpointReason.NAMESPACE_NOT_RESOLVED, f"The labels of namespace {namespace} are not known yet."
-            )
+            message = f"The labels of namespace {namespace} are not known yet."
+            return EndpointFailure(EndpointReason.NAMESPACE_NOT_RESOLVED, message)
         result = inputs.context.evaluate_grant(zone, labels, fragment.name, fragment.type, adopts=adopts)
         if not result.accepted:
             return EndpointFailure(EndpointReason.NOT_ALLOWED_BY_ZONE, f"Namespace {namespace}: {result.message}")
@@ -462,9 +460,7 @@ def _selected_by(zone: Zone, existing: RecordSet | None, inputs: HostnameInputs)
 
 def _selected_annotation(placement: Placement, owner: ObjectKey) -> dict[str, str]:
     published = [key for key, each in placement.verdicts.items() if each.reason in PUBLISHED]
-    if not published or owner in published:
-        return {}
-    return {SELECTED_ANNOTATION: published[0].name}
+    return {SELECTED_ANNOTATION: published[0].name} if published and owner not in published else {}
 
 
 def _find_holder(zone: Zone, spec: RecordSetSpec, inputs: HostnameInputs) -> RecordSet | None:
@@ -490,11 +486,8 @@ def _new_name(zone: Zone, fragment: Fragment, inputs: HostnameInputs) -> str:
     live = [each for each in inputs.record_sets if not each.deleting]
     usual = record_set_name(inputs.owner.key, inputs.hostname, zone, fragment)
     existing = inputs.record_set(usual)
-    if (
-        existing is None
-        or not existing.deleting
-        or not any(can_replace(fragment.type, each.spec.type) for each in live)
-    ):
+    is_terminating = existing is not None and existing.deleting
+    if not is_terminating or not any(can_replace(fragment.type, each.spec.type) for each in live):
         return usual
     names = (hashed_name(usual, (usual, str(number))) for number in range(ALTERNATE_NAMES))
     return next((name for name in names if inputs.record_set(name) is None), usual)
@@ -529,14 +522,9 @@ def is_programmed(record_set: RecordSet) -> bool:
 def previous_zones(plan: HostnamePlan, inputs: HostnameInputs) -> list[Zone]:
     """Return the Zones that a hostname is moving out of: they have its RecordSets, and are not terminating."""
     current = {each.zone.key for each in inputs.placements()}
-    found = {zone.key: zone for zone in _answering_parents(plan, inputs) if zone.key not in current}
-    for existing in inputs.record_sets:
-        zone = inputs.zone_for(existing)
-        if zone is None or zone.deleting or existing.deleting:
-            continue
-        if zone.key not in current:
-            found[zone.key] = zone
-    return list(found.values())
+    occupied = filter(None, (inputs.zone_for(each) for each in inputs.record_sets if not each.deleting))
+    zones = {zone.key: zone for zone in chain(_answering_parents(plan, inputs), occupied)}
+    return [zone for zone in zones.values() if zone.key not in current and not zone.deleting]
 
 
 def _answering_parents(plan: HostnamePlan, inputs: HostnameInputs) -> Iterator[Zone]:

@@ -110,11 +110,8 @@ class AddressRetirer:
         annotations = (source or existing).meta.annotations
         if zone.deleting or not _wants_withdrawals(zone, annotations):
             return False
-        return (
-            self._supports_withdrawal(zone.spec.provider)
-            and not lost_conflict(existing, self._context)
-            and self._is_granted(existing, zone)
-        )
+        is_supported = self._supports_withdrawal(zone.spec.provider)
+        return is_supported and not lost_conflict(existing, self._context) and self._is_granted(existing, zone)
 
     def _is_granted(self, existing: RecordSet, zone: Zone) -> bool:
         """Return whether the Zone grants the record. Ungranted records must not use up the Zone's withdrawal limit.
@@ -155,9 +152,8 @@ class AddressRetirer:
             return
         uncached = self._uncached.setdefault(retired.zone.key, set())
         if context.count_withdrawals(retired.zone.key) + len(uncached - {key}) >= MAX_WITHDRAWALS:
-            self._warn(
-                retired, f"Zone {retired.zone.key} has reached the limit of {MAX_WITHDRAWALS} RecordWithdrawals."
-            )
+            detail = f"Zone {retired.zone.key} has reached the limit of {MAX_WITHDRAWALS} RecordWithdrawals."
+            self._warn(retired, detail)
             return
         uncached.add(key)
         try:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Final
 
@@ -46,7 +46,14 @@ _KNOWN_REASONS: Final = frozenset({*Reason, *EndpointReason})
 class StatusController:
     """The writer of statuses, their Events and their gauges. Create one for each leader term."""
 
-    def __init__(self, context: AppContext, informers: EndpointInformers, namespace: str | None) -> None:
+    def __init__(
+        self,
+        context: AppContext,
+        informers: EndpointInformers,
+        namespace: str | None,
+        will_report: Callable[[ObjectKey], bool],
+    ) -> None:
+        self._will_report = will_report
         self._context = context
         self._endpoints = informers.endpoints
         self._namespace = namespace
@@ -62,6 +69,7 @@ class StatusController:
         )
         self._reports: dict[ObjectKey, dict[str, HostnameReport]] = {}
         """By source and then by hostname. They describe the cached version of the source."""
+        self._postponed: set[ObjectKey] = set()
         self._unreported = UnreportedChanges(context.wall_clock)
         self._gauges = UnprogrammedGauges(lambda: context.wall_clock().timestamp())
         self._counted: dict[ObjectKey, list[tuple[str, str]]] = {}
@@ -92,6 +100,8 @@ class StatusController:
             if endpoint is None or key in self._endpoints.undecodable:
                 return None
             is_planned = not endpoint.deleting and all(each in reports for each in endpoint.spec.hostnames)
+            if is_planned and self._postpone(key, reports):
+                return None
             status = build_status(endpoint, reports, context, format_time(context.wall_clock())) if is_planned else None
         if endpoint.deleting:
             await self._remove_go_finalizer(endpoint.meta)
@@ -108,6 +118,17 @@ class StatusController:
             await context.client.patch_merge(ENDPOINT_RECORD_SETS, patch, **key._asdict(), subresource="status")
             self._emit_events(endpoint, status)
         return None
+
+    def _postpone(self, key: ObjectKey, reports: dict[str, HostnameReport]) -> bool:
+        """Drop the reports that are about to be replaced, so that the status does not show half of a change."""
+        outdated = [each for each in reports if self._will_report(ObjectKey(key.namespace, each))]
+        if key in self._postponed or len(reports) == 1 or not outdated:
+            self._postponed.discard(key)  # Waiting more than once would let constant changes hold the status back.
+            return False
+        for hostname in outdated:
+            del reports[hostname]
+        self._postponed.add(key)
+        return True
 
     async def _remove_go_finalizer(self, meta: ObjectMeta) -> None:
         if GO_ENDPOINT_FINALIZER not in meta.finalizers:
@@ -126,10 +147,8 @@ class StatusController:
         if not is_generated(endpoint):
             self._emit_condition_events(regarding, endpoint.status, status)
         known = set(find_private_addresses(endpoint.status))
-        for message in find_private_addresses(status):
-            if message not in known:
-                self._context.recorder.event(regarding, EventType.WARNING, PRIVATE_ADDRESS_EVENT, message)
-                break
+        if message := next((each for each in find_private_addresses(status) if each not in known), None):
+            self._context.recorder.event(regarding, EventType.WARNING, PRIVATE_ADDRESS_EVENT, message)
 
     def _emit_condition_events(
         self, regarding: ObjectReference, old: EndpointRecordSetStatus, new: EndpointRecordSetStatus
@@ -155,6 +174,7 @@ class StatusController:
         self._count_hostnames(change.key, change.new.status if change.new is not None else None)
         if not is_same_request(change.old, change.new):
             self._reports.pop(change.key, None)
+            self._postponed.discard(change.key)
         return (change.key,)
 
     def _map_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:

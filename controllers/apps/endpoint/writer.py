@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Awaitable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import groupby
 
 import structlog
 
@@ -55,8 +55,8 @@ class RecordSetWriter:
         # A rejected write fails its plan, so the rules now keep what that plan would have replaced.
         decision = replace(decision, plans=[await self._apply_plan(each) for each in decision.plans])
         accepted = [await _try_write(each.key, self._apply(each)) for each in previous if not each.up_to_date]
-        for record_sets in _by_zone(decision.deleted):
-            await self._delete_together(record_sets, decision.inputs, decision.plans)
+        for _, in_zone in groupby(sorted(decision.deleted, key=record_key), key=record_key):
+            await self._delete_together(list(in_zone), decision.inputs, decision.plans)
         for existing, values in find_outdated_annotations(decision.plans, decision.frozen.values()):
             accepted.append(await _try_write(existing.key, self._annotate(existing.meta, values)))
         return decision, not all(accepted)
@@ -152,13 +152,6 @@ def _is_dropped_family(existing: RecordSet, plans: Plans, inputs: HostnameInputs
         if is_other_family and record_key(kept) == record_key(existing) and inputs.is_published(kept):
             return True
     return False
-
-
-def _by_zone(record_sets: Iterable[RecordSet]) -> list[list[RecordSet]]:
-    groups = defaultdict(list)
-    for each in record_sets:
-        groups[record_key(each)].append(each)
-    return list(groups.values())
 
 
 def _rejection_message(desired: GeneratedRecordSet, error: KubeError) -> str:

@@ -35,6 +35,12 @@ class _StateEvent:
         return f"Hostname{self.state}"
 
 
+_BLOCKED: Final = _StateEvent(
+    HostnameState.WAITING,
+    "DNS does not follow this object, because the manager cannot write to the API server. "
+    "Ask the operator to follow the runbook for DnsApiCannotWrite.",
+)
+
 _Sent = dict[_StateEvent, float]
 """The Events that describe an object now, and the monotonic time at which each was last recorded."""
 
@@ -64,14 +70,14 @@ class HostnameEvents:
         """Warn that the manager cannot store a source's changes, unless that has only just begun."""
         if blocked.duration_s < ORDINARY_CHANGE_S:
             return
-        message = (
-            "DNS does not follow this object, because the manager cannot write to the API server. "
-            f"Ask the operator to follow the runbook for DnsApiCannotWrite. Cause: {blocked.message}"
-        )
+        key, now = ObjectKey(owner.namespace, owner.name), self._context.clock()
+        regarding, sent = self._sent.get(key, (owner, {}))
+        if regarding == owner and now < sent.get(_BLOCKED, -math.inf) + ORDINARY_CHANGE_S:
+            return  # Each hostname fails on its own. Together they would use up the object's limit on Events.
+        message = f"{_BLOCKED.message} Cause: {blocked.message}"
         self._context.recorder.event(owner, EventType.WARNING, "EndpointWriteFailed", message)
         # This supersedes the earlier Events, so the states are announced again after recovery.
-        problem = _StateEvent(HostnameState.WAITING, message)
-        self._sent[ObjectKey(owner.namespace, owner.name)] = owner, {problem: self._context.clock()}
+        self._sent[key] = owner, {_BLOCKED: now}
 
     def forget(self, owner: ObjectKey) -> None:
         self._sent.pop(owner, None)

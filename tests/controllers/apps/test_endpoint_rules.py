@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock, MagicMock
 
 import pytest
 
-from controllers.api.condition import STALLED
+from controllers.api.condition import ORDINARY_CHANGE_S, STALLED
 from controllers.api.endpoint import EndpointReason
 from controllers.api.endpoint_group import (
     MANAGED_BY_LABEL,
@@ -36,7 +36,9 @@ from controllers.apps.endpoint.status import RECORDS_RETAINED_MESSAGE, report_ho
 from controllers.apps.endpoint.watches import AffectedHostnames
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, SkippedHostname, encode_skipped
+from controllers.apps.source.events import HostnameEvents
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
+from controllers.runtime.controller import Blocked
 from kube.errors import Forbidden
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta
@@ -222,6 +224,36 @@ def test_terminating_zone_requeues_hostnames_that_no_source_lists(caches: Caches
     assert HostnameKey(NAMESPACE, REMOVED) in set(affected.by_zone(Change(zone.key, zone, caches.zone(**DELETING))))
 
 
+async def reconcile_queued(controller: HostnameController, count: int) -> None:
+    for _ in range(count):
+        key = await controller.controller.queue.get()
+        await controller.reconcile(key)
+        controller.controller.queue.done(key)
+
+
+async def test_status_waits_once_for_hostnames_that_are_planned_again(
+    caches: Caches, controller: HostnameController
+) -> None:
+    other = HostnameKey(NAMESPACE, "other.example.test")
+    spec = caches.cached_endpoint().spec.dump() | {"hostnames": [HOSTNAME, other.name]}
+    store(caches.informers.endpoints, "one", {"spec": spec}, generation=3)
+    await controller.reconcile(other)
+    for writes in (0, 1, 1, 2):
+        await reconcile_queued(controller, 1)
+        controller.controller.queue.add(other)
+        await controller.statuses.reconcile(ONE)
+        assert caches.client.patch_merge.call_count == writes
+
+
+def test_blocked_hostnames_of_a_source_share_one_event(caches: Caches) -> None:
+    recorder, clock = MagicMock(), MagicMock()
+    events, source = HostnameEvents(replace(caches.context, recorder=recorder, clock=clock)), MagicMock()
+    for second in range(2 * int(ORDINARY_CHANGE_S)):
+        clock.return_value = second
+        events.record_blocked(source, Blocked(ONE, f"RecordSet {second} is forbidden", 0, ORDINARY_CHANGE_S))
+    assert recorder.event.call_count == 2
+
+
 async def test_status_describes_only_the_version_that_was_planned(
     caches: Caches, controller: HostnameController
 ) -> None:
@@ -260,8 +292,7 @@ async def test_published_hostname_keeps_its_records_beside_many_refused_ones(cac
     store(caches.informers.endpoints, "one", {"spec": {"hostnames": [*refused, HOSTNAME], "targets": targets}})
     caches.record_set()
     controller = HostnameController(caches.context, caches.informers, DeletionDelay(0), None, 1, max_hostnames=1)
-    for hostname in (*refused, HOSTNAME):
-        await controller.reconcile(HostnameKey(NAMESPACE, hostname))
+    await reconcile_queued(controller, len(refused) + 1)
     assert caches.client.method_calls == []
 
     await controller.statuses.reconcile(ONE)

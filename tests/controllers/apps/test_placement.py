@@ -402,7 +402,7 @@ def test_warning_does_not_replace_the_message_of_a_failure(exposed: Views) -> No
 
 
 def test_endpoint_gets_one_event_for_a_private_address_and_none_for_other_warnings(exposed: Views) -> None:
-    controller = StatusController(exposed.context, exposed.informers, None)
+    controller = StatusController(exposed.context, exposed.informers, None, lambda _: False)
     recorder: Any = exposed.context.recorder
     endpoint, private = exposed.cached_endpoint("internal"), exposed.report("internal")
     exposed.view("zone", select=BY_PUBLIC)
