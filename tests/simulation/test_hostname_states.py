@@ -64,9 +64,9 @@ def ingress(site: Site, namespace: str, *hosts: str, address: str = "192.0.2.9",
 
 def events(site: Site, namespace: str, name: str = "web") -> list[Object]:
     found = (each for each in site.cluster.list(EVENTS) if each["metadata"]["namespace"] == namespace)
-    return sorted(
-        (each for each in found if each["involvedObject"]["name"] == name), key=lambda each: each["lastTimestamp"]
-    )
+    own = (each for each in found if each["involvedObject"]["name"] == name)
+    # Timestamps are whole seconds.
+    return sorted(own, key=lambda each: (each["lastTimestamp"], int(each["metadata"]["resourceVersion"])))
 
 
 def states(site: Site) -> dict[str, str]:
