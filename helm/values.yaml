@@ -7,8 +7,10 @@ zones: []
 providers:
   route53:
     enabled: true
-    # Maximum requests per second for each AWS account. AWS allows 5 for all tools together. Drift checks use up to a third.
+    # Sustained requests per second for each AWS account. AWS allows 10 for all tools together. Drift checks use up to a third.
     requestsPerSecond: 3
+    # Number of PENDING changes at which a hosted zone defers further ones. 1 waits for each change to be INSYNC.
+    maxPendingChanges: 32
     endpoint:
       conversionAPI:
         # Offer the conversion of endpoints to records as an APIService. Sources work without it. While no manager is ready, an

@@ -106,6 +106,8 @@ async def remove_empty_manifests(backend: Backend, owner: OwnerID) -> str:
 
 MAX_ATTEMPTS: Final = 8
 """Maximum publish attempts when other owners concurrently change the shared manifest name."""
+PAGES_PER_REQUEST: Final = 8
+"""So many pages of the largest size fit the 32,000 characters of a Route 53 batch."""
 
 EntryUpdate = Callable[[tuple[Entry, ...]], Iterable[Entry]]
 """A function that computes the desired entries from the current ones."""
@@ -231,9 +233,8 @@ class Publisher:
         new_pages = [page for page in snapshot.pages if page.digest not in known]
         confirmed = await self._replace_atomically(state, snapshot, new_pages, layout)
         if confirmed is None:
-            for page in new_pages:
-                await self._stage_page(page, layout)
-            await self._write_manifest(snapshot, state, layout)
+            listing = await self._stage_pages(new_pages, layout)
+            await self._write_manifest(snapshot, state, listing, layout)
             confirmed = await read_state(self._backend, (self._owner,), state)
         self._require_current(confirmed, snapshot, layout)
         cleanup = await clean_up(self._backend, confirmed, self._owner, layout)
@@ -288,15 +289,42 @@ class Publisher:
             return owner_state_name(self._backend.zone, self._owner, layout)
         return shared_state_name(self._backend.zone, layout)
 
-    async def _stage_page(self, page: Page, layout: Layout) -> None:
-        name = page_name(self._backend.zone, self._owner, page.digest, layout)
-        existing = await self._backend.read_txt(name)
-        if page.value not in existing:
-            await add_and_verify(self._backend, name, page.value, existing)
+    async def _stage_pages(self, pages: Sequence[Page], layout: Layout) -> Sequence[TxtRecord]:
+        """Write pages and read them back. Return the zone's manifests as they are after the last write."""
+        backend = self._backend
+        texts = [TxtRecord(page_name(backend.zone, self._owner, page.digest, layout), page.value) for page in pages]
+        if await self._add_together(texts):
+            # A backend that has searched the zone for manifests has seen the pages too, and needs no request for each.
+            listing = await list_states(backend, (self._owner,))
+            if all([text.value in await backend.read_txt(text.name) for text in texts]):
+                return listing
+        for text in texts:
+            existing = await backend.read_txt(text.name)
+            if text.value not in existing:
+                await add_and_verify(backend, text.name, text.value, existing)
+        return await list_states(backend, (self._owner,))
 
-    async def _write_manifest(self, snapshot: Snapshot, state: ZoneState, layout: Layout) -> None:
-        """Write the manifest, unless the owner's manifests have changed since `state` was read."""
-        listing = await list_states(self._backend, (self._owner,))
+    async def _add_together(self, texts: Sequence[TxtRecord]) -> bool:
+        """Add several values with each request. Return False if some may have to be added alone."""
+        if not isinstance(self._backend, AtomicEdits):
+            return False
+        edits = []
+        for text in texts:
+            old = frozenset(await self._backend.read_txt(text.name))
+            if text.value not in old:
+                edits.append(TxtEdit(text.name, old, old | {text.value}))
+        try:
+            for first in range(0, len(edits), PAGES_PER_REQUEST):
+                if not await self._backend.edit_txts(edits[first : first + PAGES_PER_REQUEST]):
+                    return False
+        except (ConflictError, OutcomeUnknownError):
+            return False
+        return True
+
+    async def _write_manifest(
+        self, snapshot: Snapshot, state: ZoneState, listing: Sequence[TxtRecord], layout: Layout
+    ) -> None:
+        """Write the manifest, unless the owner's manifests in `listing` differ from those in `state`."""
         if self._own_manifests(listing, layout) != self._own_manifests(state.listing, layout):
             raise HistoryChangedError(
                 f"{state.zone}: another writer concurrently published as owner {quote(self._owner)}"

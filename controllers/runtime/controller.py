@@ -272,12 +272,22 @@ class Watches:
     def __init__(self) -> None:
         self._unsubscribes: list[Callable[[], None]] = []
 
-    def watch(self, source: EventSource[T], keys: Callable[[T], Iterable[K]], controller: Controller[K]) -> None:
-        """Enqueue `keys(event)` on the controller for every event of the source."""
+    def watch(
+        self,
+        source: EventSource[T],
+        keys: Callable[[T], Iterable[K]],
+        controller: Controller[K],
+        *,
+        delay_s: float = 0.0,
+    ) -> None:
+        """Enqueue `keys(event)` on the controller for every event of the source. Events within `delay_s` share a reconcile."""
 
         def handle(event: T) -> None:
             for key in keys(event):
-                controller.enqueue(key)
+                if delay_s:
+                    controller.queue.add_after(key, delay_s)
+                else:
+                    controller.enqueue(key)
 
         self._unsubscribes.append(source.subscribe(handle))
 

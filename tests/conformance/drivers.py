@@ -177,7 +177,6 @@ class Route53Driver(CloudDriver):
             patch.setenv(name, value)
         self._aws = stack.enter_context(serving(FakeAws()))
         self._aws.identities.add_user(route53.KEY_ID, route53.SECRET, route53.ACCOUNT)
-        self._aws.route53.polls_until_insync = 0
         intervals = replace(route53.INTERVALS, change_poll_s=0.01)
         return enable_route53(Route53Config(requests_per_s=2000.0, endpoint_url=self._aws.url, intervals=intervals))
 

@@ -62,7 +62,6 @@ async def account(request: pytest.FixtureRequest) -> AsyncIterator[Account]:
 
 def _route53_account(aws: FakeAws) -> Account:
     aws.identities.add_user(route53.KEY_ID, route53.SECRET, route53.ACCOUNT)
-    aws.route53.polls_until_insync = 0
     aws.route53.create_hosted_zone(route53.ACCOUNT, {"Name": DOMAIN, "CallerReference": DOMAIN})
     (zone,) = aws.route53.zones.values()
     # An alias has no values, and must count as a record nonetheless.

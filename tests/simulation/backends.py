@@ -7,6 +7,7 @@ import json
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, AsyncExitStack, ExitStack, contextmanager
 from pathlib import Path
+from random import Random
 from typing import Any, Final, cast
 from unittest.mock import patch
 
@@ -35,6 +36,10 @@ from tests.simulation.primary import FakePrimary
 from tests.support.name_servers import HOST
 
 RFC2136_PORT, RFC2136_PROXY_PORT, WEBHOOK_PORT, EXTERNAL_PORT = 5301, 5302, 5303, 5304
+SHORT_PENDING_S: Final = 7.0
+"""One poll finds a Route 53 change PENDING, and the next one INSYNC."""
+REAL_PENDING_S: Final = (10.0, 120.0)
+"""The range that users of Route 53 report."""
 
 
 class Route53Backend(Route53Driver):
@@ -48,7 +53,7 @@ class Route53Backend(Route53Driver):
 
     async def start(self, stack: AsyncExitStack) -> EnabledProvider:
         await super().start(stack)
-        self._aws.route53.polls_until_insync = 1
+        self._aws.route53.pending_s = lambda: SHORT_PENDING_S
         self.on_write(self._begin_write)
         return enable_route53(Route53Config(endpoint_url=self._aws.url))
 
@@ -62,6 +67,11 @@ class Route53Backend(Route53Driver):
         hook, self.before_write = self.before_write, None
         if hook is not None:
             hook()
+
+    def propagate_slowly(self, seed: int) -> None:
+        """Keep each further change PENDING for as long as the real service might."""
+        durations = Random(seed)
+        self._aws.route53.pending_s = lambda: durations.uniform(*REAL_PENDING_S)
 
     def limit_pages(self, record_sets: int) -> None:
         self._aws.route53.page_limit = record_sets
@@ -89,7 +99,7 @@ class Route53Backend(Route53Driver):
 
     def changes(self) -> dict[str, bool]:
         """Return the ID of each change, and whether a client has been told that it is INSYNC."""
-        return {each.id: each.polls < 0 for each in self._aws.route53.changes.values()}
+        return {each.id: each.is_confirmed for each in self._aws.route53.changes.values()}
 
     def on_listing(self, callback: Callable[[], None]) -> AbstractContextManager[object]:
         """Call `callback` before each listing of records within a block, in the fake's thread."""

@@ -331,7 +331,7 @@ def test_doctor_fails_a_pending_change_only_after_a_while(change: str, monkeypat
         obj = ingress(site, SHOP, "www.example.test")
         cluster.world.sleep(2 * ORDINARY_CHANGE_S)
         backend: Any = cluster.backends["route53"]
-        backend._aws.route53.polls_until_insync = 1000
+        backend._aws.route53.pending_s = lambda: 86_400.0
         if change == "unseen edit":
             fail_writes(monkeypatch, "zoneunits", WRONG_CA)
         if change == "delete":

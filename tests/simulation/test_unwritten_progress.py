@@ -30,7 +30,7 @@ def site() -> Iterator[Site]:
     with run_tracked_zone("route53") as (created, _):
         expose(created, "www", OLD)
         created.cluster.world.sleep(ORDINARY_CHANGE_S)
-        cast(Route53Backend, created.cluster.backends["route53"])._aws.route53.polls_until_insync = 1000
+        cast(Route53Backend, created.cluster.backends["route53"])._aws.route53.pending_s = lambda: 86_400.0
         yield created
 
 

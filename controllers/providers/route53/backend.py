@@ -13,6 +13,7 @@ from controllers.api.zone_unit import UnitZone
 from controllers.providers.route53.alias import order_by_target
 from controllers.providers.route53.client import RECORDS_PER_PAGE, HostedZone, Route53Api
 from controllers.providers.route53.codec import MAX_BATCH, ChangeAction, Route53Record
+from controllers.providers.route53.config import MAX_PENDING_CHANGES
 from controllers.providers.route53.contract import (
     Parameters,
     SameNamePolicy,
@@ -63,6 +64,7 @@ def describe_provider(
     executor: Executor,
     intervals: Intervals,
     now: Callable[[], float] = system.monotonic,
+    max_pending_changes: int = MAX_PENDING_CHANGES,
 ) -> ApiProvider:
     """Describe Route 53 to the lifecycle. All zones share the sessions, per-account rate limiters and threads."""
 
@@ -88,8 +90,9 @@ def describe_provider(
         zone_adoption_field="spec.adoption.hostedZoneId",
         record_adoption_field="spec.adoption.enabled",
         unsaved_parameters=frozenset({"tags"}),
-        caches_zone=True,  # an account may send only five requests per second
+        caches_zone=True,  # all zones of an account share a few requests per second
         requests_per_s=limiters.policy.rate_per_s,
+        max_pending_changes=max_pending_changes,
         checks_type_conflicts=False,
         routing=Route53Routing,
     )

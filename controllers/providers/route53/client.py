@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import functools
-import itertools
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor
 from contextlib import aclosing
@@ -249,8 +248,14 @@ class Route53Api:
     @_translate_parse_errors
     async def list_names(self, zone_id: str, names: Sequence[str]) -> list[Route53Record]:
         """Return the record sets of all types at names that follow each other in a listing, which starts at the first."""
+        found: dict[str, Route53Record] = {}
+        for start in _spellings(names[0]):
+            found |= {each.id: each for each in await self._list_names_from(zone_id, start, names)}
+        return list(found.values())
+
+    async def _list_names_from(self, zone_id: str, start: str, names: Sequence[str]) -> list[Route53Record]:
         records: list[Route53Record] = []
-        cursor = {"StartRecordName": format_name(names[0])}
+        cursor = {"StartRecordName": start}
         guard = _PaginationGuard("record sets")
         while True:
             guard.visit(cursor)
@@ -263,10 +268,12 @@ class Route53Api:
     @_translate_parse_errors
     async def get_records(self, zone_id: str, key: RecordKey) -> tuple[Route53Record, ...]:
         """Return the record sets with one name and type. A routing policy allows more than one."""
-        cursor = {"StartRecordName": format_name(key.name), "StartRecordType": key.type}
-        response = await self._get_page(zone_id, RECORDS_PER_NAME, cursor)
-        records = (parse_record(each) for each in response["ResourceRecordSets"])
-        return tuple(itertools.takewhile(lambda record: record.key == key, records))
+        found: dict[str, Route53Record] = {}
+        for start in _spellings(key.name):
+            cursor = {"StartRecordName": start, "StartRecordType": key.type}
+            response = await self._get_page(zone_id, RECORDS_PER_NAME, cursor)
+            found |= {each.id: each for each in map(parse_record, response["ResourceRecordSets"]) if each.key == key}
+        return tuple(found.values())
 
     @_translate_parse_errors
     async def submit_batch(self, zone_id: str, changes: Iterable[ApiChange]) -> str:
@@ -347,6 +354,15 @@ class _PaginationGuard:
         if position in self._visited:
             raise ServiceUnavailableError(f"Route 53 repeated a page while listing {self._description}; retrying.")
         self._visited.add(position)
+
+
+def _spellings(name: str) -> list[str]:
+    """Return a name as Route 53 lists it and, if that differs, as we write it.
+
+    AWS does not document that a listing starts at the same place for both, and in moto it does not. A read from the
+    wrong place would make an existing record look deleted.
+    """
+    return list(dict.fromkeys((format_name(name), f"{name}.")))
 
 
 def _parse_zone(response: HostedZoneTypeDef, name_servers: Iterable[str] = ()) -> HostedZone:

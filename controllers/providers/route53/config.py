@@ -12,7 +12,10 @@ GROUP: Final = "route53.dns.appthrust.io"
 PROVIDER_NAME: Final = GROUP
 
 REQUESTS_PER_S: Final = 3.0
-"""All tools of an account share five requests per second (Route 53 Developer Guide, "Quotas")."""
+BURST_REQUESTS: Final = 20
+"""All tools of an account share a burst of 50 requests, and then ten per second (Route 53 Developer Guide, "Quotas")."""
+MAX_PENDING_CHANGES: Final = 32
+"""Enough for a batch every five seconds while each takes two minutes to propagate."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,5 +35,6 @@ class Route53Config:
     binding: ProviderBinding = field(default_factory=lambda: ProviderBinding.for_provider(PROVIDER_NAME))
     allowed_accounts: frozenset[str] = frozenset()
     requests_per_s: float = REQUESTS_PER_S
+    max_pending_changes: int = MAX_PENDING_CHANGES
     endpoint_url: str | None = None
     intervals: Intervals = field(default_factory=Intervals)

@@ -131,7 +131,8 @@ class Route53Backend:
     async def edit_txts(self, edits: Sequence[TxtEdit]) -> bool:
         changes: list[ApiChange] = []
         for edit in edits:
-            record = await self._get_txt_record(edit.name)
+            # A CREATE fails if the record set exists, so a new name needs no read.
+            record = await self._get_txt_record(edit.name) if edit.old else None
             texts = dict(txt_values(record)) if record is not None else {}
             if texts.keys() != edit.old:
                 raise ConflictError(f"the TXT record set at {edit.name} was modified concurrently")

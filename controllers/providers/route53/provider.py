@@ -9,7 +9,7 @@ from typing import Final
 
 from controllers.providers.registration import ProviderContext, RunningProvider
 from controllers.providers.route53.backend import describe_provider
-from controllers.providers.route53.config import Route53Config
+from controllers.providers.route53.config import BURST_REQUESTS, Route53Config
 from controllers.providers.route53.identity.controller import setup_identity_controller
 from controllers.providers.route53.identity.resource import Route53Identity
 from controllers.providers.route53.session import SessionCache
@@ -30,8 +30,10 @@ async def lead(
     client, context = manager.client, manager.for_controllers(config.binding)
     executor = ThreadPoolExecutor(THREADS, thread_name_prefix="route53")
     sessions = SessionCache(config.endpoint_url, context.wall_clock)
-    limiters = KeyedRateLimiter(RateLimitPolicy(config.requests_per_s), context.now)
-    provider = describe_provider(identities.get, sessions, limiters, executor, config.intervals, context.now)
+    limiters = KeyedRateLimiter(RateLimitPolicy(config.requests_per_s, BURST_REQUESTS), context.now)
+    provider = describe_provider(
+        identities.get, sessions, limiters, executor, config.intervals, context.now, config.max_pending_changes
+    )
     try:
         with closing(Watches()) as watches:
             controllers = (

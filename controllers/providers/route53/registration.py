@@ -16,7 +16,13 @@ from controllers.providers.registration import (
     ProviderOptions,
     ProviderRegistration,
 )
-from controllers.providers.route53.config import PROVIDER_NAME, REQUESTS_PER_S, Intervals, Route53Config
+from controllers.providers.route53.config import (
+    MAX_PENDING_CHANGES,
+    PROVIDER_NAME,
+    REQUESTS_PER_S,
+    Intervals,
+    Route53Config,
+)
 from controllers.providers.route53.contract import ENDPOINT, RECORD_STYLE, provider_manifest
 from controllers.providers.route53.identity.resource import IDENTITY_REASONS, ROUTE53_IDENTITIES, parse_identity
 from controllers.providers.route53.webhook import IDENTITY
@@ -49,6 +55,7 @@ def _configure(options: ProviderOptions) -> EnabledProvider:
         name: float(flags.get(name, default))
         for name, default in (
             ("requests_per_second", REQUESTS_PER_S),
+            ("max_pending_changes", MAX_PENDING_CHANGES),
             ("reobserve_seconds", DEFAULT_INTERVALS.resync_s),
             ("change_check_seconds", DEFAULT_INTERVALS.change_poll_s),
             ("retry_seconds", DEFAULT_INTERVALS.retry_s),
@@ -67,6 +74,7 @@ def _configure(options: ProviderOptions) -> EnabledProvider:
             binding=options.binding,
             allowed_accounts=frozenset(accounts.split(",")) if accounts else frozenset(),
             requests_per_s=numbers["requests_per_second"],
+            max_pending_changes=int(numbers["max_pending_changes"]),
             intervals=intervals,
         )
     )
@@ -93,7 +101,12 @@ ROUTE53: Final = ProviderRegistration(
         ProviderFlag(
             "requests_per_second",
             REQUESTS_PER_S,
-            "Maximum Route 53 requests per second for each AWS account. Drift checks use up to a third.",
+            "Sustained Route 53 requests per second for each AWS account. Drift checks use up to a third.",
+        ),
+        ProviderFlag(
+            "max_pending_changes",
+            MAX_PENDING_CHANGES,
+            "Number of PENDING changes at which a hosted zone defers further ones. 1 waits for each change.",
         ),
         ProviderFlag(
             "reobserve_seconds",

@@ -17,6 +17,9 @@
 {{- with and (has $name $enabled) (get $.Values.providers $name).requestsPerSecond }}
 - --{{ $name }}-requests-per-second={{ . }}
 {{- end }}
+{{- with and (has $name $enabled) (get $.Values.providers $name).maxPendingChanges }}
+- --{{ $name }}-max-pending-changes={{ int . }}
+{{- end }}
 {{- end }}
 {{- if ne (include "dns-api.fullname" .) "dns-api" }}
 - --hosted-server-service={{ include "dns-api.fullname" $ }}-server

@@ -166,7 +166,6 @@ class Route53(Cloud):
             patch.setenv(name, value)
         self.aws = stack.enter_context(serving(FakeAws()))
         self.aws.route53.page_limit = PAGE_SIZE
-        self.aws.route53.polls_until_insync = 0
         self.env = route53.Harness(folder, self.aws)
         self.set_rate(None)
         await stack.enter_async_context(self.env)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Final
 
 from controllers.providers.route53.identity.resource import Route53Identity
 from controllers.providers.shared.context import ControllerContext
@@ -14,6 +15,9 @@ from controllers.runtime.writes import PatchSequence, send_patches
 from kube.client import Client
 from kube.informer import Informer
 from kube.objects import ObjectKey
+
+GATHER_S: Final = 3 * BATCH_DELAY_S
+"""The core can write the A and AAAA records of a hostname one pause apart. This delay lets them share a batch."""
 
 
 def setup_zone_unit_controller(
@@ -32,7 +36,7 @@ def setup_zone_unit_controller(
     controller = Controller("route53-zone-unit", lifecycle.reconcile, workers=8, batch_delay_s=BATCH_DELAY_S)
     keys = KeyMapper(context)
     watches.on_delete(context.informers.zone_units, lifecycle.forget_unit)
-    watches.watch(context.informers.zone_units, keys.zones_for_zone_unit, controller)
+    watches.watch(context.informers.zone_units, keys.zones_for_zone_unit, controller, delay_s=GATHER_S)
     watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
     watches.watch(context.informers.providers, keys.zones_for_provider, controller)
     watches.watch(context.converted_classes, keys.zones_using_class, controller)

@@ -53,7 +53,11 @@ class _Interruptions:
 
 
 class ChangeBackoff:
-    """The failed changes of one zone. One is retried early if its cause may be gone."""
+    """The failed changes of one zone. One is retried early if its cause may be gone.
+
+    Attributes:
+        postponed_creations: The new records that the last sync could not send, because the zone was busy with a change.
+    """
 
     def __init__(self, provider: ApiProvider, clock: Callable[[], float]) -> None:
         self._provider = provider
@@ -62,15 +66,23 @@ class ChangeBackoff:
         self._waiting: set[ObjectKey] = set()
         self._interruptions: dict[ObjectKey, _Interruptions] = {}
         self._unserved_since: dict[ObjectKey, float] = {}
+        self._lost_until: dict[ObjectKey, float] = {}
+        self.postponed_creations: set[ObjectKey] = set()
 
-    def hold_back(self, plans: Sequence[Plan], listing: Listing) -> list[Plan]:
+    def hold_back(
+        self, plans: Sequence[Plan], listing: Listing, is_propagating: Callable[[ObjectKey], bool] = lambda key: False
+    ) -> list[Plan]:
         """Block the plans whose change must not be retried yet, and forget the changes that are no longer planned."""
-        changes = {plan.key: plan.change for plan in plans}
-        self._failures = {key: each for key, each in self._failures.items() if changes.get(key) == each.change}
+        changes = {plan.key: plan.change for plan in plans if plan.change is not None}
+        # Only the read after a change has propagated shows whether it was effective.
+        unconfirmed = {key: each for key, each in self._failures.items() if key not in changes and is_propagating(key)}
+        repeated = {key: each for key, each in self._failures.items() if changes.get(key) == each.change}
+        self._failures = unconfirmed | repeated
+        self._lost_until = {key: until for key, until in self._lost_until.items() if until > self._clock()}
         self._interruptions = {
             key: each for key, each in self._interruptions.items() if changes.get(key) == each.change
         }
-        self._waiting = {key for key, each in self._failures.items() if self._must_wait(each, listing)}
+        self._waiting = {key for key, each in repeated.items() if self._must_wait(each, listing)}
         return [plan.block(self._explain(plan)) if plan.key in self._waiting else plan for plan in plans]
 
     def has_failed(self, key: ObjectKey) -> bool:
@@ -85,6 +97,20 @@ class ChangeBackoff:
         """Count a request with an unknown outcome that contained the change."""
         key = change.item.key
         self._interruptions[key] = _Interruptions(change, self.history_of(key).interruptions + 1)
+
+    def record_lost_response(self, key: ObjectKey) -> None:
+        """Assume that a change propagates for `Intervals.grace_s`, because it cannot be polled without its ID."""
+        self._lost_until[key] = self._clock() + self._provider.intervals.grace_s
+
+    def forget_lost_response(self, key: ObjectKey) -> None:
+        self._lost_until.pop(key, None)
+
+    def has_lost_response(self, key: ObjectKey) -> bool:
+        return key in self._lost_until
+
+    def lost_response_waits_s(self) -> list[float]:
+        """Return the time until each change without an ID counts as propagated."""
+        return [until - self._clock() for until in self._lost_until.values()]
 
     def awaits_room(self) -> bool:
         """Return whether a change is retried when the zone's number of records changes."""

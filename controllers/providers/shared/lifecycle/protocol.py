@@ -171,6 +171,7 @@ class ApiProvider:
         mismatch_reason: The reason to report if a zone that was not adopted stops matching its Zone.
         caches_zone: Read the zone itself once per resync instead of in every reconcile.
         requests_per_s: The rate limit for an account, of which drift checks get a share. None if there is no limit.
+        max_pending_changes: With `Propagation`, no sync begins while a zone has this many pending changes.
         checks_type_conflicts: Report conflicting types from the listing, instead of leaving that to the service.
         replaces_atomically: The Provider sets `zoneUnit.atomicReplacement`, so a deletion arrives with its replacement.
         routing: The model of `options.routing`. The lifecycle implements `healthCheck` and `backup`, and the codec the rest.
@@ -192,6 +193,7 @@ class ApiProvider:
     mismatch_reason: Reason = Reason.EXTERNAL_RESOURCE_MISMATCH
     caches_zone: bool = False
     requests_per_s: float | None = None
+    max_pending_changes: int = 1
     checks_type_conflicts: bool = True
     replaces_atomically: bool = True
     routing: type[Routing] = Routing

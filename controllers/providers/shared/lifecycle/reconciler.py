@@ -23,7 +23,7 @@ from controllers.providers.shared.lifecycle.events import ZoneEvents
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.record_set import SUBMITTED
-from controllers.providers.shared.lifecycle.selection import FEW_NAMES, Baseline
+from controllers.providers.shared.lifecycle.selection import Baseline
 from controllers.providers.shared.lifecycle.steps import Report, Steps, ZoneMemory
 from controllers.providers.shared.lifecycle.store import SendPatches, StatusStore, read_saved_class, read_stored_zone
 from controllers.providers.shared.ownership import ZoneOwners
@@ -38,6 +38,8 @@ from kube.objects import ObjectKey
 from kube.ratelimit import Backoff
 from zonemodel.name import Fqdn
 
+BULK_RECORDS: Final = 20
+"""A zone with more unfinished records is doing bulk work. A few hostnames that change together stay below this."""
 RESYNC_JITTER: Final = 0.1
 """Resyncs are up to this fraction late, which spreads out the zones that a restart reconciles together."""
 
@@ -51,9 +53,11 @@ class _Schedule:
     Attributes:
         inputs: What the last complete reconcile saw and wrote. While they are unchanged, nothing is done before `due`.
         due: Monotonic time in seconds.
-        poll_due: When a busy zone next asks about its pending change, however many edits arrive before.
+        work_due: When there is more to do than to poll the oldest pending change.
+        batch_due: When a busy zone is next synced, however many edits arrive before.
+        pacer: That of the zone's account in the last reconcile.
         request: The last value of the reconcile-request annotation.
-        is_busy: The zone was found to be busy, which only its next poll can change.
+        is_busy: The zone was found to be busy, which only its next sync can change.
         identity: The identity that the zone uses. It is remembered in case the ZoneClass is deleted.
         access: What the last reconcile worked with. None before the first.
         has_work: Something must be done that the status may not show, so the zone does not wait for a drift check.
@@ -64,7 +68,9 @@ class _Schedule:
     health: ZoneHealth[Item]
     inputs: object = None
     due: float = 0.0
-    poll_due: float = 0.0
+    work_due: float = 0.0
+    batch_due: float = 0.0
+    pacer: DriftPacer | None = None
     is_busy: bool = False
     failures: int = 0
     request: str | None = None
@@ -117,23 +123,38 @@ class Lifecycle:
         access = self._resolve_access(view, schedule)
         if access.is_verifying:
             return resync  # the identity's controller enqueues the zone when it is done
-        if schedule.is_busy and (poll_wait_s := schedule.poll_due - self._context.now()) > 0:
-            return Requeue(poll_wait_s)
+        if schedule.is_busy and (batch_wait_s := schedule.batch_due - self._context.now()) > 0:
+            return Requeue(batch_wait_s)
         # Most reconciles are triggered by this controller's own status writes, and must not cost a request.
-        wait_s = schedule.due - self._context.now()
-        if wait_s > 0 and schedule.inputs == self._inputs(view, access, schedule.health.revision):
-            return Requeue(wait_s)
+        if schedule.inputs == self._inputs(view, access, schedule.health.revision):
+            await self._poll_if_due(schedule)
+            if (wait_s := schedule.due - self._context.now()) > 0:
+                return Requeue(wait_s)
         try:
             return await self._run(view, view.main, access, schedule)
         except RequestDelayedError as delay:
             return Requeue(delay.retry_after_s)
+
+    async def _poll_if_due(self, schedule: _Schedule) -> None:
+        """Postpone the next run of a zone that only waits for a change, if that is still pending."""
+        awaited = schedule.memory.awaited
+        if awaited is None or not schedule.due <= self._context.now() < schedule.work_due:
+            return
+        if schedule.pacer is not None:
+            schedule.pacer.give_way()
+        try:
+            await fenced(awaited.poll())
+        except ProviderError:
+            return  # The run asks again, and reports the error.
+        if not awaited.is_finished:
+            schedule.due = min(schedule.work_due, self._context.now() + self._provider.intervals.change_poll_s)
 
     async def _run(self, view: ZoneUnitView, main: ZoneUnit, access: Access, schedule: _Schedule) -> Requeue | None:
         await schedule.memory.items.warm(view.parts)
         steps = self._create_steps(view, main, access, schedule)
         health_revision = schedule.health.revision  # A change during the requests below needs another reconcile.
         self._notice_changes(steps, schedule)
-        pacer = self._get_pacer(steps)
+        pacer = schedule.pacer = self._get_pacer(steps)
         is_idle = pacer is not None and not schedule.has_work and steps.is_settled()
         if is_idle and schedule.inputs != self._inputs(view, access, health_revision):
             # No record was edited, but the credentials may be new, for example. That can concern all zones at once.
@@ -142,10 +163,10 @@ class Lifecycle:
         if is_idle and check_wait_s > 0:
             return self._rest(view, access, schedule, check_wait_s)
 
-        poll_wait_s = schedule.poll_due - self._context.now()
-        schedule.is_busy = poll_wait_s > 0 and _is_busy(steps.store)
+        batch_wait_s = schedule.batch_due - self._context.now()
+        schedule.is_busy = batch_wait_s > 0 and _is_busy(steps.store)
         if schedule.is_busy:
-            return Requeue(poll_wait_s)
+            return Requeue(batch_wait_s)
 
         # If this run fails, the next one must not be skipped as unchanged.
         schedule.inputs = None
@@ -158,9 +179,12 @@ class Lifecycle:
         await self._send(self._reporter.finalize_drained(view.parts))
 
         schedule.health_revision = health_revision
-        schedule.poll_due = self._context.now() + self._provider.intervals.change_poll_s
-        wait_s = self._plan_next_run(view.key, report, schedule, pacer)
-        return self._rest(view, access, schedule, self._reporter.requeue_after(view.key, wait_s).after_s)
+        schedule.memory.awaited = report.awaited
+        poll_s = self._provider.intervals.change_poll_s
+        wait_s = self._reporter.requeue_after(view.key, self._plan_next_run(view.key, report, schedule, pacer)).after_s
+        schedule.batch_due = self._context.now() + poll_s
+        schedule.work_due = self._context.now() + wait_s
+        return self._rest(view, access, schedule, wait_s if report.awaited is None else min(wait_s, poll_s))
 
     def _notice_changes(self, steps: Steps, schedule: _Schedule) -> None:
         """Take account of the changes that the ZoneUnit's generation does not show."""
@@ -204,8 +228,9 @@ class Lifecycle:
     def _plan_next_run(self, key: ObjectKey, report: Report, schedule: _Schedule, pacer: DriftPacer | None) -> float:
         """Schedule the next drift check, and return the time until that or other work is due."""
         now = self._context.now()
-        if any(result.condition is SUBMITTED for result in report.results.values()):
-            schedule.failures = 0  # Accepted changes must be confirmed soon, however long another has been failing.
+        # Accepted changes must be confirmed soon, however long another has been failing. Polls continue during a backoff.
+        if report.awaited is None and any(result.condition is SUBMITTED for result in report.results.values()):
+            schedule.failures = 0
         if report.failure is not None:
             backoff_s = self._backoff_s(key, report.failure, schedule)
             if not schedule.has_work:
@@ -214,11 +239,11 @@ class Lifecycle:
             return backoff_s
 
         schedule.failures = 0
-        schedule.has_work = bool(report.waits_s)
+        schedule.has_work = bool(report.waits_s) or report.awaited is not None
         if not report.is_partial:
             resync_s = self._provider.intervals.resync_s * system.uniform(1.0, 1.0 + RESYNC_JITTER)
             schedule.check.reschedule(now + resync_s)
-        # A check that is overdue has to wait for a pending change, or has become due during this run.
+        # A check that is overdue has met the bound on pending changes, or has become due during this run.
         check_wait_s = schedule.check.wait_s(now, pacer)
         if check_wait_s <= 0:
             check_wait_s = self._provider.intervals.change_poll_s
@@ -303,10 +328,10 @@ class Lifecycle:
 
 
 def _is_busy(store: StatusStore) -> bool:
-    """Return whether a change is propagating while many records are unfinished. Nothing can be sent until it is done."""
+    """Return whether a change is propagating while many records are unfinished. They then share one batch per poll."""
     if not store.zone.record_changes:
         return False
-    return store.count_unsettled() > FEW_NAMES
+    return store.count_unsettled() > BULK_RECORDS
 
 
 def _reject(item: Item, error: str) -> Item:

@@ -1,6 +1,7 @@
-"""One sync of a zone's records: wait for pending changes, list, plan, save intents and submit.
+"""One sync of a zone's records: list, plan, save intents and submit.
 
-A RecordSet is Programmed only when a listing shows its records, never because a request succeeded.
+A RecordSet is Programmed only when a listing shows its records, never because a request succeeded. A change that is
+still propagating delays that, and the end of a deletion, but no other change. See ADR 0032.
 """
 
 from __future__ import annotations
@@ -46,11 +47,17 @@ from controllers.providers.shared.lifecycle.store import DELETED, Result, Result
 from controllers.runtime.metrics import DRIFT_REPAIRS
 from controllers.runtime.recorder import EventType
 from kube.fairness import TimeSlice
+from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
 
 SENDING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The change is about to be sent.")
 SUBMITTED: Final = condition_false(
     Reason.PROVIDER_CHANGE_PENDING, "The change was accepted; waiting for it to take effect.", Cause.SUBMITTED
+)
+RESPONSE_LOST: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING,
+    "The change was applied, but its response was lost; allowing time for it to take effect.",
+    Cause.SUBMITTED,
 )
 NOT_VISIBLE: Final = condition_false(
     Reason.PROVIDER_CHANGE_PENDING, "The change was accepted, but the records still differ; retrying later."
@@ -65,9 +72,8 @@ class SyncResult:
     """The result of a sync.
 
     Attributes:
-        results: Omits the items that were not observed, because an earlier change is still propagating or their names
-            were not read.
-        waits_s: The delays after which there may be more to do.
+        results: Omits the items whose names were not read, unless their change is propagating.
+        waits_s: The delays after which there may be more to do, even if no pending change finishes.
         failure: An error that prevented some changes.
         zone_size: The zone's number of records, if all were listed.
     """
@@ -137,19 +143,31 @@ class RecordSetSyncer:
             ProviderError: The records could not be read, and nothing was sent.
             KubeError: The intents could not be saved, and no records were changed.
         """
-        if pending := await self._poll_changes():
-            return self._await_changes(items, pending)
         if names is not None:
             selected = [item for item in items if item.name in names]
             listing = await self._list_names(selected, names)
             if not self._needs_complete_listing(selected, listing):
-                return await self._sync_listed(selected, listing, paused, is_complete=False)
+                unread = self.report_propagating(items)
+                return await self._sync_listed(selected, listing, paused, unread, is_complete=False)
         listing = await self.backend.list_records(self.zone, self._expected_ids(items))
-        result = await self._sync_listed(items, listing, paused, is_complete=True)
+        result = await self._sync_listed(items, listing, paused, {}, is_complete=True)
         return replace(result, zone_size=len(listing.records))
 
+    def report_propagating(self, items: Sequence[Item]) -> Results:
+        """Return the results of those items whose last change is pending."""
+        store = self.store
+        return {
+            item.key: Result(SUBMITTED, store.record_sets[item.key]) for item in items if store.is_propagating(item.key)
+        }
+
     async def _sync_listed(
-        self, items: Sequence[Item], listing: Listing, paused: ConditionResult | None, *, is_complete: bool
+        self,
+        items: Sequence[Item],
+        listing: Listing,
+        paused: ConditionResult | None,
+        unread: Results,
+        *,
+        is_complete: bool,
     ) -> SyncResult:
         planner = Planner(
             self.provider,
@@ -163,11 +181,11 @@ class RecordSetSyncer:
         adjusted = [self._accept_listed_ttl(item, listing) for item in await self.backend.abilities.adjust(items)]
         self.store.observe_ttls(adjusted)
         holders = self._find_holders(adjusted, listing, is_complete=is_complete)
-        plans = await self._plan(planner, holders, tracker)
+        plans = list(map(self._with_pending_change, await self._plan(planner, holders, tracker)))
         self._emit_plan_events(plans)
         self._observe_tracking(tracker)
 
-        results = {plan.key: _unsent_result(plan) for plan in plans}
+        results = unread | {plan.key: self._observed_result(plan) for plan in plans}
         results |= await self._check_served(plans, results)
         batches = select_batches(plans, self.zone.limits, self.backoff.history_of)
         selected = plans_of(batches)
@@ -226,21 +244,32 @@ class RecordSetSyncer:
         change = codec.diff(item, records)
         return listed if change is not None and self.backoff.was_altered(change, NOT_VISIBLE) else item
 
-    async def _poll_changes(self) -> tuple[str, ...]:
-        """Return the changes that are still propagating. They finish in order, so the first pending one ends the poll."""
-        propagation = self.backend.abilities.propagation
-        pending = self.store.zone.record_changes
-        while pending:
-            if propagation is not None and await propagation.is_pending(pending[0]):
-                break
-            pending = pending[1:]
-        self.store.zone = replace(self.store.zone, record_changes=pending)
-        return pending
+    def _may_be_propagating(self, key: ObjectKey) -> bool:
+        return self.store.is_propagating(key) or self.backoff.has_lost_response(key)
 
-    def _await_changes(self, items: Sequence[Item], pending: Sequence[str]) -> SyncResult:
-        states = {item.key: self.store.record_sets[item.key] for item in items}
-        results = {key: Result(SUBMITTED, state) for key, state in states.items() if state.change_id in pending}
-        return SyncResult(results, [self.provider.intervals.change_poll_s])
+    def _with_pending_change(self, plan: Plan) -> Plan:
+        """Keep the ID of a pending change until another is accepted, because a further edit can fail or be undone."""
+        pending = self.store.zone.record_changes
+        if not pending or plan.is_orphan:
+            return plan
+        saved = self.store.record_sets[plan.key]
+        if self.store.is_propagating(plan.key):
+            return replace(plan, state=replace(plan.state, change_id=saved.change_id))
+        if plan.is_done and plan.owned and not saved.ids:
+            # The records that it takes over may have just been written for a RecordSet that is gone.
+            return replace(plan, state=replace(plan.state, change_id=pending[-1]))
+        return plan
+
+    def _observed_result(self, plan: Plan) -> Result:
+        """Return a plan's result unless it is sent. A listing shows a change before the name servers have it."""
+        result = _unsent_result(plan)
+        if not plan.is_done:
+            return result
+        if plan.state.change_id is not None:
+            return Result(SUBMITTED, self.store.record_sets[plan.key] if plan.is_deleted else result.state)
+        if self.backoff.has_lost_response(plan.key):
+            return Result(RESPONSE_LOST, result.state)
+        return result
 
     async def _list_names(self, items: Sequence[Item], names: Collection[str]) -> Listing:
         if not names:
@@ -265,7 +294,11 @@ class RecordSetSyncer:
         if self.tracking is None:
             return None
         return OwnershipTracker(
-            self.tracking, self.backend.abilities.ownership(self.zone), planner, is_complete=is_complete
+            self.tracking,
+            self.backend.abilities.ownership(self.zone),
+            planner,
+            self._may_be_propagating,
+            is_complete=is_complete,
         )
 
     def _observe_tracking(self, tracker: OwnershipTracker | None) -> None:
@@ -281,7 +314,7 @@ class RecordSetSyncer:
         plans = await plan_and_review(planner, holders, self.store.record_sets, tracker)
         if self.store.registry_import.phase is ImportPhase.DONE:
             plans = list(map(block_registry_entry, plans))
-        plans = self.backoff.hold_back(plans, planner.listing)
+        plans = self.backoff.hold_back(plans, planner.listing, self.store.is_propagating)
         plans = planner.couple_replacements(detach_refused(plans, holders.zone_namespace))
         if self.retains_records:
             # Only its replacement can remove a retained record, and that may have been refused.
@@ -290,6 +323,9 @@ class RecordSetSyncer:
             return plans
         # An edit waits for these entries, so write only those of the creations that this sync can send.
         selected = {plan.key for plan in plans_of(select_batches(plans, self.zone.limits, self.backoff.history_of))}
+        # If the service takes one change at a time, new entries would forever keep out the records of the last ones.
+        if postponed := selected & self.backoff.postponed_creations:
+            selected = postponed
         later = {plan.key for plan in plans if _only_creates(plan)} - selected
         published = await tracker.publish([plan.block(DEFERRED) if plan.key in later else plan for plan in plans])
         has_lost_change = any(plan.key in selected and plan.change is None for plan in published)
@@ -307,11 +343,12 @@ class RecordSetSyncer:
                 continue
             description = f"the existing {plan.item.source.type} records of {plan.item.name}"
             change_id = self.store.record_sets[plan.key].change_id
-            if propagation is not None and change_id is not None:
+            if propagation is not None and change_id is not None and not self.store.is_propagating(plan.key):
                 propagation.on_record_change_done(plan.key, change_id)
             if plan.adopts and plan.is_done:
                 self.events.on_record_set(plan.key, ADOPTED, f"Adopted {description}.")
-            if plan.is_deleted and plan.foreign and plan.item.name_and_type not in desired:
+            is_gone = plan.is_deleted and not self._may_be_propagating(plan.key)
+            if is_gone and plan.foreign and plan.item.name_and_type not in desired:
                 was_ours = any(record.id in self.store.record_sets[plan.key].ids for record in plan.foreign)
                 kept_for = (
                     "recordDeletionPolicy is Retain" if self.retains_records else "another cluster has this owner ID"
@@ -352,7 +389,10 @@ class RecordSetSyncer:
     def _record_submission(self, plans: Sequence[Plan], submission: Submission, listing: Listing) -> Results:
         """Return the results of the changes that were sent, and remember those that are pending or must back off."""
         change_ids = [receipt.change_id for receipt in submission.accepted.values() if receipt.change_id is not None]
-        self.store.zone = replace(self.store.zone, record_changes=tuple(dict.fromkeys(change_ids)))
+        pending = dict.fromkeys((*self.store.zone.record_changes, *change_ids))
+        self.store.zone = replace(self.store.zone, record_changes=tuple(pending))
+        is_zone_busy = submission.failure is not None and submission.failure.reason is Reason.PROVIDER_CHANGE_DEFERRED
+        self.backoff.postponed_creations = {plan.key for plan in plans if is_zone_busy and _only_creates(plan)}
         results = {}
         for plan in plans:
             if plan.key in submission.accepted:
@@ -362,13 +402,19 @@ class RecordSetSyncer:
             elif submission.failure is not None and plan.key in submission.interrupted:
                 results[plan.key] = _interrupted_result(plan, submission.failure, listing)
                 if submission.failure.outcome_unknown:
-                    self.backoff.record_interruption(_change_of(plan))
+                    self._record_unknown_outcome(plan)
             if plan.key in submission.possibly_applied:
                 result = results.get(plan.key, _unsent_result(plan))
                 results[plan.key] = replace(result, state=_sent_state(plan, listing))
         return results
 
+    def _record_unknown_outcome(self, plan: Plan) -> None:
+        self.backoff.record_interruption(_change_of(plan))
+        if self.backend.abilities.propagation is not None:
+            self.backoff.record_lost_response(plan.key)
+
     def _record_accepted(self, plan: Plan, receipt: Receipt, listing: Listing) -> Result:
+        self.backoff.forget_lost_response(plan.key)
         if self.store.was_programmed(plan.item):
             DRIFT_REPAIRS.labels(self.provider.name).inc()
         if plan.is_orphan:
@@ -391,9 +437,8 @@ class RecordSetSyncer:
 
     def _waits_s(self, plans: Sequence[Plan], submission: Submission, tracker: OwnershipTracker | None) -> list[float]:
         intervals = self.provider.intervals
-        waits_s = []
-        # An accepted change must be confirmed, and one that was not selected must be sent.
-        if any(plan.change is not None and plan.key not in submission.rejected for plan in plans):
+        waits_s = self.backoff.lost_response_waits_s()
+        if any(_needs_next_sync(plan, submission) for plan in plans):
             waits_s.append(intervals.change_poll_s)
         # A deletion that was rejected together with another tenant's request may be sent alone while that backs off.
         rejected = {plan.key: plan for plan in plans if plan.key in submission.rejected}
@@ -414,6 +459,17 @@ class RecordSetSyncer:
         if tracker is not None and submission.rejected:
             waits_s.append(intervals.change_poll_s)
         return waits_s
+
+
+def _needs_next_sync(plan: Plan, submission: Submission) -> bool:
+    """Return whether a plan may have a next step before any pending change finishes."""
+    if plan.key in submission.accepted:
+        return submission.accepted[plan.key].change_id is None  # Only a listing confirms it.
+    if plan.blocked is not None or plan.key in submission.rejected:
+        return bool(
+            submission.accepted
+        )  # It may have waited for one of those changes, as an alias does for its target.
+    return plan.change is not None
 
 
 def _only_creates(plan: Plan) -> bool:

@@ -28,7 +28,7 @@ class Baseline:
 
     Attributes:
         size: The zone's number of records at the last complete listing, or an estimate.
-        in_sync: The items whose records were as desired when they were last read. An item can change without a new
+        in_sync: The items whose records were as desired when last read or written. An item can change without a new
             generation, for example with the minimum TTL of its ZoneClass, so its status alone does not tell.
     """
 
@@ -73,6 +73,8 @@ class NameSelector:
 
     def _is_open(self, item: Item) -> bool:
         """Return whether the item's next step or condition depends on its records."""
+        if self.store.is_propagating(item.key) and self.baseline.in_sync.get(item.key) == item:
+            return False  # This version was sent, and is read back when its change has finished.
         state = self.store.record_sets[item.key]
         if item.deleting or state.intent is not None or state.change_id is not None:
             return True

@@ -18,8 +18,9 @@ from controllers.providers.shared.lifecycle.events import RETAINED, ZoneEvents
 from controllers.providers.shared.lifecycle.model import Item, RemoteZone
 from controllers.providers.shared.lifecycle.ownership.snapshot import SnapshotMemory
 from controllers.providers.shared.lifecycle.ownership.tracker import Tracking
+from controllers.providers.shared.lifecycle.propagation import AwaitedChange, drop_finished
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
-from controllers.providers.shared.lifecycle.record_set import DEFERRED, RecordSetSyncer, SyncResult
+from controllers.providers.shared.lifecycle.record_set import DEFERRED, SUBMITTED, RecordSetSyncer, SyncResult
 from controllers.providers.shared.lifecycle.registry import Heir
 from controllers.providers.shared.lifecycle.registry_import import (
     DUE,
@@ -61,6 +62,7 @@ class ZoneMemory:
     Attributes:
         baseline: None if the next sync must list the whole zone.
         snapshot: None unless the zone tracks ownership.
+        awaited: That of the last report.
     """
 
     items: ItemCache[Item]
@@ -69,6 +71,7 @@ class ZoneMemory:
     cached_zone: CachedZone | None = None
     baseline: Baseline | None = None
     snapshot: SnapshotMemory | None = None
+    awaited: AwaitedChange | None = None
     imports: ImportMemory = field(default_factory=ImportMemory)
 
 
@@ -82,6 +85,7 @@ class Report:
         waits_s: The delays after which there may be more to do.
         failure: The error, if any, that calls for a retry with backoff.
         is_partial: Not all records were read, so the reconcile does not count as a drift check.
+        awaited: The change whose end calls for another reconcile.
     """
 
     accepted: ConditionResult
@@ -90,6 +94,7 @@ class Report:
     waits_s: Sequence[float] = ()
     failure: ProviderError | None = None
     is_partial: bool = False
+    awaited: AwaitedChange | None = None
 
 
 @dataclass(slots=True)
@@ -268,14 +273,28 @@ class Steps:
             importer=self._create_importer(manager, zone),
             retains_records=manager.parameters.record_deletion_policy is DeletionPolicy.RETAIN,
         )
-        names = self._select_names(syncer, items) if paused is None else None
-        self._forget_observations(items, names)
-        sync = await syncer.sync(items, names, paused)
-        self._remember_observations(zone, items, sync)
+        sync = await self._poll_and_sync(syncer, items, paused)
         if sync.failure is not None:
             self._handle_failure(manager, sync.failure)
         report = build_report(sync.results)
+        propagation, pending = manager.backend.abilities.propagation, self.store.zone.record_changes
+        if propagation is not None and pending:
+            report = replace(report, awaited=AwaitedChange(propagation, pending[0]))
         return replace(report, waits_s=sync.waits_s, failure=sync.failure, is_partial=sync.zone_size is None)
+
+    async def _poll_and_sync(
+        self, syncer: RecordSetSyncer, items: Sequence[Item], paused: ConditionResult | None
+    ) -> SyncResult:
+        propagation = syncer.backend.abilities.propagation
+        pending = await drop_finished(propagation, self.store.zone.record_changes, self.memory.awaited)
+        self.store.zone = replace(self.store.zone, record_changes=pending)
+        if len(pending) >= self.provider.max_pending_changes:
+            return SyncResult(syncer.report_propagating(items))
+        names = self._select_names(syncer, items) if paused is None else None
+        self._forget_observations(items, names)
+        sync = await syncer.sync(items, names, paused)
+        self._remember_observations(syncer.zone, items, sync)
+        return sync
 
     def _describe_tracking(self, manager: ZoneManager, zone: RemoteZone, *, is_paused: bool) -> Tracking | None:
         owner, snapshot = manager.parameters.ownership.owner, self.memory.snapshot
@@ -347,7 +366,12 @@ class Steps:
         in_sync = {}
         for item in items:
             result = sync.results.get(item.key)
-            is_in_sync = baseline.in_sync.get(item.key) == item if result is None else result.condition.accepted
+            if result is None:
+                is_in_sync = baseline.in_sync.get(item.key) == item
+            elif result.condition is SUBMITTED:
+                is_in_sync = result.state.change_id is not None
+            else:
+                is_in_sync = result.condition.accepted
             if is_in_sync:
                 in_sync[item.key] = item
         baseline.in_sync = in_sync

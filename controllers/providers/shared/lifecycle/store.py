@@ -175,6 +175,11 @@ class StatusStore:
         """Return the number of items with a change that may still have to be sent or confirmed."""
         return sum(not self._is_item_settled(item) for item in self.items)
 
+    def is_propagating(self, key: ObjectKey) -> bool:
+        """Return whether the last change that an earlier reconcile sent for an item is still pending."""
+        state = self.record_sets.get(key)
+        return state is not None and state.change_id in self.zone.record_changes
+
     def _is_item_settled(self, item: Item) -> bool:
         condition = self.last_condition(item)
         if condition is None or item.deleting:

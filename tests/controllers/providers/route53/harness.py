@@ -32,6 +32,7 @@ INTERVALS = Intervals(
     retry_s=0.02,
     max_retry_s=0.3,
     outage_s=0.2,
+    grace_s=0.2,
     credential_check_s=600.0,
 )
 CONFIG = Route53Config(requests_per_s=2000.0, intervals=INTERVALS)

@@ -42,16 +42,16 @@ async def test_pending_changes_cost_one_get_change_per_reconcile(aws: FakeAws, u
     create_conflicts(aws, unit, *(f"h{number}" for number in range(0, 16, 4)))
     for number in range(16):
         unit.put(item(f"h{number}", "192.0.2.1"))
-    aws.route53.polls_until_insync = 10**6
+    aws.route53.pending_s = lambda: 86_400.0
     await unit.reconcile()
     await unit.reconcile()
-    assert len([each for each in aws.route53.changes.values() if each.polls > 0]) >= 4, "the batch must be split"
+    assert len([each for each in aws.route53.changes.values() if each.is_pending]) >= 4, "the batch must be split"
     before = aws.count(GET_CHANGE)
     for _ in range(5):
         await unit.reconcile()
     assert aws.count(GET_CHANGE) - before == 5
     aws.route53.complete_changes()
-    aws.route53.polls_until_insync = 1
+    aws.route53.pending_s = lambda: 0.0
     await unit.reconcile()
     await unit.reconcile()
     assert sum(unit.is_owned(f"h{number}") for number in range(16)) == 12

@@ -99,7 +99,7 @@ async def test_full_policy_takes_effect_without_a_restart(
 
     await run_for(unit, DENIAL_RETRY_S + 700)
     assert zone.tags
-    aws.route53.polls_until_insync = 10**6
+    aws.route53.pending_s = lambda: 86_400.0
     with pytest.raises(AssertionError, match="condition not met"):
         await publish(unit, "192.0.2.2")
     aws.route53.complete_changes()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
@@ -154,8 +156,9 @@ async def test_record_set_too_large_for_upsert_is_replaced_in_one_batch(env: Har
 
 @pytest.mark.slow
 async def test_changes_beyond_batch_limit_are_deferred(env: Harness) -> None:
-    env.aws.route53.polls_until_insync = 40
     await env.set_up()
+    env.config = replace(env.config, max_pending_changes=1)
+    env.aws.route53.pending_s = lambda: 86_400.0
     await env.stop_manager()
     await env.apply(*(txt(f"t{number}", "x" * 3900, name=f"t{number}") for number in range(12)))
     await env.start_manager()
@@ -172,7 +175,7 @@ async def test_changes_beyond_batch_limit_are_deferred(env: Harness) -> None:
 
     await wait_until(deferred, "a deferred change")
     env.aws.route53.complete_changes()
-    env.aws.route53.polls_until_insync = 1
+    env.aws.route53.pending_s = lambda: 0.0
     for number in range(12):
         await env.wait_until_programmed(RECORD_SETS, f"t{number}")
 
@@ -180,7 +183,8 @@ async def test_changes_beyond_batch_limit_are_deferred(env: Harness) -> None:
 @pytest.mark.slow
 async def test_pending_change_defers_others_across_restart(env: Harness) -> None:
     await env.set_up()
-    env.aws.route53.polls_until_insync = 10**6
+    env.config = replace(env.config, max_pending_changes=1)
+    env.aws.route53.pending_s = lambda: 86_400.0
     await env.apply(a("www"))
     await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderChangePending")
 
@@ -196,7 +200,7 @@ async def test_pending_change_defers_others_across_restart(env: Harness) -> None
     await env.apply(a("api"))
     await env.wait_for_condition(RECORD_SETS, "api", "Programmed", "False", "ProviderChangeDeferred")
     assert env.aws.count(CHANGE) == 1, "a hosted zone's changes must be serialized"
-    env.aws.route53.polls_until_insync = 1
+    env.aws.route53.pending_s = lambda: 0.0
     env.aws.route53.complete_changes()
     await env.wait_until_programmed(RECORD_SETS, "www")
     await env.wait_until_programmed(RECORD_SETS, "api")

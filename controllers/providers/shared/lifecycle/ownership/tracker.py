@@ -33,6 +33,7 @@ from controllers.providers.shared.lifecycle.registry import Heir
 from controllers.providers.shared.ownership import ownership_error_condition, ownership_error_problem
 from kube import system
 from kube.fairness import TimeSlice
+from kube.objects import ObjectKey
 from ownership.backends.protocol import Backend, StateLookup
 from ownership.errors import FormatError, OwnershipError
 from ownership.naming import OwnerID, tenant_tag
@@ -97,11 +98,20 @@ class OwnershipTracker:
         transient_error: A failure that blocks changes, and that a retry may overcome.
     """
 
-    def __init__(self, tracking: Tracking, backend: Backend, planner: Planner, *, is_complete: bool = True) -> None:
+    def __init__(
+        self,
+        tracking: Tracking,
+        backend: Backend,
+        planner: Planner,
+        is_propagating: Callable[[ObjectKey], bool] = lambda key: False,
+        *,
+        is_complete: bool = True,
+    ) -> None:
         """`is_complete` means that the planner's listing has the whole zone."""
         self._tracking = tracking
         self._memory = tracking.memory
         self._planner = planner
+        self._is_propagating = is_propagating
         self._is_complete = is_complete
         self._syncer = SnapshotSyncer(
             backend=backend,
@@ -262,9 +272,15 @@ class OwnershipTracker:
         seen = {}
         for key, group in groups.items():
             lacks_live_item = key in claims.live_items and all(plan.item.deleting for plan in group)
-            if not lacks_live_item and not any(plan.blocked is UNVERIFIED for plan in group):
+            is_unverified = any(plan.blocked is UNVERIFIED for plan in group)
+            if not (lacks_live_item or is_unverified or self._awaits_deletion(group)):
                 seen[key] = group
         return seen
+
+    def _awaits_deletion(self, plans: Sequence[Plan]) -> bool:
+        """Return whether a record set keeps its entries, because name servers may still answer with its deleted records."""
+        has_successor = any(not plan.item.deleting and (plan.blocked is None or plan.held) for plan in plans)
+        return not has_successor and any(plan.is_deleted and self._is_propagating(plan.key) for plan in plans)
 
     def _must_precede(self, claims: Claims, plans: Sequence[Plan], entries: Entries) -> bool:
         """Return whether a record set's entries must be written now, instead of following its records."""

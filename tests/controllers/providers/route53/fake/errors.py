@@ -19,6 +19,11 @@ class AwsError(Exception):
         self.status = status
 
 
+def prior_request_not_complete() -> AwsError:
+    message = "The request was rejected because Route 53 was still processing a prior request."
+    return AwsError("PriorRequestNotComplete", message, 400)
+
+
 def no_such_zone(zone_id: str) -> AwsError:
     return AwsError("NoSuchHostedZone", f"No hosted zone found with ID: {zone_id}", 404)
 

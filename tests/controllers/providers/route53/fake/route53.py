@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 import string
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from random import Random
 from typing import Any
 
+from kube import system
 from kube.timestamp import utc_now
-from tests.controllers.providers.route53.fake.errors import AwsError, invalid_input, no_such_zone
+from tests.controllers.providers.route53.fake.errors import (
+    AwsError,
+    invalid_input,
+    no_such_zone,
+    prior_request_not_complete,
+)
 from tests.controllers.providers.route53.fake.name import Labels, format_name, parse_name, sort_key
 from tests.controllers.providers.route53.fake.zone import NAME_SERVERS, HostedZone
 
@@ -24,24 +30,37 @@ Body = dict[str, Any]
 
 @dataclass(slots=True)
 class Change:
-    """A change that stays PENDING for `polls` more GetChange calls."""
+    """A change that is PENDING until the Unix time `insync_at`. `is_confirmed` once GetChange has said INSYNC."""
 
     id: str
-    polls: int
+    zone_id: str
+    insync_at: float
+    is_confirmed: bool = False
     submitted: str = field(default_factory=lambda: utc_now().strftime("%Y-%m-%dT%H:%M:%SZ"))
 
+    @property
+    def is_pending(self) -> bool:
+        return system.time() < self.insync_at
+
     def info(self) -> Body:
-        status = "PENDING" if self.polls > 0 else "INSYNC"
+        status = "INSYNC" if self.is_confirmed else "PENDING"
         return {"Id": f"/change/{self.id}", "Status": status, "SubmittedAt": self.submitted}
 
 
 class Route53:
-    """The Route 53 state of all accounts. `page_limit` caps the size of record set pages."""
+    """The Route 53 state of all accounts.
+
+    Attributes:
+        pending_s: Returns for how long the next change is PENDING. Users of the service report 10 to 120 s.
+        refuses_while_pending: A zone with a pending change answers PriorRequestNotComplete.
+        page_limit: Caps the size of record set pages.
+    """
 
     def __init__(self) -> None:
         self.zones: dict[str, HostedZone] = {}
         self.changes: dict[str, Change] = {}
-        self.polls_until_insync = 1
+        self.pending_s: Callable[[], float] = lambda: 0.0
+        self.refuses_while_pending = False
         self.page_limit = MAX_PAGE_ITEMS
         self._ids = Random(0)  # A simulation must get the same IDs in every run.
         self._references: set[tuple[str, str]] = set()
@@ -70,7 +89,7 @@ class Route53:
         self._references.add((account, reference))
         return {
             "HostedZone": _to_response(zone),
-            "ChangeInfo": self._new_change().info(),
+            "ChangeInfo": self._new_change(zone_id).info(),
             "DelegationSet": {"NameServers": list(NAME_SERVERS)},
         }
 
@@ -87,7 +106,7 @@ class Route53:
             message = "The specified hosted zone contains non-required resource record sets and so cannot be deleted."
             raise AwsError("HostedZoneNotEmpty", message, 400)
         del self.zones[zone_id]
-        return {"ChangeInfo": self._new_change().info()}
+        return {"ChangeInfo": self._new_change(zone_id).info()}
 
     def list_hosted_zones(self, account: str, query: dict[str, str]) -> Body:
         limit = _limit(query, 100, 100)
@@ -138,9 +157,11 @@ class Route53:
 
     def change_record_sets(self, account: str, zone_id: str, request: Body) -> Body:
         zone = self.zone(account, zone_id)
+        if self.refuses_while_pending and self.pending_changes(zone_id):
+            raise prior_request_not_complete()
         batch = request.get("ChangeBatch") or {}
         zone.apply([(each["Action"], each["ResourceRecordSet"]) for each in batch.get("Changes", ())])
-        return {"ChangeInfo": self._new_change().info()}
+        return {"ChangeInfo": self._new_change(zone_id).info()}
 
     def get_change(self, change_id: str) -> Body:
         if len(change_id) > MAX_ID_CHARS:
@@ -148,9 +169,8 @@ class Route53:
         change = self.changes.get(change_id)
         if change is None:
             raise AwsError("NoSuchChange", f"Could not find resource with ID: {change_id}", 404)
-        info = change.info()
-        change.polls -= 1
-        return {"ChangeInfo": info}
+        change.is_confirmed = not change.is_pending
+        return {"ChangeInfo": change.info()}
 
     def change_tags(self, account: str, zone_id: str, request: Body) -> Body:
         zone = self.zone(account, zone_id)
@@ -168,10 +188,13 @@ class Route53:
         tags = [{"Key": key, "Value": value} for key, value in sorted(self.zone(account, zone_id).tags.items())]
         return {"ResourceTagSet": {"ResourceType": "hostedzone", "ResourceId": zone_id, "Tags": tags}}
 
+    def pending_changes(self, zone_id: str) -> list[Change]:
+        return [each for each in self.changes.values() if each.zone_id == zone_id and each.is_pending]
+
     def complete_changes(self) -> None:
         """Mark all changes INSYNC."""
         for change in self.changes.values():
-            change.polls = 0
+            change.insync_at = 0.0
 
     def _zones_in(self, account: str) -> Iterator[HostedZone]:
         return (zone for zone in self.zones.values() if zone.account == account)
@@ -179,9 +202,9 @@ class Route53:
     def _new_id(self, prefix: str) -> str:
         return prefix + "".join(self._ids.choices(ALPHABET, k=20))
 
-    def _new_change(self) -> Change:
+    def _new_change(self, zone_id: str) -> Change:
         change_id = self._new_id("C")
-        change = self.changes[change_id] = Change(change_id, self.polls_until_insync)
+        change = self.changes[change_id] = Change(change_id, zone_id, system.time() + self.pending_s())
         return change
 
 

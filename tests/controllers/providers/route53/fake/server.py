@@ -15,7 +15,14 @@ from aiohttp import web
 
 from kube import system
 from tests.controllers.providers.route53.fake import xml
-from tests.controllers.providers.route53.fake.errors import AwsError, Fault, FaultInjector, FaultKind, access_denied
+from tests.controllers.providers.route53.fake.errors import (
+    AwsError,
+    Fault,
+    FaultInjector,
+    FaultKind,
+    access_denied,
+    prior_request_not_complete,
+)
 from tests.controllers.providers.route53.fake.identity import Caller, Identities
 from tests.controllers.providers.route53.fake.route53 import Route53
 
@@ -214,8 +221,7 @@ def _immediate_fault(request: web.Request, fault: Fault) -> web.Response | None:
         case FaultKind.THROTTLING:
             return _error_response(AwsError("Throttling", "Rate exceeded", 400), headers=headers)
         case FaultKind.PRIOR_REQUEST:
-            message = "The request was rejected because Route 53 was still processing a prior request."
-            return _error_response(AwsError("PriorRequestNotComplete", message, 400), headers=headers)
+            return _error_response(prior_request_not_complete(), headers=headers)
         case FaultKind.UNAVAILABLE:
             return _error_response(AwsError("ServiceUnavailable", "Service is unavailable", 503), headers=headers)
         case FaultKind.NO_XML:

@@ -1,0 +1,36 @@
+"""Polling of the record changes that have not reached all of the service's name servers. See ADR 0032."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from controllers.providers.shared.lifecycle.abilities import Propagation
+
+
+@dataclass(slots=True)
+class AwaitedChange:
+    """A zone's oldest pending change. It can be polled between syncs, without loading the zone's items."""
+
+    propagation: Propagation
+    change_id: str
+    is_finished: bool = False
+
+    async def poll(self) -> None:
+        """Update `is_finished`. Raises ProviderError."""
+        self.is_finished = not await self.propagation.is_pending(self.change_id)
+
+
+async def drop_finished(
+    propagation: Propagation | None, change_ids: tuple[str, ...], awaited: AwaitedChange | None
+) -> tuple[str, ...]:
+    """Return the IDs from the first pending one on. Raises ProviderError.
+
+    No change counts as finished before an earlier one, so a record that was edited twice needs only its latest ID.
+    """
+    if propagation is None:
+        return ()
+    finished_id = awaited.change_id if awaited is not None and awaited.is_finished else None
+    for index, change_id in enumerate(change_ids):
+        if change_id != finished_id and await propagation.is_pending(change_id):
+            return change_ids[index:]
+    return ()
