@@ -2,6 +2,7 @@
 
 Each program gets its own kube-apiserver, etcd and fake Route 53, and starts when the Ingresses already exist.
 In one zone, one address then changes, and then all do. In many zones, only the first sync is measured.
+In a busy zone, edits arrive at random times, while earlier ones are still PENDING.
 In a large zone, an edit competes with a restart, and with the new Ingresses of another namespace.
 The chart's request limit applies, because it decides how many changes share a batch. It accounts for most of the time.
 """
@@ -13,6 +14,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
+from random import Random
 from typing import Final
 
 from bench import external_dns
@@ -24,12 +26,15 @@ from bench.usage import peak_memory_mb
 from bench.workload import domain
 from tools.chart import Manifest
 
-ONE_ZONE, MANY_ZONES, LARGE_ZONE = "one-zone", "many-zones", "large-zone"
+ONE_ZONE, BUSY_ZONE, MANY_ZONES, LARGE_ZONE = "one-zone", "busy-zone", "many-zones", "large-zone"
 EXTERNAL_DNS, DEFAULT, SMALLEST = "external-dns", "default", "smallest"
-PARTS: Final = (ONE_ZONE, MANY_ZONES, LARGE_ZONE)
+PARTS: Final = (ONE_ZONE, BUSY_ZONE, MANY_ZONES, LARGE_ZONE)
 PROGRAMS: Final = (EXTERNAL_DNS, DEFAULT, SMALLEST)
 HOSTNAMES: Final = 300
 ZONES: Final = 20
+BUSY_EDITS: Final = 12
+BUSY_GAP_S: Final = 10.0
+"""The mean time between two edits in the busy zone."""
 LARGE_FACTOR: Final = 5
 BULK_FACTOR: Final = 8 / 3
 """The new hostnames of the other namespace, for each that the large zone has. That is 4,000 at the default size."""
@@ -80,6 +85,9 @@ def measure(
     if ONE_ZONE in parts:
         for program in programs:
             run(program, 1, records, _sync_and_change)
+    if BUSY_ZONE in parts:
+        for program in (each for each in programs if each in (EXTERNAL_DNS, SMALLEST)):
+            run(program, 1, records, _edit_busy_zone)
     if MANY_ZONES in parts:
         for program in (each for each in programs if each in (EXTERNAL_DNS, DEFAULT)):
             run(program, ZONES, LARGE_FACTOR * records, _sync_many_zones)
@@ -126,6 +134,19 @@ def _sync_and_change(fleet: Fleet, hostnames: int) -> Results:
     yield Row("Certificates from cert-manager", 0, SMALLEST), release.certificates
     yield Row("Peak memory of the pods, MiB", 2, SMALLEST, EXTERNAL_DNS), pods_mb
     yield Row("Peak memory of kube-apiserver, MiB"), peak_memory_mb(fleet.plane.api.pid)
+
+
+def _edit_busy_zone(fleet: Fleet, hostnames: int) -> Results:
+    fleet.first_sync(hostnames)
+    random = Random(1)  # Each program gets the same edits at the same times.
+    numbers = random.sample(range(hostnames), min(BUSY_EDITS, hostnames))
+    waits_s, requests = fleet.time_scheduled_edits(
+        {each: random.uniform(0, len(numbers) * BUSY_GAP_S) for each in numbers}
+    )
+    title = f"An edit every {BUSY_GAP_S:g} seconds"
+    yield Row(f"{title}: median, seconds", 1, SMALLEST, EXTERNAL_DNS), statistics.median(waits_s)
+    yield Row(f"{title}: slowest, seconds"), max(waits_s)
+    yield Row(f"{title}: Route 53 requests per edit", 20, SMALLEST), requests / len(numbers)
 
 
 def _sync_many_zones(fleet: Fleet, hostnames: int) -> Results:

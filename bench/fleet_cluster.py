@@ -8,7 +8,7 @@ import json
 import time
 import urllib.request
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
@@ -37,6 +37,8 @@ CONCURRENCY: Final = 4
 POLL_INTERVAL_S: Final = 0.25
 EDIT_POLL_INTERVAL_S: Final = 0.02
 EDIT_PAUSE_S: Final = 2.0
+PENDING_S: Final = 30.0
+"""For how long Route 53 reports a change as PENDING."""
 RECORD_SETS_QUOTA: Final = 50_000
 """external-dns needs four record sets for an alias, and so more than the default quota of a hosted zone."""
 PROGRESS_INTERVAL_S: Final = 15.0
@@ -172,6 +174,25 @@ class Fleet:
             creation.result()
             return Waits(edits_s, probes.result())
 
+    def time_scheduled_edits(self, offsets_s: Mapping[int, float]) -> tuple[list[float], int]:
+        """Change each Ingress at its offset from now, whether or not the earlier edits are published.
+
+        Return the seconds until each was published, and the number of AWS requests until the last one was.
+        """
+        started_s, first_call = time.monotonic(), len(self._aws.calls)
+        edited_at: dict[int, float] = {}
+        waits_s: dict[int, float] = {}
+        for now_s in self._poll("busy zone", EDIT_POLL_INTERVAL_S):
+            for number in offsets_s.keys() - edited_at.keys():
+                if now_s >= started_s + offsets_s[number]:
+                    asyncio.run(self._write_ingresses([number]))
+                    edited_at[number] = time.monotonic()
+            for number in filter(self._is_published, edited_at.keys() - waits_s.keys()):
+                waits_s[number] = time.monotonic() - edited_at[number]
+            if len(waits_s) == len(offsets_s):
+                break
+        return list(waits_s.values()), len(self._aws.calls) - first_call
+
     def wait_until_quiet(self) -> None:
         self._settle("settling", 0)
 
@@ -267,8 +288,11 @@ class Fleet:
         raise TimeoutError(f"{title} took more than {TIMEOUT_S:g} s; the log ends with: {log}")
 
     def _is_published(self, number: int) -> bool:
+        return all(self._has_address(number, each) for each in (("A", "AAAA") if self._uses_elb else ("A",)))
+
+    def _has_address(self, number: int, record_type: str) -> bool:
         labels = tuple(self._hostname(number).encode().split(b"."))
-        record = self._zones[number % len(self._zones)].records.get((labels, "A", ""))
+        record = self._zones[number % len(self._zones)].records.get((labels, record_type, ""))
         if record is None:
             return False
         if alias := record.wire.get("AliasTarget"):
@@ -299,6 +323,7 @@ def run_fleet(install: Callable[[Site], Release], zones: int, quiet_s: float, ta
     """Install a program on a new control plane, beside an account with empty hosted zones."""
     with scratch_directory() as directory, serving(FakeAws()) as aws, ExitStack() as stack:
         aws.identities.add_user(ACCESS_KEY, SECRET_KEY, ACCOUNT)
+        aws.route53.pending_s = lambda: PENDING_S
         zone_ids = {}
         for name in map(domain, range(zones)):
             created = aws.route53.create_hosted_zone(ACCOUNT, {"Name": name, "CallerReference": name})

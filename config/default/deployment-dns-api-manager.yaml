@@ -83,6 +83,7 @@ spec:
         - --route53-controller-enabled=true
         - --route53-endpoint-conversion-enabled=true
         - --route53-requests-per-second=3
+        - --route53-max-pending-changes=32
         - --webhook-controller-enabled=false
         - --webhook-endpoint-conversion-enabled=false
         - --clusterip-source-enabled=false

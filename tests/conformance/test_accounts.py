@@ -63,6 +63,7 @@ async def account(request: pytest.FixtureRequest) -> AsyncIterator[Account]:
 def _route53_account(aws: FakeAws) -> Account:
     aws.identities.add_user(route53.KEY_ID, route53.SECRET, route53.ACCOUNT)
     aws.route53.create_hosted_zone(route53.ACCOUNT, {"Name": DOMAIN, "CallerReference": DOMAIN})
+    aws.route53.pending_s = lambda: 3.0  # Long enough for changes to overlap at the default request rate.
     (zone,) = aws.route53.zones.values()
     # An alias has no values, and must count as a record nonetheless.
     target = {"HostedZoneId": "Z1", "DNSName": "lb.example.net.", "EvaluateTargetHealth": "false"}

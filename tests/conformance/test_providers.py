@@ -14,11 +14,12 @@ import pytest
 
 from controllers.api.group import CORE_FINALIZER, KEEP_RECORDS, PROVIDERS, RECORD_SETS
 from controllers.core.zoneunit.writer import ZoneUnitWriter
+from controllers.providers.route53.client import Route53Api
 from kube.errors import Conflict, Invalid
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
-from tests.conformance.drivers import CloudDriver, Object, SharedZoneDriver, rrset
+from tests.conformance.drivers import CloudDriver, Object, Route53Driver, SharedZoneDriver, rrset
 from tests.conformance.harness import DRIVERS, EXISTING_ZONES, Harness, start_harness
 from tests.conformance.scenario import Scenario
 from tests.zonemodel.samples import EXTENDED_SAMPLES
@@ -188,6 +189,38 @@ def test_txt_rdata_keeps_string_boundaries_and_octets(case: Scenario) -> None:
 def test_non_ascii_txt_value_is_served_as_utf8(case: Scenario) -> None:
     case.publish(case.zone, case.record_set("greeting", "TXT", {"values": ["grüezi"]}))
     assert case.lookup("greeting", "TXT") == rrset("TXT", r'"gr\195\188ezi"')
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("provider", ["route53"])
+def test_zone_accepts_changes_while_earlier_ones_are_pending(
+    harness: Harness, case: Scenario, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """In recordings of the real service, a zone took 36 changes in 33 seconds."""
+    case.publish(case.zone)
+    if isinstance(case.driver, Route53Driver):
+        monkeypatch.setattr(case.driver._aws.route53, "pending_s", lambda: 3.0)
+    change_ids: list[str] = []
+    overlapping: list[str] = []
+    submit_batch = Route53Api.submit_batch
+
+    async def observe(api: Route53Api, zone_id: str, changes: Any) -> str:
+        change_id = await submit_batch(api, zone_id, changes)
+        if change_ids and await api.is_pending(change_ids[-1]):
+            overlapping.append(change_id)
+        change_ids.append(change_id)
+        return change_id
+
+    monkeypatch.setattr(Route53Api, "submit_batch", observe)
+    edits = [case.a(f"host-{number % 3}", f"192.0.2.{number}") for number in range(1, 37)]
+    for sent, manifest in enumerate(edits):
+        harness.apply(manifest)
+        for _ in harness.poll(lambda: f"only {len(change_ids)} changes were accepted"):
+            if len(change_ids) > sent:
+                break
+    assert len(overlapping) > len(edits) / 2
+    case.wait_until_programmed(*edits[-3:])
+    assert case.lookup("host-0") == rrset("A", "192.0.2.36")
 
 
 @clouds

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import itertools
 import os
 import random
 import sys
@@ -26,6 +27,11 @@ def main() -> int:
     parser.add_argument("--count", type=int, default=1, help="Number of consecutive seeds to run.")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="Number of runs at a time.")
     parser.add_argument("--steps", type=parse_numbers, help="Take only these steps, such as 3,17 or 101-200.")
+    parser.add_argument(
+        "--tracked-at",
+        choices=("route53", "cloudflare", "rfc2136", "webhook"),
+        help="Skip seeds unless their first four parts track ownership at this provider.",
+    )
     parser.add_argument("--verbose", action="store_true", help="Print the steps and the warnings in the log.")
     parser.add_argument(
         "--reduce",
@@ -41,8 +47,11 @@ def main() -> int:
 
     # Imported late, because the process may first have to start again with another hash seed.
     from tests.simulation.generated.batch import Batch
+    from tests.simulation.generated.generator import tracks_ownership_at
 
-    batch = Batch(range(options.seed, options.seed + options.count), options.steps, is_verbose=options.verbose)
+    provider = options.tracked_at
+    seeds = (each for each in itertools.count(options.seed) if provider is None or tracks_ownership_at(provider, each))
+    batch = Batch(list(itertools.islice(seeds, options.count)), options.steps, is_verbose=options.verbose)
     return batch.run(options.jobs, options.reduce)
 
 

@@ -55,7 +55,7 @@ from standalone.up.config import SYSTEM_NAMESPACE
 from standalone.up.controllers import WEBHOOK_NAME, serve_conversions
 from standalone.up.install import install
 from standalone.up.kubeconfig import write_kubeconfig
-from tests.cli.command import Cli
+from tests.cli.command import Cli, Result, load_command
 from tests.conformance.drivers import SharedZoneDriver
 from tests.effort import effort
 from tests.simulation.backends import BACKENDS, ExternalBackend
@@ -190,6 +190,12 @@ class Cluster:
     def ref_of(self, manifest: Object) -> ResourceRef:
         assert self._api is not None
         return self._api.ref_of(manifest["apiVersion"], manifest["kind"])
+
+    def run_patiently(self, *arguments: str, stdin: str | None = None) -> Result:
+        """Run a command. If a provider is slow, raise its default timeout, which one change can use up."""
+        if self.world.propagation_s and "--timeout" not in arguments and _has_timeout(arguments):
+            arguments = (*arguments, "--timeout", "15m")
+        return self.cli.run(*arguments, stdin=stdin)
 
     # Observation, which works during any fault and does not let time pass
 
@@ -468,6 +474,13 @@ def _query_wire(name: str, rdtype: str, recursion: bool) -> bytes:
 @lru_cache(maxsize=4096)
 def _parse_reply(wire: bytes) -> dns.message.Message:
     return dns.message.from_wire(wire)
+
+
+def _has_timeout(arguments: Sequence[str]) -> bool:
+    command = load_command(arguments[0])
+    for word in arguments:
+        command = getattr(command, "commands", {}).get(word, command)
+    return any("--timeout" in each.opts for each in command.params)
 
 
 def _key_of(manifest: Object) -> Object:

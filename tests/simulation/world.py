@@ -223,6 +223,7 @@ class World(system.System):
 
     Attributes:
         now: The monotonic time in seconds.
+        propagation_s: What waits allow in addition to their timeout, because a provider is slow to confirm changes.
         wall_offset_s: The error of the wall clock. Change it to make that clock jump.
         scheduler: The randomness that orders processes and packets.
         tester: The process of the code that is outside all others.
@@ -231,6 +232,7 @@ class World(system.System):
     def __init__(self, seed: int = 0) -> None:
         self.now = 1000.0
         self.wall_offset_s = 0.0
+        self.propagation_s = 0.0
         self.scheduler = Random(f"scheduler {seed}")
         self.network = Network(self)
         self.processes: list[Process] = []
@@ -312,6 +314,7 @@ class World(system.System):
 
         If `what` is a function, it is called at the timeout.
         """
+        timeout_s += self.propagation_s
         deadline, interval_s = self.now + timeout_s, 0.05
         while not is_done():
             assert self.now < deadline, (

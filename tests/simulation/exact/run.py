@@ -136,7 +136,7 @@ class Run:
     def command(self, *arguments: str, stdin: str | None = None, code: int = 0) -> Result:
         """Run a command. Raises BrokenPromiseError unless it exits with `code`."""
         self.note(f"  dns-api {shlex.join(arguments)}")
-        result = self.cluster.cli.run(*arguments, stdin=stdin)
+        result = self.cluster.run_patiently(*arguments, stdin=stdin)
         if result.code != code:
             raise BrokenPromiseError(f"command_does_what_it_says: the exit code is not {code}: {result}")
         return result
@@ -187,7 +187,7 @@ class Run:
         Unless `allows_gaps`, each name must have had its old or its new records since the last check.
         """
         is_slow = self._is_disturbed or self._awaits_retry()
-        deadline = self.world.now + max(within_s, RECOVERY_S if is_slow else 0.0)
+        deadline = self.world.now + max(within_s, RECOVERY_S if is_slow else 0.0) + self.world.propagation_s
         self.world.sleep(QUIET_S)
         while not self._broken and (difference := self._first_difference()):
             if self.world.now > deadline:
@@ -219,7 +219,7 @@ class Run:
 
     def wait_for(self, promise: str, problems: Callable[[], Iterator[str]], within_s: float = PROMPT_S) -> None:
         """Wait until there are no problems. Raises BrokenPromiseError."""
-        deadline = self.world.now + within_s
+        deadline = self.world.now + within_s + self.world.propagation_s
         while problem := next(problems(), None):
             if self.world.now > deadline:
                 raise BrokenPromiseError(f"{promise}: {problem}")

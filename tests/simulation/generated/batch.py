@@ -18,7 +18,7 @@ from tests.simulation.site import HOSTED, Site, create_namespaces
 
 
 class Batch:
-    def __init__(self, seeds: range, steps: Sequence[int] | None, *, is_verbose: bool) -> None:
+    def __init__(self, seeds: Sequence[int], steps: Sequence[int] | None, *, is_verbose: bool) -> None:
         self._seeds = seeds
         self._steps = STEP_NUMBERS if steps is None else steps
         self._is_verbose = is_verbose

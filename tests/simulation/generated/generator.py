@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import hashlib
 import traceback
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import cache, partial
 from typing import Final
 
 from tests.simulation import faults
-from tests.simulation.cluster import Cluster, run_cluster
+from tests.simulation.backends import REAL_PENDING_S, Route53Backend
+from tests.simulation.cluster import Cluster, Features, run_cluster
 from tests.simulation.exact import generator as exact
 from tests.simulation.exact.installation import Installation, contested_zone, zone_in_use
 from tests.simulation.exact.installation import draw_installation as draw_exact_installation
@@ -82,6 +83,29 @@ def run_seed(seed: int, numbers: Sequence[int] = STEP_NUMBERS) -> Report:
     return report or _run_overlapping(seed, [])
 
 
+def tracks_ownership_at(provider: str, seed: int) -> bool:
+    """Return whether each of the first four parts of a run has a zone with ownership tracking at this provider."""
+    dice = Dice(str(seed))
+    exact_parts = zone_in_use(seed), draw_exact_installation(dice.about("exact").about("installation"))
+    if not all(each.model.main.provider == provider and "ownership" in each.options for each in exact_parts):
+        return False
+    return any(
+        {provider, "ownership"} <= each.features for each in draw_installation(dice.about("installation")).model.zones
+    )
+
+
+@contextmanager
+def _run_slow_cluster(features: Features, seed: int) -> Iterator[Cluster]:
+    """Run a cluster whose Route 53, if it has one, is as slow as the real service."""
+    with run_cluster(features, seed) as cluster:
+        if isinstance(backend := cluster.backends.get("route53"), Route53Backend):
+            backend.propagate_slowly(seed)
+            cluster.world.propagation_s = 2 * max(
+                REAL_PENDING_S
+            )  # A hostname's next holder waits for a deletion first.
+        yield cluster
+
+
 def _join(first: Report, second: Report) -> Report:
     return replace(
         first,
@@ -108,7 +132,7 @@ def _run_contested(seed: int, numbers: Sequence[int]) -> Report:
 
 def _run_one_by_one(seed: int, numbers: Sequence[int], installation: Installation) -> Report:
     dice = Dice(str(seed)).about("exact")
-    with run_cluster(installation.features, seed) as cluster:
+    with _run_slow_cluster(installation.features, seed) as cluster:
         _lag_watches(cluster, dice.about("lag"))
         writes = _trace_writes(cluster)
         run = ExactRun(cluster, installation)
@@ -136,7 +160,7 @@ def _run_upgrades(seed: int, numbers: Sequence[int]) -> Report:
     for number in numbers:
         dice = Dice(str(seed)).about("values").about(number)
         installation = upgrades.draw_installation(dice, seed + number)
-        with run_cluster(installation.features, seed) as cluster:
+        with _run_slow_cluster(installation.features, seed) as cluster:
             _lag_watches(cluster, dice.about("lag"))
             writes = _trace_writes(cluster)
             release = upgrades.Release(cluster, installation)
@@ -176,7 +200,7 @@ def _digest(writes: list[bytes]) -> str:
 def _run_overlapping(seed: int, numbers: Sequence[int]) -> Report:
     dice = Dice(str(seed))
     installation = draw_installation(dice.about("installation"))
-    with run_cluster(installation.features, seed) as cluster:
+    with _run_slow_cluster(installation.features, seed) as cluster:
         _lag_watches(cluster, dice.about("lag"))
         writes = _trace_writes(cluster)
         run = Run(cluster, installation, edits.repeat_edit)

@@ -143,7 +143,7 @@ class Run:
         self.note(f"  $ dns-api {' '.join(arguments)}")
         try:
             with self._interrupting(interruption):
-                result = self.cluster.cli.run(*arguments, stdin=stdin)
+                result = self.cluster.run_patiently(*arguments, stdin=stdin)
         except _KilledError:
             result = Result(KILLED, "", "killed")
             self.world.sleep(0.1)  # Its last request is still on its way.

@@ -15,6 +15,7 @@ One reconcile runs through these modules:
 | `steps` | Choose between syncing, only deleting and waiting. |
 | `zone` | Create, adopt or delete the zone. |
 | `registry_import` | At the first connection, read external-dns's `registry`. |
+| `propagation` | Poll the pending changes. |
 | `selection` | Choose the names to read. |
 | `record_set` | List the records, then use the next six modules. |
 | `holders` | Say whose each record is, and which requests may have it. |

@@ -6,12 +6,12 @@ most of the traffic, without changing that record. A grant that lists the name a
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
 from controllers.api.adoption import ADOPTION_REQUIREMENTS
-from controllers.api.condition import Reason, condition_false
+from controllers.api.condition import Cause, Reason, condition_false
 from controllers.api.derived import is_generated_delegation
 from controllers.api.equal_requests import is_answered_by
 from controllers.providers.shared.lifecycle.holders import Holders
@@ -20,6 +20,7 @@ from controllers.providers.shared.lifecycle.peers import is_routed, set_identifi
 from controllers.providers.shared.lifecycle.plan import Plan, States, refuse_reserved
 from controllers.providers.shared.lifecycle.registry import HOST_TYPES
 from controllers.providers.shared.lifecycle.state import RecordSetState
+from kube.objects import ObjectKey
 from kube.text import format_list
 from ownership.external_dns import HERITAGE
 from zonemodel.hostname import hostnames_of
@@ -33,6 +34,11 @@ _CUT_TYPES: Final = frozenset({RecordType.NS, RecordType.DNAME})
 _MAX_LISTED: Final = 3
 _FIX: Final = "Use another name, or ask the Zone's owner for a grant that lists this one."
 _ADOPTION_FIX: Final = f"Use another name, or adopt them. {ADOPTION_REQUIREMENTS}"
+AWAITS_DELETION: Final = condition_false(
+    Reason.PROVIDER_CHANGE_DEFERRED,
+    "Waiting until the deletion of another namespace's records has taken effect.",
+    Cause.QUEUED,
+)
 
 
 def is_gated(item: Item, saved: RecordSetState, zone_namespace: str) -> bool:
@@ -91,6 +97,22 @@ def block_intruders(plans: Sequence[Plan], saved: States, holders: Holders) -> I
         return plan
 
     return map(check, plans)
+
+
+def defer_next_holders(plans: Sequence[Plan], is_propagating: Callable[[ObjectKey], bool]) -> list[Plan]:
+    """Keep a hostname from other tenants for as long as name servers may answer with its deleted records."""
+    deleted = [plan for plan in plans if plan.is_deleted and plan.item.source.type in _TRAFFIC_TYPES]
+    leaving = [plan for plan in deleted if is_propagating(plan.key)]
+    names = {plan.item.name for plan in leaving}
+    # A tenant whose records replaced the deleted ones has the hostname already.
+    present = [plan for plan in plans if plan.item.name in names and plan.held]
+    holders = {(plan.item.source.tenant, plan.item.name) for plan in (*leaving, *present)}
+
+    def check(plan: Plan) -> Plan:
+        is_newcomer = plan.item.name in names and (plan.item.source.tenant, plan.item.name) not in holders
+        return plan.block(AWAITS_DELETION) if is_newcomer and plan.change is not None else plan
+
+    return list(map(check, plans))
 
 
 def block_registry_entry(plan: Plan) -> Plan:

@@ -35,11 +35,13 @@ from controllers.runtime.metrics import observe_provider_calls
 from kube import system
 from kube.fencing import fenced
 from kube.objects import ObjectKey
-from kube.ratelimit import Backoff
+from kube.ratelimit import Backoff, TokenBucket
 from zonemodel.name import Fqdn
 
 BULK_RECORDS: Final = 20
 """A zone with more unfinished records is doing bulk work. A few hostnames that change together stay below this."""
+BURST_BATCHES: Final = 3
+"""So many edits in quick succession are each sent at once. Further ones share one batch per poll."""
 RESYNC_JITTER: Final = 0.1
 """Resyncs are up to this fraction late, which spreads out the zones that a restart reconciles together."""
 
@@ -51,13 +53,13 @@ class _Schedule:
     """When a zone is next reconciled.
 
     Attributes:
+        batches: Limits the syncs that add a pending change.
         inputs: What the last complete reconcile saw and wrote. While they are unchanged, nothing is done before `due`.
         due: Monotonic time in seconds.
         work_due: When there is more to do than to poll the oldest pending change.
         batch_due: When a busy zone is next synced, however many edits arrive before.
         pacer: That of the zone's account in the last reconcile.
         request: The last value of the reconcile-request annotation.
-        is_busy: The zone was found to be busy, which only its next sync can change.
         identity: The identity that the zone uses. It is remembered in case the ZoneClass is deleted.
         access: What the last reconcile worked with. None before the first.
         has_work: Something must be done that the status may not show, so the zone does not wait for a drift check.
@@ -66,12 +68,12 @@ class _Schedule:
 
     memory: ZoneMemory
     health: ZoneHealth[Item]
+    batches: TokenBucket
     inputs: object = None
     due: float = 0.0
     work_due: float = 0.0
     batch_due: float = 0.0
     pacer: DriftPacer | None = None
-    is_busy: bool = False
     failures: int = 0
     request: str | None = None
     identity: ObjectKey | None = None
@@ -123,7 +125,7 @@ class Lifecycle:
         access = self._resolve_access(view, schedule)
         if access.is_verifying:
             return resync  # the identity's controller enqueues the zone when it is done
-        if schedule.is_busy and (batch_wait_s := schedule.batch_due - self._context.now()) > 0:
+        if (batch_wait_s := schedule.batch_due - self._context.now()) > 0:
             return Requeue(batch_wait_s)
         # Most reconciles are triggered by this controller's own status writes, and must not cost a request.
         if schedule.inputs == self._inputs(view, access, schedule.health.revision):
@@ -163,14 +165,10 @@ class Lifecycle:
         if is_idle and check_wait_s > 0:
             return self._rest(view, access, schedule, check_wait_s)
 
-        batch_wait_s = schedule.batch_due - self._context.now()
-        schedule.is_busy = batch_wait_s > 0 and _is_busy(steps.store)
-        if schedule.is_busy:
-            return Requeue(batch_wait_s)
-
         # If this run fails, the next one must not be skipped as unchanged.
         schedule.inputs = None
         schedule.has_work = not is_idle
+        earlier_changes = set(steps.store.zone.record_changes)
         report = await self._take_steps(steps, schedule, pacer, checks_drift=check_wait_s <= 0)
         if report is None:  # Finalization is complete.
             await self._remove_finalizers(view)
@@ -182,9 +180,19 @@ class Lifecycle:
         schedule.memory.awaited = report.awaited
         poll_s = self._provider.intervals.change_poll_s
         wait_s = self._reporter.requeue_after(view.key, self._plan_next_run(view.key, report, schedule, pacer)).after_s
-        schedule.batch_due = self._context.now() + poll_s
+        if not earlier_changes.issuperset(steps.store.zone.record_changes):
+            self._pace_batches(schedule, steps.store)
         schedule.work_due = self._context.now() + wait_s
         return self._rest(view, access, schedule, wait_s if report.awaited is None else min(wait_s, poll_s))
+
+    def _pace_batches(self, schedule: _Schedule, store: StatusStore) -> None:
+        """After a batch, let bulk work or a stream of edits gather for the next. Each batch costs several requests."""
+        now = self._context.now()
+        schedule.batches.reserve(now)
+        is_bulk = store.count_unsettled() > BULK_RECORDS
+        schedule.batch_due = now + (
+            self._provider.intervals.change_poll_s if is_bulk else schedule.batches.delay_s(now)
+        )
 
     def _notice_changes(self, steps: Steps, schedule: _Schedule) -> None:
         """Take account of the changes that the ZoneUnit's generation does not show."""
@@ -313,7 +321,8 @@ class Lifecycle:
             provider, context = self._provider, self._context
             memory = ZoneMemory(ItemCache(self._convert_declared), ChangeBackoff(provider, context.now))
             codec = ItemCodec(provider.routing, provider.codec.convert, _reject, _omit)
-            self._schedules[key] = _Schedule(memory, ZoneHealth(key, context.health, context.recorder, codec))
+            batches = TokenBucket(1 / provider.intervals.change_poll_s, BURST_BATCHES, context.now())
+            self._schedules[key] = _Schedule(memory, ZoneHealth(key, context.health, context.recorder, codec), batches)
         return self._schedules[key]
 
     def _convert_declared(self, source: UnitRecordSet, domain: Fqdn) -> Item:
@@ -325,13 +334,6 @@ class Lifecycle:
     def _saved_zone_id(self, unit: ZoneUnit) -> str | None:
         # Not `get_status`: given a newer object than a running reconcile's, it would discard that reconcile's cached write.
         return self._provider.state_format.load_zone(read_stored_zone(unit.status)).zone_id
-
-
-def _is_busy(store: StatusStore) -> bool:
-    """Return whether a change is propagating while many records are unfinished. They then share one batch per poll."""
-    if not store.zone.record_changes:
-        return False
-    return store.count_unsettled() > BULK_RECORDS
 
 
 def _reject(item: Item, error: str) -> Item:

@@ -30,6 +30,7 @@ from controllers.providers.shared.lifecycle.gate import (
     block_hiding_cuts,
     block_intruders,
     block_registry_entry,
+    defer_next_holders,
     detach_refused,
     is_new_cut,
 )
@@ -315,6 +316,7 @@ class RecordSetSyncer:
         if self.store.registry_import.phase is ImportPhase.DONE:
             plans = list(map(block_registry_entry, plans))
         plans = self.backoff.hold_back(plans, planner.listing, self.store.is_propagating)
+        plans = defer_next_holders(plans, self.store.is_propagating)
         plans = planner.couple_replacements(detach_refused(plans, holders.zone_namespace))
         if self.retains_records:
             # Only its replacement can remove a retained record, and that may have been refused.

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from controllers.api.condition import PROGRAMMED, ConditionResult, Reason, condition_false
+from controllers.api.condition import PROGRAMMED, Cause, ConditionResult, Reason, condition_false
 from controllers.api.group import RECONCILE_REQUEST
 from controllers.api.replacement import find_handed_over
 from controllers.api.zone_unit import ZoneUnit, with_disabled
@@ -289,7 +289,9 @@ class Steps:
         pending = await drop_finished(propagation, self.store.zone.record_changes, self.memory.awaited)
         self.store.zone = replace(self.store.zone, record_changes=pending)
         if len(pending) >= self.provider.max_pending_changes:
-            return SyncResult(syncer.report_propagating(items))
+            # An item that was edited since its change was sent is deferred like any other.
+            sent = [item for item in items if self.store.last_cause(item) is Cause.SUBMITTED]
+            return SyncResult(syncer.report_propagating(sent))
         names = self._select_names(syncer, items) if paused is None else None
         self._forget_observations(items, names)
         sync = await syncer.sync(items, names, paused)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from random import Random
 
 import pytest
 
@@ -17,8 +19,12 @@ from kube.ratelimit import RateLimiter, RateLimitPolicy
 from kube.timestamp import utc_now
 from ownership.backends.protocol import Backend, TxtEdit, TxtRecord, add_and_verify, delete_all_and_verify
 from ownership.codec.encoding import compute_digest
+from ownership.entry import build_entry
 from ownership.errors import BackendError, ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
+from ownership.member import Member, MemberType
 from ownership.naming import Layout, OwnerID, owner_state_name, page_name
+from ownership.publish import PAGES_PER_REQUEST, Publisher
+from ownership.state import read_state
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, api_record_set
@@ -47,6 +53,23 @@ def backend(aws: FakeAws) -> Iterator[Backend]:
 
 class TestHostedZone(BackendContract):
     """The ownership backend contract, run against the fake."""
+
+
+@pytest.mark.parametrize("fault", [None, FaultKind.CUT_BEFORE, FaultKind.CUT_AFTER])
+async def test_large_snapshot_is_staged_several_pages_at_a_time(
+    aws: FakeAws, backend: Backend, fault: FaultKind | None
+) -> None:
+    owner, random = OwnerID("prod"), Random(0)
+    targets = [Member(MemberType.CNAME, f"{random.randbytes(30).hex()}.example.net") for _ in range(1000)]
+    entries = {build_entry(owner, Fqdn(f"h{number}.{DOMAIN}"), each) for number, each in enumerate(targets)}
+    if fault is not None:
+        aws.faults.inject(Fault(fault, CHANGE, skip=1))
+    result = await Publisher(backend, owner).publish(entries)
+    assert result.pages_written > PAGES_PER_REQUEST
+    if fault is None:
+        assert aws.count(CHANGE) == math.ceil(result.pages_written / PAGES_PER_REQUEST) + 1
+        assert aws.count(LIST) < PAGES_PER_REQUEST, "no page is read alone"
+    assert set((await read_state(backend)).get_entries(owner)) == entries
 
 
 async def test_other_txt_values_keep_their_formatting(aws: FakeAws, backend: Backend) -> None:

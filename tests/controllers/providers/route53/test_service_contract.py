@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,6 +17,12 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 from moto.server import ThreadedMotoServer
 
+from controllers.providers.route53.client import RECORDS_PER_NAME, Route53Api
+from controllers.providers.route53.codec import RecordKey, parse_name
+from controllers.providers.route53.ownership_backend import user_credentials
+from controllers.providers.route53.session import SessionCache
+from kube.ratelimit import RateLimiter, RateLimitPolicy
+from kube.timestamp import utc_now
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 
 pytestmark = pytest.mark.slow
@@ -206,6 +213,25 @@ def test_change_is_pending_before_insync(zone: Zone) -> None:
     assert first["Status"] == "PENDING"
     states = [zone.api.get_change(Id=first["Id"])["ChangeInfo"]["Status"] for _ in range(3)]
     assert states[-1] == "INSYNC"
+
+
+@pytest.mark.real_process
+@pytest.mark.parametrize("owner", ["*.app", r"\052.app", "0/25", r"0\05725", r"a\100b"])
+async def test_client_finds_a_name_however_it_was_spelled(
+    service: Service, zone: Zone, owner: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # More than a page of other names sorts between the two spellings.
+    others = [name for number in range(RECORDS_PER_NAME + 1) for name in (f"{number}.app", f"0{number}")]
+    zone.change(*(("CREATE", values(zone.name(each), "A", "192.0.2.1")) for each in (owner, *others)))
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", KEY_ID)
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", SECRET)
+    key = RecordKey(parse_name(zone.name(owner)), "A")
+    with ThreadPoolExecutor(1) as threads:
+        api = Route53Api(
+            user_credentials(), SessionCache(service.url, utc_now), RateLimiter(RateLimitPolicy(1000.0)), threads
+        )
+        assert [each.key for each in await api.list_names(zone.id, [key.name])] == [key]
+        assert [each.key for each in await api.get_records(zone.id, key)] == [key]
 
 
 def test_unknown_change_is_not_found(service: Service) -> None:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from tests.simulation import faults
-from tests.simulation.backends import Route53Backend
+from tests.simulation.backends import REAL_PENDING_S, Route53Backend
 from tests.simulation.cluster import API, GATEWAY, MANAGERS, NAME_SERVERS
 from tests.simulation.generated.dice import Dice
 from tests.simulation.generated.findings import Finding
@@ -137,6 +139,25 @@ def wait_for_route53(run: Run, dice: Dice) -> None:
     if version.is_acknowledged and not has_waited:
         message = "`record set` has succeeded while the change is PENDING"
         run.report(Finding("command_does_what_it_says", f"change of {record}", message, (record.zone,)))
+
+
+@step(1.5)
+def edit_while_pending(run: Run, dice: Dice) -> None:
+    """Route 53 gets each edit before the one before it can be INSYNC."""
+    zone = dice.pick(
+        "zone", (each for each in run.open_zones if each.place.provider == "route53" and each.move is None)
+    )
+    records = [each for each in edits.by_manifest(run) if each.zone is zone and each.is_pinned]
+    first = dice.pick("record", records)
+    edits.write(run, dice, first, edits.new_answer(run, first))  # It meets a fault that waits for the next write.
+    run.settle()
+    for record in (first, dice.pick("second record", records), first):
+        edits.write(run, dice, record, edits.new_answer(run, record))
+        run.world.sleep(min(REAL_PENDING_S))
+        if "guard" in zone.features:
+            continue  # The change guard may hold the edit.
+        for each in run.checker.divergences(run.probes_of(zone, record), is_settled=False):
+            run.report(replace(each, promise="pending_change_delays_no_other"))
 
 
 @step(1.5)
