@@ -254,5 +254,6 @@ def test_route53_requests_for_ingresses_that_trickle_in() -> None:
         # At either size, a zone gets one hostname a second.
         fleet.expose(range(75 * zones), "198.51.100.1", 1 / zones)
     assert cost.requests.total() <= 100 * zones, cost
-    # A batch lists the zone, writes the snapshot, reads the manifest back and writes the records.
-    assert cost.requests["ListResourceRecordSets"] <= cost.requests["ChangeResourceRecordSets"] + 4 * zones, cost
+    # A batch lists the zone, writes the snapshot, reads the manifest back and writes the records. The other reads
+    # do not grow with the number of batches.
+    assert cost.requests["ListResourceRecordSets"] <= cost.requests["ChangeResourceRecordSets"] + 8 * zones, cost

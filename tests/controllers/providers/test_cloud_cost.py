@@ -22,7 +22,7 @@ from controllers.providers.cloudflare.codec import quote_txt
 from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint
 from controllers.providers.route53.client import RECORDS_PER_PAGE
 from controllers.providers.route53.codec import quote_octets
-from controllers.providers.route53.config import REQUESTS_PER_S, Route53Config
+from controllers.providers.route53.config import BURST_REQUESTS, REQUESTS_PER_S, Route53Config
 from controllers.providers.route53.ownership_backend import open_route53_backend
 from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
 from kube import system
@@ -335,7 +335,8 @@ async def test_tracking_adds_little_to_one_change_in_many_zones(cloud: Route53, 
     await cloud.create_class(TRACKED)
     tracked_s = await time_change("192.0.2.3")
     # Each zone takes three requests instead of two. The confirmations of the first zones get in the way of the last.
-    assert tracked_s <= 1.5 * untracked_s + 2 / REQUESTS_PER_S
+    burst_s = (BURST_REQUESTS - 1) / REQUESTS_PER_S  # The burst saves both the same time.
+    assert tracked_s + burst_s <= 1.5 * (untracked_s + burst_s) + 2 / REQUESTS_PER_S
 
 
 async def test_zone_at_its_quota_still_takes_edits_and_deletions(cloud: Cloud) -> None:

@@ -40,8 +40,8 @@ from zonemodel.name import Fqdn
 
 BULK_RECORDS: Final = 20
 """A zone with more unfinished records is doing bulk work. A few hostnames that change together stay below this."""
-BURST_BATCHES: Final = 3
-"""So many edits in quick succession are each sent at once. Further ones share one batch per poll."""
+BURST_BATCHES: Final = 6
+"""So many batches can follow each other at once. A zone then sends one per poll, including those of ownership entries."""
 RESYNC_JITTER: Final = 0.1
 """Resyncs are up to this fraction late, which spreads out the zones that a restart reconciles together."""
 
@@ -168,7 +168,6 @@ class Lifecycle:
         # If this run fails, the next one must not be skipped as unchanged.
         schedule.inputs = None
         schedule.has_work = not is_idle
-        earlier_changes = set(steps.store.zone.record_changes)
         report = await self._take_steps(steps, schedule, pacer, checks_drift=check_wait_s <= 0)
         if report is None:  # Finalization is complete.
             await self._remove_finalizers(view)
@@ -180,19 +179,22 @@ class Lifecycle:
         schedule.memory.awaited = report.awaited
         poll_s = self._provider.intervals.change_poll_s
         wait_s = self._reporter.requeue_after(view.key, self._plan_next_run(view.key, report, schedule, pacer)).after_s
-        if not earlier_changes.issuperset(steps.store.zone.record_changes):
-            self._pace_batches(schedule, steps.store)
+        self._pace_batches(schedule, steps.store, report)
         schedule.work_due = self._context.now() + wait_s
         return self._rest(view, access, schedule, wait_s if report.awaited is None else min(wait_s, poll_s))
 
-    def _pace_batches(self, schedule: _Schedule, store: StatusStore) -> None:
+    def _pace_batches(self, schedule: _Schedule, store: StatusStore, report: Report) -> None:
         """After a batch, let bulk work or a stream of edits gather for the next. Each batch costs several requests."""
+        saved = store.record_sets
+        sent = [key for key in saved if report.results[key].state.change_id not in (None, saved[key].change_id)]
+        if not sent:
+            return
         now = self._context.now()
         schedule.batches.reserve(now)
-        is_bulk = store.count_unsettled() > BULK_RECORDS
-        schedule.batch_due = now + (
-            self._provider.intervals.change_poll_s if is_bulk else schedule.batches.delay_s(now)
-        )
+        if schedule.memory.snapshot is not None and not all(saved[key].ids for key in sent):
+            schedule.batches.reserve(now)  # The ownership entries of the new records went ahead in another batch.
+        bulk_wait_s = self._provider.intervals.change_poll_s if store.count_unsettled() > BULK_RECORDS else 0.0
+        schedule.batch_due = now + max(bulk_wait_s, schedule.batches.delay_s(now))
 
     def _notice_changes(self, steps: Steps, schedule: _Schedule) -> None:
         """Take account of the changes that the ZoneUnit's generation does not show."""

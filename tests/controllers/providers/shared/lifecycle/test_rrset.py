@@ -195,5 +195,5 @@ def test_unverified_absence_keeps_the_intent(monkeypatch: pytest.MonkeyPatch) ->
         patch.setattr(cluster.service, "list_records", list_nothing)
         cluster.settle()
         assert cluster.condition().reason == "ProviderChangeDeferred"
-    cluster.settle()
+    cluster.reconcile(cluster.provider.intervals.grace_s)
     assert (cluster.condition().reason, cluster.names) == ("Programmed", ["www"])
