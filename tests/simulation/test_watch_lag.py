@@ -11,7 +11,8 @@ from kube.client import Client
 from kube.errors import KubeError
 from tests.simulation import faults
 from tests.simulation.cluster import MANAGERS, Cluster, Features, run_cluster
-from tests.simulation.site import SHOP, Site, create_namespaces
+from tests.simulation.site import FOREIGN, PLATFORM, SHOP, Site, create_namespaces
+from tests.simulation.test_hostname_states import states
 from tests.simulation.test_orphans import run_tracked_zone
 from tests.simulation.test_tracked_zone import NEW, OLD, expose, ingress
 
@@ -80,3 +81,15 @@ def test_few_writes_are_rejected_in_a_hosted_zone(seed: int, monkeypatch: pytest
 def test_few_writes_are_rejected_in_a_tracked_zone(monkeypatch: pytest.MonkeyPatch) -> None:
     with run_tracked_zone("route53") as (site, _):
         check_rejections(site, monkeypatch)
+
+
+def test_state_is_corrected_when_the_zone_unit_arrives_after_the_status() -> None:
+    """The refused request gives way to another. Until its item is seen to be gone, it seems to have old records."""
+    with run_tracked_zone("route53") as (site, _):
+        cluster = site.cluster
+        faults.lag_watches(cluster, lambda _, plural: (0.5, 0.5) if plural == "zoneunits" else (0, 0))
+        expose(site, FOREIGN, NEW)
+        cluster.world.sleep(SETTLE_S)
+        cluster.apply(site.public.record_set(site.change(PLATFORM, FOREIGN)))
+        cluster.world.sleep(SETTLE_S)
+        assert states(site)[f"{FOREIGN}.{site.domain}"] == "Refused/RecordSetConflict"

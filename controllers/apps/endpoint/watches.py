@@ -20,6 +20,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.ttl import default_ttl_s
 from controllers.api.zone import Zone, other_place
 from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_unit import ZoneUnit
 from controllers.apps.endpoint.inputs import (
     NAMESPACE_INDEX,
     OWNER_INDEX,
@@ -39,7 +40,7 @@ from controllers.apps.endpoint.selection import SOURCE_MANAGERS
 from controllers.apps.shared.context import AppContext
 from controllers.runtime.controller import old_and_new
 from kube.informer import Change, Informer
-from kube.objects import ObjectMeta
+from kube.objects import ObjectKey, ObjectMeta
 
 ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION, CONFIRM_CHANGE)
 
@@ -101,6 +102,17 @@ class AffectedHostnames:
             if each.status.conditions and not has_conflict(each):
                 yield from hostname_keys(waiting_for(each, self.context), self.context)
 
+    def by_zone_unit(self, change: Change[ZoneUnit]) -> Iterator[HostnameKey]:
+        """Yield the hostnames whose RecordSets enter or leave a part. The status that reports this can arrive first."""
+        old, new = change.old, change.new
+        if old is not None and new is not None and old.meta.generation == new.meta.generation:
+            return
+        for key in sorted(_item_keys(old) ^ _item_keys(new)):
+            record_set = self.context.record_sets.get(key)
+            # A new or terminating RecordSet has an event of its own still to come.
+            if record_set is not None and record_set.status.conditions and not record_set.deleting:
+                yield from hostname_keys([record_set, *waiting_for(record_set, self.context)], self.context)
+
     def by_namespace(self, change: Change[ObjectMeta]) -> Iterator[HostnameKey]:
         old, new = change.old, change.new
         if old is not None and new is not None and old.labels == new.labels:
@@ -153,6 +165,10 @@ def changed_domains(change: Change[Zone]) -> set[str]:
     if old is not None and new is not None and _zone_fingerprint(old) == _zone_fingerprint(new):
         return set()
     return {each.spec.domain_name for each in old_and_new(change)}
+
+
+def _item_keys(unit: ZoneUnit | None) -> set[ObjectKey]:
+    return {item.key for item in unit.spec.record_sets} if unit is not None else set()
 
 
 def _metadata_fingerprint(meta: ObjectMeta) -> tuple[object, ...]:
