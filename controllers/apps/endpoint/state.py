@@ -162,10 +162,10 @@ def skipped_state(skipped: SkippedHostname) -> Publication:
     return explain(state, skipped.reason, skipped.message)
 
 
-def with_frozen_records(state: Publication | None, zone: ObjectKey) -> Publication:
+def with_frozen_records(state: Publication | None, zone: ObjectKey, cause: str) -> Publication:
     """Return the state of a hostname that has frozen records in a Zone, given its `state` without them."""
     message = f"An edit of the settings of Zone {zone} or another view leaves out records, which stay as they were."
-    frozen = explain(HostnameState.FROZEN, EndpointReason.REMOVAL_NOT_CONFIRMED, message)
+    frozen = explain(HostnameState.FROZEN, EndpointReason.REMOVAL_NOT_CONFIRMED, f"{message} {cause}")
     return frozen if state is None else min(frozen, state, key=worst_first)
 
 

@@ -111,7 +111,8 @@ def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameRe
     own = [each for each in inputs.record_sets if not _is_absent(source.key, inputs.zone_for(each), inputs)]
     state = planned_state(plan, own, inputs)
     if frozen := [each for each in decision.frozen.values() if source.key in each.endpoints]:
-        state = with_frozen_records(state, frozen[-1].zone.key)
+        zone = frozen[-1].zone
+        state = with_frozen_records(state, zone.key, inputs.placement(zone).verdicts[source.key].message)
     is_planned = plan.desired and plan.resolved
     listed = (*plan.desired, *plan.previous) if is_planned else sorted(own, key=lambda each: each.spec.type)
     placements = _placement_statuses(source, inputs)

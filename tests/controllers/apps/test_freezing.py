@@ -98,6 +98,7 @@ def test_new_view_freezes_the_name_that_it_takes_from_a_zone_without_selectors()
     zone.generated()
     zone.view("private", **classes("nginx"))
     assert zone.fate() == FROZEN
+    assert f"Zone {NAMESPACE}/private selects" in zone.report().message
 
 
 def test_source_that_switches_to_the_class_of_another_view_leaves_during_an_edit_of_that_view() -> None:
