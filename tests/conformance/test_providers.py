@@ -398,13 +398,13 @@ def test_replacement_survives_failed_zone_unit_writes(
         case.publish(case.zone, *old)
     patch, marks = ZoneUnitWriter._patch, list[bool]()
 
-    async def fail(self: ZoneUnitWriter, zone: Any, unit: Any, spec: Any, *, mark: bool = False) -> None:
+    async def fail(self: ZoneUnitWriter, unit: Any, spec: Any, *, mark: bool = False) -> None:
         if any(item.cname and item.cname.target == "rejected.test" for item in spec.record_sets):
             raise Invalid("rejected")
         if marks == [True]:
             marks.append(mark)
             raise Conflict("interrupted")
-        await patch(self, zone, unit, spec, mark=mark)
+        await patch(self, unit, spec, mark=mark)
         if any(item.deletion_requested for item in spec.record_sets):
             marks.append(mark)
 

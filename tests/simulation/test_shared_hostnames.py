@@ -209,6 +209,20 @@ def test_equal_request_does_not_keep_a_type_that_the_holder_drops(site: Site) ->
     assert (site.public.answers(LABEL, "AAAA"), holders(site)) == (only(), {SHOP})
 
 
+@pytest.mark.parametrize(("held", "older"), [([BLUE], [BLUE, BLUE_V6]), ([BLUE, BLUE_V6], [BLUE])])
+def test_equal_request_inherits_before_one_with_other_address_families(
+    site: Site, held: list[str], older: list[str]
+) -> None:
+    first = request(site, SHOP, *held)
+    request(site, OUTSIDER, *older)
+    request(site, OTHER_TEAM, *held)
+
+    site.cluster.delete(first)
+    site.cluster.world.sleep(SETTLE_S)
+
+    assert (holders(site), states(site, OUTSIDER)) == ({OTHER_TEAM}, [CONFLICT])
+
+
 @pytest.mark.parametrize("successor", [BALANCER, "two-2.us-east-1.elb.amazonaws.com"])
 def test_all_types_change_hands_in_one_batch(site: Site, monkeypatch: pytest.MonkeyPatch, successor: str) -> None:
     delete = RecordSetWriter._delete

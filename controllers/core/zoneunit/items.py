@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 import functools
+import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
-from controllers.api.condition import (
-    ACCEPTED,
-    ConditionResult,
-    Reason,
-    condition_unknown,
-)
+from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_unknown
 from controllers.api.derived import derivation_of, gives_way, is_generated
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, ownership_of
@@ -22,10 +18,7 @@ from controllers.core.declaration.record_rule import with_adoption_right
 from controllers.core.declaration.refusal import Rank
 from controllers.core.state.empty_part import build_empty_part, with_main_fields
 from controllers.core.state.grant import GrantUsage
-from controllers.core.state.parts import (
-    WITHDRAWAL_BYTES,
-    assign_parts,
-)
+from controllers.core.state.parts import WITHDRAWAL_BYTES, assign_parts
 from controllers.core.state.relatives import Holders, claimed_names
 from controllers.core.zoneunit.draft import Draft
 from controllers.core.zoneunit.hold import POLL_S, Hold
@@ -35,6 +28,7 @@ from controllers.core.zoneunit.rules.replacement import (
     find_vacated,
     is_heir,
     may_be_replaced,
+    rank_heirs,
 )
 from controllers.core.zoneunit.single_unit import UnitCapacity
 from kube.objects import ObjectKey
@@ -166,10 +160,11 @@ class ItemComposer:
             else:
                 valid.append((claim, evaluated))
         rank = self.draft.refusals.rank
+        heirs = rank_heirs(self.draft, valid)
 
-        def precedence(pair: tuple[RecordSet, UnitRecordSet]) -> tuple[bool, bool, bool, Rank]:
+        def precedence(pair: tuple[RecordSet, UnitRecordSet]) -> tuple[bool, bool, float, Rank]:
             claim, item = pair
-            return gives_way(claim), hostnames.is_newcomer(item), not is_heir(self.draft, claim, item), rank(*pair)
+            return gives_way(claim), hostnames.is_newcomer(item), heirs.get(claim.key, math.inf), rank(*pair)
 
         return sorted(valid, key=precedence)
 

@@ -6,15 +6,11 @@ If the Provider sets `zoneUnit.atomicReplacement`, it swaps the items once both 
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
-from controllers.api.condition import (
-    ConditionResult,
-    Reason,
-    condition_unknown,
-)
+from controllers.api.condition import ConditionResult, Reason, condition_unknown
 from controllers.api.derived import gives_way, is_generated, possible_tenants
 from controllers.api.endpoint_group import LEAVING_ANNOTATION
 from controllers.api.equal_requests import is_answered_by
@@ -89,6 +85,16 @@ def is_heir(draft: Draft, claim: RecordSet, item: UnitRecordSet) -> bool:
         if old.deletion_requested and was_rightful and is_answered_by(item, old):
             return True
     return False
+
+
+def rank_heirs(draft: Draft, requests: Sequence[tuple[RecordSet, UnitRecordSet]]) -> dict[ObjectKey, int]:
+    """Return a sort key for each heir. A tenant that would add or drop an address family follows one that would not."""
+    heirs = {item.key: item for claim, item in requests if is_heir(draft, claim, item)}
+    differences: Counter[tuple[str, str]] = Counter()
+    for _, item in requests:
+        if item.type in _OTHER_ADDRESS_TYPE:
+            differences[item.tenant, item.name] += -1 if item.key in heirs else 1
+    return {key: differences[item.tenant, item.name] for key, item in heirs.items()}
 
 
 def find_vacated(draft: Draft, keys: Iterable[ObjectKey]) -> list[UnitRecordSet]:
