@@ -171,6 +171,7 @@ class Run:
         """
         result = self.zone_command(zone, command, *more, interruption=interruption)
         if result.code != 0:
+            self.world.sleep(2.0)  # A watch can lag without any fault, so a new ZoneClass may have no status yet.
             self.calm_down()
             self.confirm_blocked_changes()
             result = self.zone_command(zone, command, *more)
