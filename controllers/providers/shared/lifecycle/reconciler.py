@@ -168,6 +168,7 @@ class Lifecycle:
         # If this run fails, the next one must not be skipped as unchanged.
         schedule.inputs = None
         schedule.has_work = not is_idle
+        started_at = self._context.now()
         report = await self._take_steps(steps, schedule, pacer, checks_drift=check_wait_s <= 0)
         if report is None:  # Finalization is complete.
             await self._remove_finalizers(view)
@@ -179,11 +180,11 @@ class Lifecycle:
         schedule.memory.awaited = report.awaited
         poll_s = self._provider.intervals.change_poll_s
         wait_s = self._reporter.requeue_after(view.key, self._plan_next_run(view.key, report, schedule, pacer)).after_s
-        self._pace_batches(schedule, steps.store, report)
+        self._pace_batches(schedule, steps.store, report, started_at)
         schedule.work_due = self._context.now() + wait_s
         return self._rest(view, access, schedule, wait_s if report.awaited is None else min(wait_s, poll_s))
 
-    def _pace_batches(self, schedule: _Schedule, store: StatusStore, report: Report) -> None:
+    def _pace_batches(self, schedule: _Schedule, store: StatusStore, report: Report, started_at: float) -> None:
         """After a batch, let bulk work or a stream of edits gather for the next. Each batch costs several requests."""
         saved = store.record_sets
         sent = [key for key in saved if report.results[key].state.change_id not in (None, saved[key].change_id)]
@@ -193,8 +194,10 @@ class Lifecycle:
         schedule.batches.reserve(now)
         if schedule.memory.snapshot is not None and not all(saved[key].ids for key in sent):
             schedule.batches.reserve(now)  # The ownership entries of the new records went ahead in another batch.
-        bulk_wait_s = self._provider.intervals.change_poll_s if store.count_unsettled() > BULK_RECORDS else 0.0
-        schedule.batch_due = now + max(bulk_wait_s, schedule.batches.delay_s(now))
+        schedule.batch_due = now + schedule.batches.delay_s(now)
+        if store.count_unsettled() > BULK_RECORDS:
+            # Edits have been gathering since this sync began, so a long one needs no pause after it.
+            schedule.batch_due = max(schedule.batch_due, started_at + self._provider.intervals.change_poll_s)
 
     def _notice_changes(self, steps: Steps, schedule: _Schedule) -> None:
         """Take account of the changes that the ZoneUnit's generation does not show."""
