@@ -22,7 +22,7 @@ from controllers.api.endpoint import HostnameState
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.record_set import RecordSet, RecordSetStatus
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnitStatus
-from controllers.apps.endpoint.state import _record_set_state
+from controllers.apps.endpoint.status.state import _record_set_state
 from controllers.core.declaration.refusal import Refusals
 from controllers.core.delegation.plan import _find_failure
 from controllers.core.move.progress import Backlog, is_blocked_by_tracking, is_in_conflict

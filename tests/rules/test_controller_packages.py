@@ -17,6 +17,8 @@ PACKAGES = {
     ROOT / "controllers/core/waiver",
     ROOT / "controllers/core/delegation",
     ROOT / "controllers/core/move",
+    ROOT / "controllers/apps/endpoint",
+    ROOT / "controllers/apps/endpoint/status",
     *(PROVIDERS / each.name / role for each in REGISTRATIONS for role in ("zoneunit", "zoneclass")),
     *(path.parent for path in PROVIDERS.glob("*/identity/controller.py")),
     *(path.parent for path in ROOT.glob("controllers/apps/*/controller.py")),

@@ -32,8 +32,8 @@ from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest
 from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.retirement import AddressRetirer
 from controllers.apps.endpoint.selection import deciding_zones
-from controllers.apps.endpoint.status import report_hostname
-from controllers.apps.endpoint.status_controller import StatusController
+from controllers.apps.endpoint.status.controller import StatusController
+from controllers.apps.endpoint.status.report import report_hostname
 from controllers.apps.endpoint.watches import AffectedHostnames
 from controllers.apps.endpoint.writer import RecordSetWriter
 from controllers.apps.shared.context import AppContext

@@ -1,6 +1,7 @@
 """When a generated RecordSet is deleted: no plan wants it, and none of the `RULES` keeps it.
 
 A plan that cannot be made wants nothing, so every protection against a wrong deletion is a rule here.
+*Unwanted* is stronger than unplanned: no source lists the hostname, or the Zone takes nothing from those that do.
 """
 
 from __future__ import annotations

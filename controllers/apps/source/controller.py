@@ -13,7 +13,7 @@ from controllers.api.zone import Zone
 from controllers.apps.endpoint.inputs import SUFFIX_INDEX
 from controllers.apps.endpoint.matching import ANNOTATIONS, LABELS
 from controllers.apps.endpoint.selection import is_usable
-from controllers.apps.endpoint.status import find_private_addresses
+from controllers.apps.endpoint.status.report import find_private_addresses
 from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.context import AttachedApp, SourceContext
 from controllers.apps.source.plan import KEEP, AllAnnotations, DesiredEndpoint, Published, freeze_unreadable

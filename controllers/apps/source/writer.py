@@ -27,7 +27,7 @@ from controllers.api.endpoint_group import (
     SOURCE_UID_ANNOTATION,
 )
 from controllers.api.reverse import PTR_ANNOTATION
-from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, find_private_addresses
+from controllers.apps.endpoint.status.report import PRIVATE_ADDRESS_EVENT, find_private_addresses
 from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.hostnames import Hostnames, encode_skipped
 from controllers.apps.shared.names import hashed_name

@@ -19,7 +19,7 @@ from controllers.apps.endpoint.freezing import FrozenRecordSet
 from controllers.apps.endpoint.inputs import EndpointInformers, HostnameKey, gather
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnameRequest, plan_without_zone
 from controllers.apps.endpoint.retention import Decision
-from controllers.apps.endpoint.state import find_skipped, is_outside_zones
+from controllers.apps.endpoint.status.state import find_skipped, is_outside_zones
 from controllers.apps.endpoint.watches import AffectedHostnames
 from controllers.apps.registry import AppsConfig, attach_enabled_sources
 from controllers.apps.shared.context import AppContext

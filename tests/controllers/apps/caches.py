@@ -27,7 +27,7 @@ from controllers.apps.endpoint.decide import decide
 from controllers.apps.endpoint.inputs import EndpointInformers, HostnameInputs, HostnameKey, gather
 from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest
 from controllers.apps.endpoint.retention import Decision
-from controllers.apps.endpoint.status import build_status, report_hostname
+from controllers.apps.endpoint.status.report import build_status, report_hostname
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.core.state.grant import evaluate_grants

@@ -32,7 +32,7 @@ from controllers.apps.endpoint.plan import (
 from controllers.apps.endpoint.resources import MAX_OVERRIDE_TARGETS, validate_endpoint
 from controllers.apps.endpoint.retention import UNREADABLE_RETRY_S
 from controllers.apps.endpoint.selection import find_zone_rejection
-from controllers.apps.endpoint.status import RECORDS_RETAINED_MESSAGE, report_hostname
+from controllers.apps.endpoint.status.report import RECORDS_RETAINED_MESSAGE, report_hostname
 from controllers.apps.endpoint.watches import AffectedHostnames
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, SkippedHostname, encode_skipped

@@ -49,7 +49,7 @@ async def test_endpoint_generates_record_sets_in_matching_zone(harness: Harness)
 async def test_status_has_fragments_unless_they_are_too_large(
     harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("controllers.apps.endpoint.status.MAX_STATUS_TARGETS", 1)
+    monkeypatch.setattr("controllers.apps.endpoint.status.report.MAX_STATUS_TARGETS", 1)
     await harness.zone("zone", "example.test")
     await harness.endpoint("small", ["app.example.test"])
     await harness.endpoint("large", ["big.example.test"], "192.0.2.1", "192.0.2.2")

@@ -15,8 +15,8 @@ from controllers.apps.endpoint.matching import LABELS, result_key
 from controllers.apps.endpoint.plan import HostnameRequest, build_requests, plan_hostname
 from controllers.apps.endpoint.routing import convert_endpoint
 from controllers.apps.endpoint.selection import MAX_ZONES_PER_DOMAIN
-from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, find_private_addresses
-from controllers.apps.endpoint.status_controller import StatusController
+from controllers.apps.endpoint.status.controller import StatusController
+from controllers.apps.endpoint.status.report import PRIVATE_ADDRESS_EVENT, find_private_addresses
 from controllers.apps.shared.filters import parse_selector
 from controllers.apps.source.annotations import COMMON_NAMES, parse_annotations
 from controllers.apps.source.ingress import SOLVER_LABEL, parse_ingress, plan_ingress

@@ -19,7 +19,7 @@ from controllers.api.group import GO_ENDPOINT_FINALIZER
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.inputs import OWNER_INDEX, SUFFIX_INDEX, EndpointInformers, is_trusted, owner_key
-from controllers.apps.endpoint.status import (
+from controllers.apps.endpoint.status.report import (
     PRIVATE_ADDRESS_EVENT,
     HostnameReport,
     adds_only_progress,
@@ -34,7 +34,7 @@ from controllers.runtime.recorder import EventType
 from controllers.runtime.unprogrammed import UnprogrammedGauges
 from kube.errors import NotFound
 from kube.informer import Change
-from kube.objects import ObjectKey, ObjectMeta, ObjectReference
+from kube.objects import ObjectKey, ObjectReference
 from kube.timestamp import format_time, parse_time
 
 WORKERS: Final = 16
@@ -95,17 +95,16 @@ class StatusController:
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Write a source's status once all its hostnames have a report."""
         context = self._context
+        await self._remove_go_finalizer(key)
         async with context.scheduler.turn(group=key.namespace, member=key.name):
             endpoint, reports = self._endpoints.get(key), self._reports.get(key, {})
-            if endpoint is None or key in self._endpoints.undecodable:
+            if endpoint is None or endpoint.deleting or key in self._endpoints.undecodable:
                 return None
-            is_planned = not endpoint.deleting and all(each in reports for each in endpoint.spec.hostnames)
-            if is_planned and self._postpone(key, reports):
+            is_planned = all(each in reports for each in endpoint.spec.hostnames)
+            if not is_planned or self._postpone(key, reports):
                 return None
-            status = build_status(endpoint, reports, context, format_time(context.wall_clock())) if is_planned else None
-        if endpoint.deleting:
-            await self._remove_go_finalizer(endpoint.meta)
-        if status is None or status == endpoint.status:
+            status = build_status(endpoint, reports, context, format_time(context.wall_clock()))
+        if status == endpoint.status:
             return None
         if is_generated(endpoint) and key in self._unreported and adds_only_progress(endpoint.status, status):
             if quiet_s := self._unreported.remaining_s(key):
@@ -130,34 +129,29 @@ class StatusController:
         self._postponed.add(key)
         return True
 
-    async def _remove_go_finalizer(self, meta: ObjectMeta) -> None:
-        if GO_ENDPOINT_FINALIZER not in meta.finalizers:
+    async def _remove_go_finalizer(self, key: ObjectKey) -> None:
+        endpoint = self._endpoints.get(key)
+        if endpoint is None or not endpoint.deleting or GO_ENDPOINT_FINALIZER not in endpoint.meta.finalizers:
             return
-        owned = self._context.record_sets.by_index(OWNER_INDEX, meta.key)
+        owned = self._context.record_sets.by_index(OWNER_INDEX, key)
         if any(is_trusted(each, self._context, self._namespace) for each in owned):
             return
-        kept = [each for each in meta.finalizers if each != GO_ENDPOINT_FINALIZER]
-        patch = {"metadata": {"resourceVersion": meta.resource_version, "finalizers": kept}}
+        kept = [each for each in endpoint.meta.finalizers if each != GO_ENDPOINT_FINALIZER]
+        patch = {"metadata": {"resourceVersion": endpoint.meta.resource_version, "finalizers": kept}}
         with suppress(NotFound):
-            await self._context.client.patch_merge(ENDPOINT_RECORD_SETS, patch, **meta.key._asdict())
+            await self._context.client.patch_merge(ENDPOINT_RECORD_SETS, patch, **key._asdict())
 
     def _emit_events(self, endpoint: EndpointRecordSet, status: EndpointRecordSetStatus) -> None:
         regarding = ObjectReference.from_meta(ENDPOINT_RECORD_SETS, endpoint.meta)
-        # A source reports on its own object, and knows which hostnames to keep quiet about.
-        if not is_generated(endpoint):
-            self._emit_condition_events(regarding, endpoint.status, status)
         known = set(find_private_addresses(endpoint.status))
         if message := next((each for each in find_private_addresses(status) if each not in known), None):
             self._context.recorder.event(regarding, EventType.WARNING, PRIVATE_ADDRESS_EVENT, message)
-
-    def _emit_condition_events(
-        self, regarding: ObjectReference, old: EndpointRecordSetStatus, new: EndpointRecordSetStatus
-    ) -> None:
-        """Emit an Event for each changed condition, except an initial Resolved=True."""
-        before = find_condition(old.conditions, RESOLVED)
-        for each in changed_conditions(old.conditions, new.conditions):
+        if is_generated(endpoint):
+            return  # A source reports on its own object, and knows which hostnames to keep quiet about.
+        is_first_status = find_condition(endpoint.status.conditions, RESOLVED) is None
+        for each in changed_conditions(endpoint.status.conditions, status.conditions):
             resolved = each.status is ConditionStatus.TRUE
-            if resolved and before is None:
+            if resolved and is_first_status:
                 continue
             kind = EventType.NORMAL if resolved or each.reason in LEFT_OUT_BY_CHOICE else EventType.WARNING
             self._context.recorder.event(regarding, kind, each.reason, summarize_condition(each))

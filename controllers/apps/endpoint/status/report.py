@@ -47,10 +47,10 @@ from controllers.api.zone_sources import PRIVATE_NETWORKS, is_in_networks
 from controllers.apps.endpoint.conversion_client import EndpointFailure
 from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, plan_without_zone, report_unused_targets
-from controllers.apps.endpoint.reach import PUBLIC_PROVIDERS, is_private_zone
 from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.selection import Verdict
-from controllers.apps.endpoint.state import (
+from controllers.apps.endpoint.status.reach import PUBLIC_PROVIDERS, is_private_zone
+from controllers.apps.endpoint.status.state import (
     explain,
     find_answering,
     find_skipped,
@@ -90,7 +90,7 @@ class HostnameReport:
 
     Attributes:
         message: That of the hostname's Resolved condition.
-        unprogrammed: The reason and message for each desired RecordSet whose records are not served yet.
+        unprogrammed: A condition for each desired RecordSet whose records are not served yet.
     """
 
     state: Publication | None
@@ -99,7 +99,7 @@ class HostnameReport:
     zone: HostnameZone | None = None
     placements: tuple[HostnamePlacement, ...] | None = None
     record_sets: tuple[HostnameRecordSet, ...] = ()
-    unprogrammed: tuple[tuple[str, str], ...] = ()
+    unprogrammed: tuple[Condition, ...] = ()
 
 
 def report_hostname(source: EndpointRecordSet, decision: Decision) -> HostnameReport:
@@ -171,7 +171,8 @@ def build_status(
         )
         found.append(entry)
     conditions = merge_conditions(endpoint.status.conditions, [_summary_condition(reports, skipped, generation)], now)
-    unmet = (_not_programmed(*each, generation, now) for report in listed.values() for each in report.unprogrammed)
+    stamp = {"observed_generation": generation, "last_transition_time": now}
+    unmet = (each.model_copy(update=stamp) for report in listed.values() for each in report.unprogrammed)
     status = EndpointRecordSetStatus(
         observed_generation=generation,
         hostname_count=len(endpoint.spec.hostnames),
@@ -296,26 +297,15 @@ def find_private_addresses(status: EndpointRecordSetStatus) -> Iterator[str]:
                 yield f"{entry.hostname}: {placement.warning}"
 
 
-def _unprogrammed(plan: HostnamePlan, inputs: HostnameInputs) -> Iterator[tuple[str, str]]:
+def _unprogrammed(plan: HostnamePlan, inputs: HostnameInputs) -> Iterator[Condition]:
     for each in plan.desired:
         holder = find_answering(each, plan, inputs)
         if each.programmed or (holder is not None and is_served(holder)):
             continue
+        reason, message = str(Reason.PROVIDER_CHANGE_PENDING), "Waiting for the RecordSets to be Programmed."
         if holder is None and (stalled := _find_stalled(each)):
-            yield stalled.reason, f"RecordSet {each.key}: {stalled.message}"[:MAX_MESSAGE_CHARS]
-        else:
-            yield Reason.PROVIDER_CHANGE_PENDING, "Waiting for the RecordSets to be Programmed."
-
-
-def _not_programmed(reason: str, message: str, generation: int, now: str) -> Condition:
-    return Condition(
-        type=ConditionType.PROGRAMMED,
-        status=ConditionStatus.FALSE,
-        observed_generation=generation,
-        last_transition_time=now,
-        reason=reason,
-        message=message,
-    )
+            reason, message = stalled.reason, f"RecordSet {each.key}: {stalled.message}"[:MAX_MESSAGE_CHARS]
+        yield Condition(type=ConditionType.PROGRAMMED, status=ConditionStatus.FALSE, reason=reason, message=message)
 
 
 def _find_stalled(desired: GeneratedRecordSet) -> Condition | None:

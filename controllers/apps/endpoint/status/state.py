@@ -37,8 +37,8 @@ from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.record_set import RecordSet, is_active
 from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, HostnameInputs, allowed_zones, has_conflict, record_key
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, is_programmed
-from controllers.apps.endpoint.reach import find_undelegated
 from controllers.apps.endpoint.selection import Claim, candidate_zones, explain_left_out
+from controllers.apps.endpoint.status.reach import find_undelegated
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import SkippedHostname, read_skipped_hostnames
 from kube.objects import MAX_METADATA_ENTRIES, ObjectKey

@@ -1,0 +1,1 @@
+"""The controller that tells each source the state of its hostnames."""
