@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, cast
 from unittest.mock import patch
 
@@ -13,6 +14,7 @@ import pytest
 import yaml
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.providers.route53.config import Route53Config
 from tests.cli.command import printed_restore
 from tests.simulation.cluster import Cluster, Features, Object, run_cluster
 from tests.simulation.site import (
@@ -73,7 +75,8 @@ def run_owner(first: str, second: str, *, signed: bool = False) -> Iterator[Owne
         assert cluster.world.logged_errors() == ""
 
 
-def test_move_finishes_while_an_edit_waits_for_the_next_batch() -> None:
+def test_move_finishes_while_an_edit_waits_for_the_next_batch(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tests.simulation.backends.Route53Config", partial(Route53Config, max_pending_changes=1))
     with run_owner(HOSTED, "route53") as owner:
         owner.move("--zone-class next")
         changes = [owner.site.change(SHOP, label) for label in ("sent", "queued")]
