@@ -17,7 +17,15 @@ from tests.simulation.backends import Route53Backend
 from tests.simulation.cluster import Object
 from tests.simulation.site import OTHER_TEAM, PLATFORM, SHOP, Change, Site, only, wait_until_programmed
 from tests.simulation.test_orphans import SETTLE_S, publish, run_tracked_zone
-from tests.simulation.test_tracked_zone import BALANCER, OTHER_BALANCER, check_drift, expose, hosted_zone, list_entries
+from tests.simulation.test_tracked_zone import (
+    BALANCER,
+    OTHER_BALANCER,
+    check_drift,
+    expose,
+    hosted_zone,
+    ingress,
+    list_entries,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -246,3 +254,31 @@ def test_both_aliases_of_a_hostname_share_a_batch(zone: SlowZone) -> None:
         assert list(filter(None, aliases)) == [2]
     zone.finish_changes()
     assert all(map(is_programmed, zone.cluster.list(RECORD_SETS)))
+
+
+def listed_types(zone: SlowZone, label: str) -> set[str]:
+    records = hosted_zone(zone.site).records.values()
+    return {each.wire["Type"] for each in records if each.wire["Name"].startswith(f"{label}.")}
+
+
+def test_pending_type_change_can_be_undone_repeatedly(zone: SlowZone) -> None:
+    for target, record_type in 3 * [("192.0.2.7", "A"), ("lb.example.net", "CNAME")]:
+        expose(zone.site, "app", target)
+        zone.world.sleep(POLL_S + PROMPT_S)
+        assert listed_types(zone, "app") == {record_type}
+    zone.finish_changes()
+    assert listed_types(zone, "app") == {"CNAME"}
+    assert all(map(is_programmed, zone.cluster.list(RECORD_SETS)))
+
+
+def test_pending_deletion_of_an_ingress_can_be_undone(zone: SlowZone) -> None:
+    expose(zone.site, "app", "192.0.2.7")
+    zone.world.sleep(2 * PENDING_S)
+    zone.cluster.delete(ingress("app", SHOP))
+    zone.world.poll_until(lambda: not listed_types(zone, "app"), "the deletion", 900.0)
+    expose(zone.site, "app", "192.0.2.7")
+    zone.world.sleep(PENDING_S + POLL_S + PROMPT_S)  # Its RecordSet is created again when the old one is gone.
+    assert listed_types(zone, "app") == {"A"}
+    zone.finish_changes()
+    assert listed_types(zone, "app") == {"A"}
+    assert "app 192.0.2.7" in list_entries(zone.site)

@@ -58,7 +58,7 @@ class _Schedule:
         due: Monotonic time in seconds.
         work_due: When there is more to do than to poll the oldest pending change.
         batch_due: When a busy zone is next synced, however many edits arrive before.
-        pacer: That of the zone's account in the last reconcile.
+        pacer: Paces the drift checks of the account that the last reconcile used.
         request: The last value of the reconcile-request annotation.
         identity: The identity that the zone uses. It is remembered in case the ZoneClass is deleted.
         access: What the last reconcile worked with. None before the first.
@@ -337,7 +337,6 @@ class Lifecycle:
         return item if plain is source else replace(item, source=source)
 
     def _saved_zone_id(self, unit: ZoneUnit) -> str | None:
-        # Not `get_status`: given a newer object than a running reconcile's, it would discard that reconcile's cached write.
         return self._provider.state_format.load_zone(read_stored_zone(unit.status)).zone_id
 
 

@@ -468,9 +468,8 @@ def _needs_next_sync(plan: Plan, submission: Submission) -> bool:
     if plan.key in submission.accepted:
         return submission.accepted[plan.key].change_id is None  # Only a listing confirms it.
     if plan.blocked is not None or plan.key in submission.rejected:
-        return bool(
-            submission.accepted
-        )  # It may have waited for one of those changes, as an alias does for its target.
+        # It may have waited for one of the accepted changes, as an alias does for its target.
+        return bool(submission.accepted)
     return plan.change is not None
 
 

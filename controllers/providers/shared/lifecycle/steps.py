@@ -62,7 +62,7 @@ class ZoneMemory:
     Attributes:
         baseline: None if the next sync must list the whole zone.
         snapshot: None unless the zone tracks ownership.
-        awaited: That of the last report.
+        awaited: The oldest change that was pending after the last sync.
     """
 
     items: ItemCache[Item]
