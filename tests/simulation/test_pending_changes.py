@@ -277,7 +277,7 @@ def test_pending_deletion_of_an_ingress_can_be_undone(zone: SlowZone) -> None:
     zone.cluster.delete(ingress("app", SHOP))
     zone.world.poll_until(lambda: not listed_types(zone, "app"), "the deletion", 900.0)
     expose(zone.site, "app", "192.0.2.7")
-    zone.world.sleep(PENDING_S + POLL_S + PROMPT_S)  # Its RecordSet is created again when the old one is gone.
+    zone.world.sleep(PROMPT_S)
     assert listed_types(zone, "app") == {"A"}
     zone.finish_changes()
     assert listed_types(zone, "app") == {"A"}

@@ -52,6 +52,7 @@ from controllers.api.translation import restate
 from controllers.api.ttl import AUTOMATIC_TTL, DEFAULT_TTL_S
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import CLOUDFLARE
+from controllers.api.zone_unit import items_of
 from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
 from controllers.apps.endpoint.defaults import defaults_of, fill_options
 from controllers.apps.endpoint.inputs import (
@@ -480,14 +481,16 @@ def _find_holder(zone: Zone, spec: RecordSetSpec, inputs: HostnameInputs) -> Rec
 def _new_name(zone: Zone, fragment: Fragment, inputs: HostnameInputs) -> str:
     """Return the name for a new RecordSet.
 
-    An alternate name is used if a type change is reverted while the usual one is terminating. Waiting for it to
-    become free would leave the hostname without records.
+    An alternate name is used if a type change or a deletion at the provider is undone while the usual one is
+    terminating. Waiting for it to become free would leave the hostname without records.
     """
-    live = [each for each in inputs.record_sets if not each.deleting]
     usual = record_set_name(inputs.owner.key, inputs.hostname, zone, fragment)
     existing = inputs.record_set(usual)
-    is_terminating = existing is not None and existing.deleting
-    if not is_terminating or not any(can_replace(fragment.type, each.spec.type) for each in live):
+    if existing is None or not existing.deleting:
+        return usual
+    reverts_type = any(can_replace(fragment.type, each.spec.type) for each in inputs.record_sets if not each.deleting)
+    deletions = (each.key for each in items_of(inputs.context.units_of(zone.key)) if each.deletion_requested)
+    if not reverts_type and existing.key not in deletions:
         return usual
     names = (hashed_name(usual, (usual, str(number))) for number in range(ALTERNATE_NAMES))
     return next((name for name in names if inputs.record_set(name) is None), usual)

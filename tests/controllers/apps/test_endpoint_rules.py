@@ -114,9 +114,11 @@ def test_only_the_desired_live_record_set_counts_as_programmed(caches: Caches) -
     assert not caches.plan().programmed
 
 
-def test_alternate_name_is_used_only_while_a_type_change_is_reverted(caches: Caches) -> None:
+def test_alternate_name_is_used_only_while_a_type_change_or_deletion_is_undone(caches: Caches) -> None:
     usual = caches.plan().desired[0].key
     caches.record_set(usual.name, **DELETING)
+    assert caches.plan().desired[0].key != usual
+    caches.record_set(usual.name, published=False, **DELETING)
     assert caches.plan().desired[0].key == usual
     caches.record_set("cname", CNAME)
     assert caches.plan().desired[0].key != usual
@@ -336,7 +338,9 @@ async def test_rejected_write_keeps_the_type_that_it_would_replace(
     caches.client.delete.assert_not_called()
 
 
-@pytest.mark.parametrize(("existing", "writes"), [({}, 0), ({"spec": OTHER_ADDRESS}, 1), (DELETING, 0)])
+@pytest.mark.parametrize(
+    ("existing", "writes"), [({}, 0), ({"spec": OTHER_ADDRESS}, 1), (DELETING | {"published": False}, 0)]
+)
 async def test_only_an_outdated_live_record_set_is_written(
     caches: Caches, existing: dict[str, Any], writes: int
 ) -> None:
