@@ -16,6 +16,7 @@ from controllers.api.include import FOLLOWS_ANNOTATION
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.audit.controller import SETTLE_S
 from controllers.providers.shared.lifecycle.batch import MAX_UNSPECIFIC_REJECTIONS_PER_SYNC
+from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
 from controllers.runtime.metrics import STALE_SERVERS
 from controllers.runtime.recorder import EVENTS
 from kube.errors import KubeError
@@ -1012,6 +1013,7 @@ def two_owners_share_a_name(trial: Trial) -> None:
         declare(old, *views)
         delete(*views)
         assert blue.answers("www") == only()
+        cluster.world.sleep(REVISION_DELAY_S)  # Green may have been the last owner, whose entry outlasts the record.
 
         declare(old, blue)
         answers: Answers = set()
