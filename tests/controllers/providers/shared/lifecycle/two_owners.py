@@ -183,6 +183,7 @@ def next_request(inputs: Inputs, replies: tuple[object, ...]) -> Request:
         observe_ttls=lambda _: None,
         was_programmed=lambda _: inputs.was_programmed,
         last_condition=lambda _: None,
+        is_propagating=lambda _: False,
     )
     events = SimpleNamespace(on_record_set=lambda *_: None)
     backoff = ChangeBackoff(_PROVIDER, lambda: 0.0)
