@@ -189,7 +189,7 @@ def detach_refused(plans: Sequence[Plan], zone_namespace: str) -> list[Plan]:
 
 
 def _is_new(item: Item, saved: RecordSetState) -> bool:
-    return not item.deleting and not saved.may_own_records and not saved.was_erased
+    return not item.deleting and not saved.may_own_records and not saved.has_lost_ids
 
 
 def _find_competing(item: Item, holders: Holders) -> list[RemoteRecord]:

@@ -161,7 +161,7 @@ class Holders:
         if plan.blocked is None or item.deleting or plan.state.has_had_records:
             return plan
         if any(self._is_listed_for(item, record) for record in self.listing.matching(item)):
-            return replace(plan, state=replace(plan.state, was_erased=True))
+            return replace(plan, state=replace(plan.state, has_lost_ids=True))
         return plan
 
     def is_declared(self, key: RecordKey, holder: Holder) -> bool:

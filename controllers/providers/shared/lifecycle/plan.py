@@ -298,13 +298,10 @@ class Planner:
         if item.name_and_type in listing.unverified_sets:
             # The missing records may be those of the intent, so it is still needed.
             return replace(
-                plan.block(UNVERIFIED), state=replace(plan.state, intent=saved.intent, was_erased=saved.was_erased)
+                plan.block(UNVERIFIED), state=replace(plan.state, intent=saved.intent, has_lost_ids=saved.has_lost_ids)
             )
         if not item.deleting and (obstacle := self._find_obstacle(item)):
-            if obstacle is NOT_ALLOWED and not self._may_have_records(plan, saved, others):
-                # Only a refusal tells the core controller that the item need not keep its name.
-                return replace(plan.block(NEVER_PUBLISHED), foreign=others)
-            return replace(plan.block(obstacle), state=replace(plan.state, was_erased=saved.was_erased))
+            return self._plan_obstacle(plan, obstacle, saved, others)
         conflict = None if item.deleting else self._peer_conflict(item, [*owned, *foreign], others)
         # Other members of a routing policy stay even if they are ours, because their sources may not be applied yet.
         wanted = others if conflict else foreign
@@ -334,6 +331,14 @@ class Planner:
             return NOT_ALLOWED
         return invalid_item_result(item.error).programmed if item.error else None
 
+    def _plan_obstacle(
+        self, plan: Plan, obstacle: ConditionResult, saved: RecordSetState, others: Sequence[RemoteRecord]
+    ) -> Plan:
+        if obstacle is NOT_ALLOWED and not self._may_have_records(plan, saved, others):
+            # Only a refusal tells the core controller that the item need not keep its name.
+            return replace(plan.block(NEVER_PUBLISHED), foreign=others)
+        return replace(plan.block(obstacle), state=replace(plan.state, has_lost_ids=saved.has_lost_ids))
+
     def _may_have_records(self, plan: Plan, saved: RecordSetState, others: Sequence[RemoteRecord]) -> bool:
         """Return whether an item has had records, or would recover one of the `others` after losing its status."""
         if saved.has_had_records:
@@ -350,12 +355,14 @@ class Planner:
         change = self.provider.codec.diff(item, plan.owned)
         if change is not None and change.created:
             # A listing may have missed the records of an earlier attempt, so keep recognizing them.
-            plan = replace(plan, state=replace(plan.state, intent=saved.intent, was_erased=saved.was_erased))
+            plan = replace(plan, state=replace(plan.state, intent=saved.intent, has_lost_ids=saved.has_lost_ids))
         return plan if change is None else replace(plan, change=change)
 
     def _plan_omission(self, plan: Plan, listing: Listing) -> Plan:
         """Delete the records of an item that stays, and remember that it needs no adoption to create them again."""
-        return self._plan_deletion(replace(plan, change=None, state=replace(plan.state, was_erased=True)), (), listing)
+        return self._plan_deletion(
+            replace(plan, change=None, state=replace(plan.state, has_lost_ids=True)), (), listing
+        )
 
     def _peer_conflict(self, item: Item, own: Sequence[RemoteRecord], others: Sequence[RemoteRecord]) -> str | None:
         """Return why other writers' members of a routing policy keep the item's `own` records from being changed."""

@@ -72,14 +72,15 @@ class RecordSetState:
         zone_id: The zone to which the other fields apply. None if record IDs are unique across zones.
         ids: The records that the RecordSet owns.
         change_id: The change of these records that is still propagating.
-        was_erased: The RecordSet was restored or omitted, and may create its records again. No `StateFormat` sees this.
+        has_lost_ids: The RecordSet has had records whose IDs it lost in a restore, a rebuild or an omission. It may create
+            them again. No `StateFormat` sees this.
     """
 
     zone_id: str | None = None
     ids: tuple[str, ...] = ()
     intent: Intent | None = None
     change_id: str | None = None
-    was_erased: bool = False
+    has_lost_ids: bool = False
 
     @property
     def may_own_records(self) -> bool:
@@ -91,7 +92,7 @@ class RecordSetState:
 
     @property
     def has_had_records(self) -> bool:
-        return self.was_erased or not self.is_empty
+        return self.has_lost_ids or not self.is_empty
 
 
 NO_RECORDS: Final = RecordSetState()

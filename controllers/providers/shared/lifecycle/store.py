@@ -245,13 +245,13 @@ class StatusStore:
     def _load_record_set(self, item: Item) -> RecordSetState:
         stored = self._stored(item)
         if stored.state == ERASED_STATE:
-            return RecordSetState(was_erased=True)
+            return RecordSetState(has_lost_ids=True)
         return self._format.load_record_set(item, stored)
 
     def _dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
         if state.is_empty:
-            return Stored(state=ERASED_STATE) if state.was_erased else Stored()
-        return self._format.dump_record_set(item, replace(state, was_erased=False))
+            return Stored(state=ERASED_STATE) if state.has_lost_ids else Stored()
+        return self._format.dump_record_set(item, replace(state, has_lost_ids=False))
 
     def _dump_zone(self) -> StoredZone:
         data = dict(self._public_data)

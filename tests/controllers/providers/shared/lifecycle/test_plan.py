@@ -291,7 +291,7 @@ def test_omitted_record_set_deletes_only_what_it_has_or_adopts() -> None:
     assert change_of(plan(omitted, FIRST, state=owns("1"))).deleted_ids == ("1",)
     assert change_of(plan(adopting, FIRST)).deleted_ids == ("1",)
     conflicting = plan(omitted, FIRST)
-    assert (reason(conflicting), conflicting.state.was_erased) == (Reason.PROVIDER_CONFLICT, False)
+    assert (reason(conflicting), conflicting.state.has_lost_ids) == (Reason.PROVIDER_CONFLICT, False)
 
 
 def test_omitted_record_set_is_created_before_it_holds_its_name() -> None:
@@ -303,8 +303,8 @@ def test_problem_of_the_zone_is_no_refusal_of_the_request(cause: Cause | None, i
     assert plan(a()).block(condition_false(Reason.PROVIDER_CONFLICT, "No.", cause)).is_refused == is_refused
 
 
-@pytest.mark.parametrize("state", [RecordSetState(intent=Intent(("lost",))), RecordSetState(was_erased=True)])
+@pytest.mark.parametrize("state", [RecordSetState(intent=Intent(("lost",))), RecordSetState(has_lost_ids=True)])
 def test_revoked_item_is_refused_unless_it_may_have_records(state: RecordSetState) -> None:
     assert plan(a(allowed=False), FIRST).blocked is NEVER_PUBLISHED
     kept = plan(a(allowed=False), state=state)
-    assert (kept.blocked, kept.state.was_erased) == (NOT_ALLOWED, state.was_erased)
+    assert (kept.blocked, kept.state.has_lost_ids) == (NOT_ALLOWED, state.has_lost_ids)
