@@ -9,7 +9,7 @@ from typing import Annotated, Any, Final
 
 from pydantic import ConfigDict, Field, PrivateAttr, ValidationError
 
-from controllers.api.condition import Conditions, ProgrammedCause
+from controllers.api.condition import Conditions, ConditionType, ProgrammedCause, find_condition
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
 from controllers.api.zone import ProviderData
 from zonemodel.model import INTERNED, CompactModel, Model
@@ -113,6 +113,12 @@ _LENIENT_FIELDS: Final = frozenset({"ttl", *BODY_FIELDS})
 def is_active(claim: RecordSet) -> bool:
     """Return whether a RecordSet asks for its records to be published. A disabled one counts as a deleted one."""
     return not claim.deleting and not claim.spec.disabled
+
+
+def accepted_reason(record_set: RecordSet) -> str | None:
+    """Return the reason of the Accepted condition at any generation, or None before the first evaluation."""
+    accepted = find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
+    return accepted.reason if accepted is not None else None
 
 
 def parse_record_set(obj: Mapping[str, Any]) -> RecordSet:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from controllers.api.condition import ConditionType, Reason, find_condition
+from controllers.api.condition import Reason
 from controllers.api.endpoint import (
     EndpointProviderCapability,
     EndpointRecordSet,
@@ -24,7 +24,7 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.meta import ProviderRef
 from controllers.api.provider import ProviderVersion
-from controllers.api.record_set import RecordSet
+from controllers.api.record_set import RecordSet, accepted_reason
 from controllers.api.source_history import current_settings
 from controllers.api.ttl import default_ttl_s
 from controllers.api.zone import Zone
@@ -34,7 +34,7 @@ from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, read_skipped_hostnames
 from kube.informer import Informer
 from kube.objects import ObjectKey
-from zonemodel.name import ancestors
+from zonemodel.name import Fqdn, OwnerName, ancestors, owner_fqdn
 
 DOMAIN_INDEX: Final = "endpoint/domain"
 OWNER_INDEX: Final = "endpoint/owner"
@@ -280,7 +280,7 @@ def hostname_key(record_set: RecordSet, context: AppContext) -> HostnameKey | No
         return None
     zone_key, name = record_key(record_set)
     if (zone := context.zones.get(zone_key)) is not None:
-        return HostnameKey(owner.namespace, absolute_name(name, zone))
+        return HostnameKey(owner.namespace, owner_fqdn(OwnerName(name), Fqdn(zone.spec.domain_name)))
     return HostnameKey(owner.namespace, record_set.meta.annotations.get(HOSTNAME_ANNOTATION, ""))
 
 
@@ -291,11 +291,6 @@ def hostname_keys(record_sets: Iterable[RecordSet], context: AppContext) -> list
 def record_key(record_set: RecordSet) -> tuple[ObjectKey, str]:
     """Return a RecordSet's Zone key and relative name."""
     return record_set.spec.zone_ref.resolve_key(record_set.meta.namespace), record_set.spec.name
-
-
-def absolute_name(name: str, zone: Zone) -> str:
-    domain = zone.spec.domain_name
-    return domain if name == "@" else f"{name}.{domain}"
 
 
 def owner_key(record_set: RecordSet) -> ObjectKey | None:
@@ -333,11 +328,6 @@ def waiting_for(record_set: RecordSet, context: AppContext) -> list[RecordSet]:
 
 def has_conflict(record_set: RecordSet) -> bool:
     return accepted_reason(record_set) == Reason.RECORD_SET_CONFLICT
-
-
-def accepted_reason(record_set: RecordSet) -> str | None:
-    accepted = find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
-    return accepted.reason if accepted is not None else None
 
 
 def _requested_hostnames(endpoint: EndpointRecordSet) -> list[str]:

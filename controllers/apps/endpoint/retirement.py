@@ -17,7 +17,7 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS
 from controllers.api.meta import ProviderRef
-from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.record_set import RecordSet, RecordSetSpec, accepted_reason
 from controllers.api.record_withdrawal import (
     ADDRESS_LABEL,
     MAX_WITHDRAWALS,
@@ -26,13 +26,7 @@ from controllers.api.record_withdrawal import (
     address_label,
 )
 from controllers.api.zone import Zone
-from controllers.apps.endpoint.inputs import (
-    RECORD_KEY_INDEX,
-    HostnameInputs,
-    accepted_reason,
-    lost_conflict,
-    record_key,
-)
+from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, HostnameInputs, lost_conflict, record_key
 from controllers.apps.endpoint.plan import GeneratedRecordSet
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.names import hashed_name

@@ -15,7 +15,7 @@ from controllers.api.derived import INCLUDED, derivation_of, gives_way, tenant_o
 from controllers.api.include import COPY_PREFIX, FOLLOWS_ANNOTATION, may_displace_copy, overrides
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.proxy import has_no_proxy, needs_proxy
-from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
+from controllers.api.record_set import RecordSet, RecordSetSpec, accepted_reason, is_active
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.translation import translate_spec
 from controllers.api.zone import Zone
@@ -227,11 +227,6 @@ def _is_accepted(record_set: RecordSet) -> bool:
     accepted = find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
     is_current = accepted is not None and accepted.observed_generation == record_set.meta.generation
     return is_current and accepted_reason(record_set) == Reason.ACCEPTED
-
-
-def accepted_reason(record_set: RecordSet) -> str | None:
-    accepted = find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
-    return accepted.reason if accepted is not None else None
 
 
 def translate(spec: RecordSetSpec, zone: Zone) -> RecordSetSpec | None:

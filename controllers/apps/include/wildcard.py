@@ -14,9 +14,9 @@ from typing import Final
 
 from controllers.api.derived import INCLUDED, WILDCARD, derivation_of, tenant_of
 from controllers.api.include import overrides
-from controllers.api.record_set import RecordSet
+from controllers.api.record_set import RecordSet, accepted_reason
 from controllers.api.zone_unit import find_missing_part
-from controllers.apps.include.plan import Original, ZoneState, accepted_reason, accepted_spec, translate
+from controllers.apps.include.plan import Original, ZoneState, accepted_spec, translate
 from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
 from controllers.apps.shared.names import hashed_name
 from controllers.generated.derived import (
