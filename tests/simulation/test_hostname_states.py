@@ -111,6 +111,16 @@ def test_refused_hostname_is_reported_everywhere_until_it_is_granted(site: Site)
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("namespace", "reason"), [(OUTSIDER, "NotAllowedByZone"), (OTHER_TEAM, "RecordSetConflict")])
+def test_fix_names_the_zone_whose_owner_can_help(site: Site, namespace: str, reason: str) -> None:
+    ingress(site, SHOP, "www.example.test")
+    ingress(site, namespace, "www.example.test", address="192.0.2.10")
+    problem, _, fix = events(site, namespace)[-1]["message"].partition("Fix: ")
+    assert reason in problem
+    assert f"owner of Zone {PLATFORM}/{site.public_zone()['metadata']['name']} " in fix
+
+
+@pytest.mark.slow
 def test_only_a_problem_is_repeated_before_its_event_expires(site: Site) -> None:
     ingress(site, OUTSIDER, "refused.example.test")
     ingress(site, SHOP, "www.example.test")

@@ -140,14 +140,22 @@ def planned_state(plan: HostnamePlan, own: Sequence[RecordSet], inputs: Hostname
     if failure is None:
         states = [_record_set_state(each, plan, own, inputs) for each in plan.desired]
         worst = min(states, key=lambda each: _WORST_FIRST.index(each.state), default=LIVE)
-        return _as_resolvers_see_it(worst, plan, own, inputs)
+        return _as_resolvers_see_it(_name_zone(worst, plan), plan, own, inputs)
     if failure.reason is EndpointReason.TARGET_CONFLICT:
         state = HostnameState.REFUSED  # The published records are those of the other source.
     elif failure.reason in UNKNOWN_REASONS:
         state = HostnameState.WAITING
     else:
         state = _refused_or_frozen(own, inputs)
-    return explain(state, failure.reason, failure.message)
+    return _name_zone(explain(state, failure.reason, failure.message), plan)
+
+
+def _name_zone(state: Publication, plan: HostnamePlan) -> Publication:
+    """Say whose owner has to act. With views and child zones, a team cannot tell the Zone from the hostname."""
+    if plan.zone is None or state.fix is None or state.fix == _WAIT:
+        return state
+    fix = state.fix.replace("Zone's owner", f"owner of Zone {plan.zone.key}")
+    return state.model_copy(update={"fix": fix})
 
 
 def find_skipped(endpoint: EndpointRecordSet, context: AppContext) -> Iterator[SkippedHostname]:
