@@ -70,7 +70,8 @@ class ContestedRelease(Release):
             namespace = dice.pick("namespace", (RIVAL, SHOP, OTHER_TEAM))
             self.note(f"  revoke the grant of {namespace}")
             edited = _without_grant(zones, namespace)
-        if edited and dice.chance("exclude", 0.5):
+        # Earlier confirmations may have removed all contested names.
+        if edited and self._contested and dice.chance("exclude", 0.5):
             excluded = [dice.pick("hostname", self._contested), _HAND_MADE]
             self.note(f"  exclude {excluded}")
             edited[0].setdefault("sources", {})["hostnames"] = {"exclude": excluded}
