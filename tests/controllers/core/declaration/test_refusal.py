@@ -297,7 +297,49 @@ def test_denied_request_holds_nothing_only_if_the_provider_knows_its_records(
     zone.declare("b sso A")
     zone.settle()
 
+    unit = _unit_at(provider, zone)
+    assert holds_nothing(unit.status.record_sets[0], [unit], unit.spec.record_sets) is expected
+
+
+def _unit_at(provider: str, zone: ContestedZone) -> ZoneUnit:
     (unit,) = zone.units
     reference = unit.spec.provider.model_copy(update={"name": provider})
-    unit = replace(unit, spec=unit.spec.model_copy(update={"provider": reference}))
-    assert holds_nothing(unit.status.record_sets[0], [unit], unit.spec.record_sets) is expected
+    return replace(unit, spec=unit.spec.model_copy(update={"provider": reference}))
+
+
+def _refused_unit(**result: Any) -> ZoneUnit:
+    zone = ContestedZone(None)
+    zone.refused_with = result
+    zone.declare("b sso A")
+    zone.settle()
+    return _unit_at("route53.example", zone)
+
+
+@pytest.mark.parametrize(
+    "result",
+    [
+        {"conditions": []},
+        {"conditions": [build.condition("Programmed", "False", "ProviderUnavailable")]},
+        {"provider": {"state": {"recordIDs": ["1"]}}},
+    ],
+    ids=["no-condition", "unknown-outcome", "earlier-records"],
+)
+def test_request_that_may_have_records_holds_them(result: dict[str, Any]) -> None:
+    unit = _refused_unit(**result)
+    assert not holds_nothing(unit.status.record_sets[0], [unit], unit.spec.record_sets)
+
+
+def test_refusal_proves_nothing_without_the_status_of_the_zone() -> None:
+    unit = _refused_unit()
+    unit = replace(unit, status=unit.status.model_copy(update={"zone": None}))
+    assert not holds_nothing(unit.status.record_sets[0], [unit], unit.spec.record_sets)
+
+
+@pytest.mark.parametrize("is_same_tenant", [True, False])
+def test_refused_request_holds_the_records_that_it_replaces(is_same_tenant: bool) -> None:
+    unit = _refused_unit()
+    (item,) = unit.spec.record_sets
+    namespace = item.key.namespace if is_same_tenant else "other"
+    fields = {"recordSetNamespace": namespace, "recordSetName": "earlier", "deletionRequested": True}
+    leaving = UnitRecordSet.model_validate(item.model_dump(by_alias=True, exclude_none=True) | fields)
+    assert holds_nothing(unit.status.record_sets[0], [unit], [item, leaving]) is not is_same_tenant
