@@ -321,6 +321,13 @@ spec:
                                 value:
                                   type: string
                                   description: IP address in canonical form, or a lowercase hostname without a trailing dot.
+                          lostAt:
+                            type: string
+                            description: Time at which the object lost its targets, in RFC 3339 format. During the grace period,
+                              a Zone publishes these targets only while nothing else in the namespace serves the hostname.
+                          discoveredLostAt:
+                            type: string
+                            description: Like lostAt, for only the discovered targets.
               origins:
                 type: array
                 description: The object that requested the hostnames, once for each Gateway of a route. Sources set this field.
@@ -371,6 +378,13 @@ spec:
                           value:
                             type: string
                             description: IP address in canonical form, or a lowercase hostname without a trailing dot.
+                    lostAt:
+                      type: string
+                      description: Time at which the object lost its targets, in RFC 3339 format. During the grace period,
+                        a Zone publishes these targets only while nothing else in the namespace serves the hostname.
+                    discoveredLostAt:
+                      type: string
+                      description: Like lostAt, for only the discovered targets.
               skippedOrigins:
                 type: array
                 description: Like origins, for the hostnames that the source has skipped.
@@ -420,6 +434,13 @@ spec:
                           value:
                             type: string
                             description: IP address in canonical form, or a lowercase hostname without a trailing dot.
+                    lostAt:
+                      type: string
+                      description: Time at which the object lost its targets, in RFC 3339 format. During the grace period,
+                        a Zone publishes these targets only while nothing else in the namespace serves the hostname.
+                    discoveredLostAt:
+                      type: string
+                      description: Like lostAt, for only the discovered targets.
               tlsOnlyHostnames:
                 type: array
                 description: Hostnames that the Ingress lists only in spec.tls.

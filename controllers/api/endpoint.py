@@ -37,6 +37,7 @@ MAX_ORIGINS: Final = 32
 """A route has one origin for each Gateway, and the Gateway API allows this many parents."""
 MAX_SELECTOR_RESULTS: Final = 512
 MAX_STATE_MESSAGE_CHARS: Final = 320
+MAX_TIME_CHARS: Final = 40
 EXPECTED_RECORDS_SIZE: Final = (
     f"records with at most {MAX_TEXT_CHARS} characters and {MAX_PARTS} fields, labels and list items in total"
 )
@@ -376,6 +377,10 @@ def are_too_large(records: Iterable[EndpointRecords]) -> bool:
     return is_too_large([text for each in records for text in each.rdata])
 
 
+ParentKey = tuple[str | None, str | None]
+"""The Gateway and the ListenerSet that tell the origins of one route apart."""
+
+
 class Origin(Model):
     """The properties by which Zones select the object that requested a hostname."""
 
@@ -409,6 +414,21 @@ class Origin(Model):
             json_schema_extra=_ATOMIC,
         ),
     ] = None
+    lost_at: Annotated[
+        str | None,
+        Field(
+            max_length=MAX_TIME_CHARS,
+            description="Time at which the object lost its targets, in RFC 3339 format. During the grace period, "
+            "a Zone publishes these targets only while nothing else in the namespace serves the hostname.",
+        ),
+    ] = None
+    discovered_lost_at: Annotated[
+        str | None, Field(max_length=MAX_TIME_CHARS, description="Like lostAt, for only the discovered targets.")
+    ] = None
+
+    @property
+    def parent_key(self) -> ParentKey:
+        return self.gateway, self.listener_set
 
     @property
     def parent_kind(self) -> ParentKind | None:
@@ -460,6 +480,11 @@ class HostnameSpec(Model):
         ),
     ] = None
     origins: Origins = None
+
+    @property
+    def is_own_target(self) -> bool:
+        """Whether the hostname points to itself, so that it could never be resolved."""
+        return any(each.value == self.hostname for each in self.targets or ())
 
 
 class EndpointRecordSetSpec(Model):

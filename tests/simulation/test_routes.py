@@ -17,6 +17,7 @@ from controllers.apps.source.writer import NO_TARGETS_GRACE_S
 from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
 from kube.objects import ResourceRef
 from kube.timestamp import format_now
+from tests.simulation import faults
 from tests.simulation.cluster import Features, Object, run_cluster
 from tests.simulation.site import OUTSIDER, PLATFORM, SHOP, Site, create_namespaces, only
 from tests.simulation.test_hostname_states import SETTLE_S, events, findings, gauge, states
@@ -131,6 +132,69 @@ def test_ingress_stays_published_while_its_successor_waits_for_acceptance(site: 
     create(site, without(new, "status"))
     site.cluster.delete(old)
     site.cluster.world.sleep(NO_TARGETS_GRACE_S / 2)
+    assert site.public.answers("www") == only(OLD_ADDRESS)
+    create(site, new)
+    site.public.wait_for("www", NEW_ADDRESS)
+
+
+def with_balancer(source: Object, name: str) -> Object:
+    """Return a Gateway or Ingress whose load balancer has a hostname."""
+    hostname = f"{name}.example.net"
+    if source["kind"] == "Gateway":
+        return source | {"status": {"addresses": [{"type": "Hostname", "value": hostname}]}}
+    return source | {"status": {"loadBalancer": {"ingress": [{"hostname": hostname}]}}}
+
+
+def balancer_after(site: Site, *changed: Object) -> set[str]:
+    """Apply some objects, and return the load balancer that `www` points to shortly afterwards."""
+    create(site, *changed)
+    site.cluster.world.sleep(SETTLE_S)
+    return {each.partition(".")[0] for answer in site.public.answers("www", "CNAME") for each in answer}
+
+
+def test_name_follows_the_parent_that_remains(site: Site) -> None:
+    blue, green = (with_balancer(gateway("", each), each) for each in ("blue", "green"))
+    assert balancer_after(site, blue, green, route(WEB, WWW, gateways=("blue", "green"))) == {"blue"}
+    site.cluster.delete(blue)
+    assert balancer_after(site) == {"green"}
+    site.cluster.world.sleep(3 * SETTLE_S)
+    assert (states(site), count_events(site, "five minutes")) == ({WWW: "Live/Programmed"}, 0)
+    assert balancer_after(site, gateway("", "green")) == {"green"}
+    assert balancer_after(site, blue, green) == {"blue"}
+
+
+def test_name_follows_another_source_while_an_ingress_has_no_address(site: Site) -> None:
+    old = with_balancer(ingress(WEB, WWW), "blue")
+    assert balancer_after(site, old) == {"blue"}
+    assert balancer_after(site, with_balancer(gateway(""), "green"), route(WEB, WWW)) == {"blue"}
+    assert balancer_after(site, ingress(WEB, WWW, address="")) == {"green"}
+    faults.kill_everything(site.cluster)
+    site.cluster.wait_until_healthy()
+    assert balancer_after(site, gateway("")) == {"green"}
+    assert balancer_after(site, with_balancer(gateway(""), "green"), old) == {"blue"}
+
+
+def test_name_follows_its_address_beside_a_source_that_is_its_own_target(site: Site) -> None:
+    annotations = {"external-dns.alpha.kubernetes.io/target": WWW}
+    dashboard = ingress({"namespace": SHOP, "name": "dashboard", "annotations": annotations}, WWW, address="")
+    publish(site, dashboard, ingress(WEB, WWW))
+    create(site, ingress(WEB, WWW, address=NEW_ADDRESS))
+    site.public.wait_for("www", NEW_ADDRESS)
+    assert [each for each in events(site, SHOP) if each["type"] == "Warning"] == []
+    assert "EndpointTargetUnusable" in {each["reason"] for each in events(site, SHOP, "dashboard")}
+
+
+def test_name_outlasts_a_restart_in_which_its_new_source_is_listed_late(site: Site) -> None:
+    cluster, old, new = site.cluster, ingress(WEB, WWW), route(WEB, WWW)
+    publish(site, gateway(NEW_ADDRESS), old)
+    publish(site, ingress({"namespace": OUTSIDER, "name": "web"}, WWW, address="192.0.2.66"))
+    cluster.remove_managers()
+    create(site, without(new, "status"))
+    cluster.delete(old)
+    with cluster.world.network.blocking(lambda packet: b"/httproutes?" in packet.request):
+        cluster.restore_managers()
+        cluster.world.sleep(30)
+    cluster.world.sleep(SETTLE_S)
     assert site.public.answers("www") == only(OLD_ADDRESS)
     create(site, new)
     site.public.wait_for("www", NEW_ADDRESS)

@@ -40,7 +40,8 @@ def with_discovered_targets(spec: HostnameSpec) -> HostnameSpec:
             all_targets.update(own_targets(origin, spec.targets or ()))
         else:
             values = tuple(each.value for each in origin.discovered)
-            origins.append(origin.model_copy(update={"targets": values, "inferred": True}))
+            lost_at = origin.discovered_lost_at or origin.lost_at
+            origins.append(origin.model_copy(update={"targets": values, "inferred": True, "lost_at": lost_at}))
             all_targets.update(origin.discovered)
     targets = tuple(sorted(all_targets, key=lambda each: each.value))
     return spec.model_copy(update={"targets": targets, "origins": tuple(origins)})

@@ -116,10 +116,13 @@ class HostnameController:
             if not self._admit(inputs):
                 decision = Decision.from_plans(inputs, [HostnamePlan(None, failure=self._limit.failure)], self._delay)
             elif self._awaits_other_sources(inputs):
+                self._prioritize_sources(key.namespace)
                 return Requeue(BACKLOG_RETRY_S)
             else:
                 decision = await decide(inputs, partial(self._convert, turn, delays_s), self._delay)
 
+        if decision.delay_s:
+            self._prioritize_sources(key.namespace)
         decision, was_rejected = await self._writer.apply(decision)
         self._unfinished.discard(key)
         await self._report(decision)
@@ -145,7 +148,11 @@ class HostnameController:
         zones = deciding_zones(inputs.hostname, inputs.zones_for_domain)
         if not any(inputs.parameters_of(each).get("importRegistries") for each in zones):
             return False
-        return any(each.may_request(inputs.key.namespace, [inputs.hostname]) for each in self._context.backlogs)
+        return inputs.may_have_unread_source()
+
+    def _prioritize_sources(self, namespace: str) -> None:
+        for backlog in self._context.backlogs:
+            backlog.prioritize(namespace)
 
     async def _convert(self, turn: Turn, delays_s: list[float], request: HostnameRequest) -> EndpointConversionResult:
         """Convert a hostname's targets. Conversion APIs cannot be watched, so a failure adds a retry to `delays_s`."""

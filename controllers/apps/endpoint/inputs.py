@@ -141,6 +141,10 @@ class HostnameInputs:
         live = (each for each in nearby if each.meta.namespace == self.key.namespace and not each.deleting)
         return any(self.hostname in _requested_hostnames(each) for each in live)
 
+    def may_have_unread_source(self) -> bool:
+        """Return whether a source in this namespace has not been read yet, and may turn out to request the hostname."""
+        return any(each.may_request(self.key.namespace, [self.hostname]) for each in self.context.backlogs)
+
     def placements(self) -> list[Placement]:
         """Return the decisions of the Zones that may publish the hostname, nearest and oldest first."""
         return [self.placement(zone) for zone in deciding_zones(self.hostname, self.zones_for_domain)]

@@ -246,14 +246,14 @@ def plan_hostname(
     request: HostnameRequest, converted: EndpointConversionResult, inputs: HostnameInputs
 ) -> HostnamePlan:
     """Plan a hostname's RecordSets from its conversion result."""
-    hostname, zone = request.spec.hostname, request.zone
+    zone = request.zone
     if isinstance(converted, EndpointFailure):
         return HostnamePlan(zone, failure=converted)
     keeps_routing = all(ROUTING in (each.options or {}) for each in converted)
     if request.spec.options.routing is not None and not keeps_routing:
         message = f"Provider {zone.spec.provider.name} ignores health checks and routing policies. Remove them from the source."
         return _failed_plan(zone, EndpointReason.CONVERSION_FAILED, message)
-    if any(target.value == hostname for target in request.spec.targets or ()):
+    if request.spec.is_own_target:
         message = "The hostname is its own target, so it could not be resolved. Change the hostname or the target."
         return _failed_plan(zone, EndpointReason.INVALID_HOSTNAME, message)
     fragments = [*converted, *_literal_fragments(request.spec, zone, inputs.default_ttl_s(zone))]

@@ -54,8 +54,11 @@ class Decision:
         desired = {each.key for plan in plans for each in plan.desired}
         unplanned = [each for each in inputs.record_sets if each.key not in desired and not each.deleting]
         frozen = {each.key: found for each in unplanned if (found := find_frozen(each, plans, inputs))}
-        is_removed = any(_starts_delay(each, inputs) for each in unplanned if each.key not in frozen)
-        delay_s = delay.remaining_s(inputs.key, inputs.context.clock(), is_removed=is_removed)
+        if not any(_starts_delay(each, inputs) for each in unplanned if each.key not in frozen):
+            delay.reset(inputs.key)
+            return cls(inputs, plans, unplanned, frozen, 0.0)
+        now = inputs.context.clock()
+        delay_s = delay.remaining_s(inputs.key, now, has_unread_source=inputs.may_have_unread_source())
         return cls(inputs, plans, unplanned, frozen, delay_s)
 
     @property
@@ -159,8 +162,14 @@ RULES: Final[Sequence[Callable[[RecordSet, Decision], Keep | None]]] = (
 
 
 def _starts_delay(existing: RecordSet, inputs: HostnameInputs) -> bool:
+    """Return whether deleting an unplanned RecordSet could cost its namespace the hostname."""
     zone = inputs.zone_for(existing)
-    return zone is not None and not zone.deleting and inputs.is_unwanted(existing) and inputs.is_published(existing)
+    if zone is None or zone.deleting or not inputs.is_unwanted(existing):
+        return False
+    # Just after a change of type, the new RecordSet is not published yet, and the ZoneUnit still has the terminating
+    # one that it replaces. A namespace that only waits for the hostname has no published RecordSet, and nothing to keep.
+    in_zone = (each for each in inputs.record_sets if record_key(each) == record_key(existing))
+    return any(inputs.is_published(each) for each in in_zone)
 
 
 def _lacks_successor(existing: RecordSet, decision: Decision) -> bool:

@@ -38,6 +38,7 @@ from controllers.api.zone_sources import (
 )
 from controllers.apps.endpoint.defaults import apply_defaults, default_targets, defaults_of, is_of_allowed_family
 from controllers.apps.endpoint.discovered import is_discovery_unknown, own_targets, with_discovered_targets
+from controllers.apps.endpoint.lost import Replacements
 from controllers.apps.endpoint.matching import Match, SourceMetadata, match_origin
 from controllers.apps.endpoint.scopes import (
     find_unusable,
@@ -144,6 +145,15 @@ class Claim:
         return not self.spec.targets and not self.spec.records
 
     @property
+    def has_lost_targets(self) -> bool:
+        return any(each.lost_at for each in self.origins)
+
+    def only_from(self, origin: Origin) -> Claim:
+        """Return the claim as it would be if `origin` were its only origin."""
+        spec = self.spec.model_copy(update={"targets": own_targets(origin, self.spec.targets or ())})
+        return replace(self, spec=spec, origins=(origin,))
+
+    @property
     def is_declared(self) -> bool:
         return any(not each.inferred for each in self.origins)
 
@@ -184,8 +194,9 @@ class Placement:
 
 def place(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) -> Placement:
     """Decide what a Zone publishes for a hostname. `claims` are in order of precedence."""
-    claims = [_choose_targets(zone, each) for each in claims]
-    claims = [_narrow_to_gateways(zone, zones_of_domain, _narrow_to_provider(zone, each)) for each in claims]
+    claims = [_narrow_to_provider(zone, _choose_targets(zone, each)) for each in claims]
+    claims = _without_replaced_targets(zone, zones_of_domain, claims)
+    claims = [_narrow_to_gateways(zone, zones_of_domain, each) for each in claims]
     verdicts = {each.endpoint: _select(zone, zones_of_domain, each) for each in claims}
     verdicts |= _find_undiscovered(zone, claims, verdicts)
     for verdict in verdicts.values():
@@ -247,6 +258,79 @@ def _narrow_to_provider(zone: Zone, claim: Claim) -> Claim:
     # Unlike an annotation, the routing of a hand-written EndpointRecordSet is addressed to every provider.
     is_hand_written = any(each.kind is SourceKind.ENDPOINT_RECORD_SET for each in claim.origins)
     return claim if is_hand_written else replace(claim, spec=without_foreign_routing(claim.spec, zone))
+
+
+def _without_replaced_targets(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) -> Sequence[Claim]:
+    """Remove the lost targets that another parent or source replaces in a Zone. See `lost.py`."""
+    if not any(each.has_lost_targets for each in claims):
+        return claims
+    replacements = Replacements()
+    for claim in claims:
+        for origin in claim.origins:
+            part = claim.only_from(origin)
+            verdict = _select(zone, zones_of_domain, part)
+            is_fallback = verdict.reason is PlacementReason.FALLBACK
+            for target in _find_serving_targets(zone, part, verdict):
+                replacements.add(part.spec, origin, target, is_fallback=is_fallback)
+    return [_drop_replaced(zone, zones_of_domain, each, replacements) for each in claims]
+
+
+def _find_serving_targets(zone: Zone, claim: Claim, verdict: Verdict) -> list[EndpointTarget]:
+    """Return the targets with which a claim really serves its hostname in a Zone."""
+    if verdict.reason not in PUBLISHED or claim.spec.is_own_target:
+        return []
+    # An ACME solver answers only challenges, and nobody has confirmed the addresses of a restored source yet.
+    if claim.spec.standby or claim.spec.restored:
+        return []
+    # The Zone's default targets are not the claim's own, so they do not show that the claim works.
+    own = set(claim.spec.targets or ())
+    return [each for each in _add_targets(zone, claim, verdict).targets if each in own]
+
+
+def _drop_replaced(zone: Zone, zones_of_domain: Sequence[Zone], claim: Claim, replacements: Replacements) -> Claim:
+    """Return a claim without its replaced targets, and without the origins that have no other targets."""
+    if not claim.has_lost_targets:
+        return claim
+    origins = []
+    remaining: set[EndpointTarget] = set()
+    for origin in claim.origins:
+        part = claim.only_from(origin)
+        is_fallback = _select(zone, zones_of_domain, part).reason is PlacementReason.FALLBACK
+        targets = part.spec.targets or ()
+        kept = [
+            each for each in targets if not replacements.is_replaced(part.spec, origin, each, is_fallback=is_fallback)
+        ]
+        if kept or not targets:
+            origins.append(origin.model_copy(update={"targets": tuple(each.value for each in kept)}))
+            remaining.update(kept)
+    spec = claim.spec.model_copy(
+        update={"targets": tuple(each for each in claim.spec.targets or () if each in remaining)}
+    )
+    if not origins:
+        # The Zone's selectors still need an origin to match.
+        origins = [each.model_copy(update={"targets": ()}) for each in claim.origins]
+    return replace(claim, spec=spec, origins=tuple(origins))
+
+
+def find_replaced_origins(
+    zones: Sequence[Zone], zones_for_domain: Callable[[str], Sequence[Zone]], claim: Claim
+) -> list[Origin]:
+    """Return the lost parents of a route that its other parents replace in each of `zones` that might publish them."""
+    replaced: set[Origin] = set()
+    needed: set[Origin] = set()
+    for zone in zones:
+        views = zones_for_domain(zone.spec.domain_name)
+        before = _narrow_to_provider(zone, _choose_targets(zone, claim))
+        (after,) = _without_replaced_targets(zone, views, [before])
+        remaining = {each.parent_key for each in after.origins}
+        for origin in claim.origins:
+            if _select(zone, views, claim.only_from(origin)).reason is PlacementReason.NOT_SELECTED:
+                continue
+            if origin.parent_key in remaining:
+                needed.add(origin)
+            else:
+                replaced.add(origin)
+    return [each for each in claim.origins if each in replaced and each not in needed]
 
 
 def _apply_unusable(
@@ -441,6 +525,11 @@ def _apply_precedence(
                 message = f"EndpointRecordSet {winner.endpoint.name} takes precedence, because {why}."
                 verdicts[loser.endpoint] = Verdict(PlacementReason.OVERRIDDEN, message)
 
+    # With Traefik, every IngressRoute targets the name of Traefik's Service. The dashboard also has that name as its
+    # host. Such a CNAME can never be published, so it must not displace the Service's address.
+    looping = [each for each in claims if remaining[each.endpoint].is_own_target]
+    resolvable = [each for each in claims if not remaining[each.endpoint].is_own_target]
+    prefer(resolvable, looping, "this source is its own target")
     standby = [each for each in claims if each.spec.standby]
     active = [each for each in claims if not each.spec.standby]
     fallback = [each for each in claims if verdicts[each.endpoint].reason is PlacementReason.FALLBACK]

@@ -133,7 +133,7 @@ def _is_listed(namespace: str, request: HostnameRequest, kind: RecordType, input
 
 def _can_share(namespace: str, request: HostnameRequest, fragments: Sequence[Fragment], inputs: HostnameInputs) -> bool:
     """Return whether a namespace's members are granted, and would not make this namespace's RecordSets invalid."""
-    if not fragments or any(target.value == request.spec.hostname for target in request.spec.targets or ()):
+    if not fragments or request.spec.is_own_target:
         return False
     for fragment in fragments:
         if not all(_is_listed(each, request, fragment.type, inputs) for each in (namespace, inputs.key.namespace)):

@@ -1,8 +1,12 @@
-"""The source objects whose EndpointRecordSets are not written yet."""
+"""The source objects that have not been read yet: new ones, and all of them after the manager has started.
+
+Until a source is read, its EndpointRecordSet can be missing or out of date. The endpoint controller must not conclude
+in that time that nobody requests a hostname.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
 from kube.informer import Informer
@@ -10,10 +14,15 @@ from kube.objects import ObjectKey
 
 
 class SourceBacklog:
-    """The new objects of one source, with their hostnames once those are known. `informers` are all that it reads."""
+    """The unread objects of one kind, with their hostnames once those are known.
 
-    def __init__(self, informers: Collection[Informer[Any]]) -> None:
+    `informers` are all that the kind's controller reads. `enqueue` puts an object ahead of that controller's initial pass.
+    """
+
+    def __init__(self, informers: Collection[Informer[Any]], enqueue: Callable[[ObjectKey], None]) -> None:
         self._informers = informers
+        self._enqueue = enqueue
+        self._prioritized: set[str] = set()
         self._by_namespace: dict[str, dict[str, frozenset[str] | None]] = {}
 
     @property
@@ -33,6 +42,19 @@ class SourceBacklog:
         waiting.pop(key.name, None)
         if not waiting:
             self._by_namespace.pop(key.namespace, None)
+            self._prioritized.discard(key.namespace)
+
+    def prioritize(self, namespace: str) -> None:
+        """Have a namespace's objects read next, because one of its hostnames is waiting for them.
+
+        All namespaces share the initial pass, so a namespace that keeps editing its sources would otherwise make the
+        others wait.
+        """
+        if namespace in self._prioritized or namespace not in self._by_namespace:
+            return
+        self._prioritized.add(namespace)
+        for name in self._by_namespace[namespace]:
+            self._enqueue(ObjectKey(namespace, name))
 
     def may_request(self, namespace: str, hostnames: Collection[str]) -> bool:
         """Return whether an endpoint that is still to be written may list one of these hostnames."""

@@ -132,7 +132,7 @@ class SourceController(Generic[T]):
             initial_cost=same_cost,
             on_blocked=self._report_blocked,
         )
-        self._backlog = SourceBacklog((source.objects, *source.related))
+        self._backlog = SourceBacklog((source.objects, *source.related), self.controller.queue.add)
         context.app.backlogs.append(self._backlog)
         self._watches = Watches()
         self._watches.watch(source.objects, self._map_object, self.controller)
@@ -246,7 +246,7 @@ class SourceController(Generic[T]):
             self.controller.enqueue(key)
 
     def _map_object(self, change: Change[T]) -> tuple[ObjectKey]:
-        if change.old is None and self._endpoints.get(endpoint_key(self._source.ref, change.key)) is None:
+        if change.old is None:
             self._backlog.add(change.key)
         return (change.key,)
 

@@ -2,23 +2,24 @@
 
 Each parent of a route has a period of its own, because the others may belong in another Zone. The kept targets are read
 from the EndpointRecordSet. Only the timers are in memory, so a new leader starts them again.
+
+A kept origin gets `lostAt`. With that field, the endpoint controller switches to another parent or source as soon as one
+serves the hostname, as `controllers/apps/endpoint/lost.py` describes.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
-from controllers.api.endpoint import MAX_ORIGINS, MAX_TARGETS, EndpointReason, HostnameSpec, Origin, PlacementReason
+from controllers.api.endpoint import MAX_ORIGINS, MAX_TARGETS, EndpointReason, HostnameSpec, Origin, ParentKey
 from controllers.apps.endpoint.discovered import own_targets
 from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.source.plan import DesiredHostname, LossKind, LostParent, skip_without_targets
 from controllers.apps.source.zones import SourceZones
 
-ParentKey = tuple[str | None, str | None]
-"""The Gateway and ListenerSet of an origin."""
 Timers = dict[tuple[str, ParentKey], float]
 """The monotonic time at which each period began, by hostname and parent."""
 
@@ -47,18 +48,21 @@ class GracePeriods:
     """One pass over the hostnames of a source. `resolve` fills in the fields from `timers` on.
 
     Attributes:
-        placements: Returns what each of its Zones would decide about a hostname of this source.
+        find_replaced: Returns the lost parents of a route's hostname that no Zone needs any more.
         skipped: The source's explanations, by hostname.
+        now: The monotonic time.
+        timestamp: The wall-clock time, for the origins that this pass finds to be lost.
         previous: The `timers` of the last pass. One that this pass does not read is reset.
         awaiting_targets: The hostnames that have no targets yet, and the monotonic time at which they stop waiting.
         delay_s: The time until the next period ends.
     """
 
     zones: SourceZones
-    placements: Callable[[HostnameSpec], Sequence[PlacementReason]]
+    find_replaced: Callable[[HostnameSpec], Sequence[Origin]]
     skipped: Mapping[str, SkippedHostname]
     grace_s: float
     now: float
+    timestamp: str
     previous: Timers
     timers: Timers = field(default_factory=dict)
     notices: Notices = field(default_factory=Notices)
@@ -100,9 +104,14 @@ class GracePeriods:
         keep_s = self._keep_time_s(desired, published)
         if not self._is_running(name, _WHOLE_SOURCE, keep_s):
             return None
-        if keep_s < math.inf:
-            self._report(self.skipped.get(name) or skip_without_targets(name), _WHOLE_SOURCE)
-        return published.model_copy(update={"standby": desired.standby or None})
+        kept = published.model_copy(update={"standby": desired.standby or None})
+        if keep_s == math.inf:
+            return kept  # The targets are unknown rather than lost.
+        self._report(self.skipped.get(name) or skip_without_targets(name), _WHOLE_SOURCE)
+        return kept.model_copy(update={"origins": tuple(map(self._mark_lost, published.origins or ())) or None})
+
+    def _mark_lost(self, origin: Origin) -> Origin:
+        return origin.model_copy(update={"lost_at": origin.lost_at or self.timestamp})
 
     def _keep_time_s(self, desired: DesiredHostname, published: HostnameSpec | None) -> float:
         """Return how long a hostname without targets keeps its published state."""
@@ -116,56 +125,52 @@ class GracePeriods:
     ) -> HostnameSpec | None:
         """Return a route's hostname with the parents whose period still runs, or None if there are none."""
         is_restored = bool(published.restored) and is_empty(spec)
-        running = []
-        for parent in self._without_replaced(spec, lost, published):
-            keep_s = math.inf if _has_no_deadline(parent, is_restored=is_restored) else self.grace_s
-            key = _parent_key(parent.origin)
-            if self._is_running(spec.hostname, key, keep_s):
-                running.append(parent)
-                self._report(parent.cause, key)
+        running: list[LostParent] = []
+        for parent in lost:
+            has_deadline = not _has_no_deadline(parent, is_restored=is_restored)
+            if not self._is_running(
+                spec.hostname, parent.origin.parent_key, self.grace_s if has_deadline else math.inf
+            ):
+                continue
+            is_known_to_be_lost = has_deadline or parent.is_move
+            running.append(replace(parent, origin=self._mark_lost(parent.origin)) if is_known_to_be_lost else parent)
+
+        running = self._without_replaced(spec, running, published)
         if not running:
             return None
-
-        # No Gateway serves the route at these addresses any more, so any other source's are better.
-        is_standby = is_empty(spec) and all(parent.is_move for parent in running)
+        for parent in running:
+            self._report(parent.cause, parent.origin.parent_key)
         merged = _with_origins(spec, [parent.origin for parent in running], published)
-        return merged.model_copy(update={"standby": is_standby or None, "restored": is_restored or spec.restored})
+        return merged.model_copy(update={"restored": is_restored or spec.restored})
 
     def _without_replaced(
-        self, spec: HostnameSpec, lost: Sequence[LostParent], published: HostnameSpec
-    ) -> Sequence[LostParent]:
-        """End a move in the Zones that a new parent has just reached, although other Zones still wait for theirs."""
-        if not any(each.is_move for each in lost):
+        self, spec: HostnameSpec, lost: list[LostParent], published: HostnameSpec
+    ) -> list[LostParent]:
+        """End the grace period of the parents that no Zone needs, so that the route is not reported as frozen."""
+        if not lost or is_empty(spec):
             return lost
-        before = _split(published)
-        addressed = {key for key, part in before.items() if part.targets}
-        reached = [self.placements(part) for key, part in _split(spec).items() if part.targets and key not in addressed]
-        if not reached:
-            return lost
-
-        def is_replaced(parent: LostParent) -> bool:
-            return parent.is_move and self.placements(before[_parent_key(parent.origin)]) in reached
-
-        return [each for each in lost if not is_replaced(each)]
+        merged = _with_origins(spec, [parent.origin for parent in lost], published)
+        replaced = {each.parent_key for each in self.find_replaced(merged)}
+        return [each for each in lost if each.origin.parent_key not in replaced]
 
     def _keep_discovered(self, spec: HostnameSpec, published: HostnameSpec) -> HostnameSpec:
         """Keep the addresses that are lost behind a target annotation. A Zone that ignores it serves them."""
         name = spec.hostname
-        before = {_parent_key(each): each.discovered for each in published.origins or ()}
+        before = {each.parent_key: each for each in published.origins or ()}
         origins = list(spec.origins or ())
         for index, origin in enumerate(origins):
-            earlier = before.get(_parent_key(origin))
-            is_lost = origin.discovered == () and bool(earlier)
-            if not is_lost:
+            earlier = before.get(origin.parent_key)
+            if origin.discovered != () or earlier is None or not earlier.discovered:
                 continue
-            if not self._is_running(name, _parent_key(origin), math.inf if published.restored else self.grace_s):
+            if not self._is_running(name, origin.parent_key, math.inf if published.restored else self.grace_s):
                 continue
-            origins[index] = origin.model_copy(update={"discovered": earlier})
+            lost_at = None if published.restored else earlier.discovered_lost_at or self.timestamp
+            origins[index] = origin.model_copy(update={"discovered": earlier.discovered, "discovered_lost_at": lost_at})
             spec = spec.model_copy(update={"origins": tuple(origins), "restored": published.restored})
             if self.zones.may_ignore_target_annotations(name):
                 subject = f"Gateway {origin.gateway}" if origin.gateway else "The source"
                 message = f"{subject} has no address for the Zones that ignore target annotations."
-                self._report(skip_without_targets(name, message), _parent_key(origin))
+                self._report(skip_without_targets(name, message), origin.parent_key)
         return spec
 
     def _remaining_s(self, name: str, parent: ParentKey, keep_s: float) -> float:
@@ -204,28 +209,15 @@ def _has_no_deadline(parent: LostParent, *, is_restored: bool) -> bool:
     return is_restored and (parent.is_move or parent.cause.reason is EndpointReason.NO_TARGETS)
 
 
-def _parent_key(origin: Origin) -> ParentKey:
-    return origin.gateway, origin.listener_set
-
-
-def _split(spec: HostnameSpec) -> dict[ParentKey, HostnameSpec]:
-    """Return a hostname as each of its parents alone would have it."""
-    parts = {}
-    for origin in spec.origins or ():
-        own = {"targets": own_targets(origin, spec.targets or ()), "origins": (origin,)}
-        parts[_parent_key(origin)] = spec.model_copy(update=own)
-    return parts
-
-
 def _with_origins(spec: HostnameSpec, kept: Sequence[Origin], published: HostnameSpec) -> HostnameSpec:
     """Add some published origins and their targets to a hostname. If they do not fit, it stays as published."""
-    parts = {_parent_key(each): (each, own_targets(each, spec.targets or ())) for each in spec.origins or ()}
-    parts |= {_parent_key(each): (each, own_targets(each, published.targets or ())) for each in kept}
+    parts = {each.parent_key: (each, own_targets(each, spec.targets or ())) for each in spec.origins or ()}
+    parts |= {each.parent_key: (each, own_targets(each, published.targets or ())) for each in kept}
     targets = sorted({target for _, own in parts.values() for target in own}, key=lambda each: each.value)
     if len(parts) > MAX_ORIGINS or len(targets) > MAX_TARGETS:
         return published
     # The first parent decides between hostname targets, so the published ones keep their order.
-    order = dict.fromkeys((*map(_parent_key, published.origins or ()), *parts))
+    order = dict.fromkeys((*(each.parent_key for each in published.origins or ()), *parts))
     origins = []
     for origin, own in (parts[key] for key in order if key in parts):
         values = tuple(each.value for each in own) if len(parts) > 1 else None

@@ -42,6 +42,7 @@ from controllers.runtime.recorder import EventType
 from controllers.runtime.writes import delete_unchanged
 from kube.errors import BadRequest, Forbidden, Invalid, NotFound, TooLarge, is_access_failure
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
+from kube.timestamp import format_time
 from zonemodel.model import Model
 
 _log = structlog.get_logger(__name__)
@@ -209,10 +210,11 @@ class EndpointWriter:
         previous = (existing.spec.selector_results if existing is not None else None) or {}
         periods = GracePeriods(
             zones=self._zones,
-            placements=partial(self._zones.placements, owner, desired.selectable, previous),
+            find_replaced=partial(self._zones.find_replaced_parents, owner, desired.selectable, previous),
             skipped={each.hostname: each for each in hostnames.skipped},
             grace_s=self._grace_s,
             now=self._context.clock(),
+            timestamp=format_time(self._context.wall_clock()),
             previous=self._kept_since.pop(owner, {}),
         )
         resolved = (periods.resolve(name, desired.hostnames[name], published.get(name)) for name in hostnames.published)
@@ -334,6 +336,9 @@ def _with_causes(hostnames: Hostnames, causes: Mapping[str, SkippedHostname]) ->
 def _target_warnings(desired: DesiredEndpoint, hostnames: Hostnames) -> list[SourceWarning]:
     targets = (desired.hostnames[name].targets for name in hostnames.published)
     errors = dict.fromkeys(error for each in targets for error in each.errors[:MAX_WARNING_EVENTS])
+    for name in hostnames.published:
+        if any(each.value == name for each in desired.hostnames[name].targets.valid):
+            errors[f"{name} is its own target, so it is published only if another source gives it an address"] = None
     return [SourceWarning("EndpointTargetUnusable", f"{each}.") for each in errors]
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 
-from controllers.api.endpoint import MAX_SELECTOR_RESULTS, EndpointRecordSetSpec, HostnameSpec, PlacementReason
+from controllers.api.endpoint import MAX_SELECTOR_RESULTS, EndpointRecordSetSpec, HostnameSpec, Origin
 from controllers.api.meta import selector_matches
 from controllers.api.source_history import stored_settings
 from controllers.api.zone import Zone
@@ -19,7 +19,7 @@ from controllers.apps.endpoint.selection import (
     deciding_zones,
     domain_suffixes,
     explain_left_out,
-    place,
+    find_replaced_origins,
 )
 from controllers.apps.shared.context import AppContext
 from controllers.apps.source.plan import Selectable
@@ -49,16 +49,15 @@ class SourceZones:
         zones = deciding_zones(hostname, self._of_domain)
         return any((each.spec.sources or ALL_SOURCES).ignore_target_annotations for each in zones)
 
-    def placements(
+    def find_replaced_parents(
         self, source: ObjectKey, selectable: Selectable, previous: Mapping[str, bool], spec: HostnameSpec
-    ) -> list[PlacementReason]:
-        """Return what each Zone of a route's hostname would decide if the route were its only source."""
+    ) -> list[Origin]:
+        """Return the lost parents of a route's hostname that no Zone needs, because other parents serve the name."""
         origins = spec.origins or ()
         gateways = [each.gateway for each in origins if each.gateway]
         results = self.evaluate_selectors([spec.hostname], gateways, selectable, previous)
         claim = Claim(source, spec, origins, SourceMetadata(source.namespace, results), is_tls_only=False)
-        zones = deciding_zones(spec.hostname, self._of_domain)
-        return [place(each, self._of_domain(each.spec.domain_name), [claim]).verdicts[source].reason for each in zones]
+        return find_replaced_origins(deciding_zones(spec.hostname, self._of_domain), self._of_domain, claim)
 
     def evaluate_selectors(
         self, hostnames: Iterable[str], gateways: Iterable[str], selectable: Selectable, previous: Mapping[str, bool]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import Any
 from unittest.mock import AsyncMock, MagicMock
 
@@ -30,10 +31,11 @@ from controllers.apps.endpoint.plan import (
     report_unused_targets,
 )
 from controllers.apps.endpoint.resources import MAX_OVERRIDE_TARGETS, validate_endpoint
-from controllers.apps.endpoint.retention import UNREADABLE_RETRY_S
+from controllers.apps.endpoint.retention import UNREADABLE_RETRY_S, Decision
 from controllers.apps.endpoint.selection import find_zone_rejection
 from controllers.apps.endpoint.status.report import RECORDS_RETAINED_MESSAGE, report_hostname
 from controllers.apps.endpoint.watches import AffectedHostnames
+from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, SkippedHostname, encode_skipped
 from controllers.apps.source.events import HostnameEvents
@@ -145,6 +147,42 @@ def test_deletion_is_delayed_only_for_published_records_in_a_live_zone(
     caches.zone(**zone)
     caches.record_set(labels=owner_labels("gone"), spec={"name": "removed"}, **record_set)
     assert bool(caches.decide(hostname=REMOVED, delay_s=5).kept) is delayed
+
+
+def test_deletion_is_delayed_while_a_new_type_has_not_replaced_the_published_one(caches: Caches) -> None:
+    caches.record_set("old", {**CNAME, "name": "removed"}, labels=owner_labels("gone"), **DELETING)
+    caches.record_set("new", {"name": "removed"}, labels=owner_labels("gone"), published=False)
+    assert caches.decide(hostname=REMOVED, delay_s=5).deleted == []
+
+
+@pytest.mark.parametrize(("namespace", "deleted_at"), [(NAMESPACE, 35), ("other", 5)])
+def test_deletion_delay_starts_once_the_sources_of_the_own_namespace_are_read(
+    caches: Caches, namespace: str, deleted_at: int
+) -> None:
+    caches.record_set(labels=owner_labels("gone"), spec={"name": "removed"})
+    backlog, delay = SourceBacklog((), lambda key: None), DeletionDelay(5)
+    backlog.add(ObjectKey(namespace, "route"))
+    deletions = []
+    for now in range(0, 60, 5):
+        if now == 30:
+            backlog.remove(ObjectKey(namespace, "route"))
+        context = replace(caches.context, clock=partial(float, now), backlogs=[backlog])
+        if Decision.from_plans(replace(caches.inputs(REMOVED), context=context), [], delay).deleted:
+            deletions.append(now)
+    assert deletions[0] == deleted_at
+
+
+async def test_delayed_deletion_puts_the_sources_of_its_namespace_ahead_of_the_initial_pass(caches: Caches) -> None:
+    caches.record_set(labels=owner_labels("gone"), spec={"name": "removed"})
+    enqueued: list[ObjectKey] = []
+    backlog = SourceBacklog((), enqueued.append)
+    for namespace in ("busy", NAMESPACE):
+        backlog.add(ObjectKey(namespace, "route"))
+    caches.context.backlogs.append(backlog)
+    controller = HostnameController(caches.context, caches.informers, DeletionDelay(5), None, timeout_s=1)
+    for _ in range(2):
+        await controller.reconcile(HostnameKey(NAMESPACE, REMOVED))
+    assert enqueued == [ObjectKey(NAMESPACE, "route")]
 
 
 def test_orphans_exclude_desired_and_terminating_record_sets(caches: Caches) -> None:

@@ -200,7 +200,7 @@ async def test_hostname_keeps_its_record_set_when_removed_before_it_is_added(tmp
 def test_deletion_waits_a_limited_time_and_only_for_its_own_namespace() -> None:
     delay = DeletionDelay(5, {ObjectKey("team", "new"): {"a": 300}, ObjectKey("other", "new"): {"b": 300}})
     kept = [
-        {name for name in "ab" if delay.remaining_s(ObjectKey("team", name), now, is_removed=True)}
+        {name for name in "ab" if delay.remaining_s(ObjectKey("team", name), now, has_unread_source=False)}
         for now in (0, 4, 5, 300, 305)
     ]
     assert kept == [{"a", "b"}, {"a", "b"}, {"a"}, {"a"}, set()]
