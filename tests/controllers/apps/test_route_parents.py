@@ -179,13 +179,27 @@ def test_each_parent_has_its_own_grace_period(first: str, second: str) -> None:
 
 
 def test_rejecting_parent_gains_nothing_and_a_restart_gives_it_no_more_time() -> None:
-    scene = Scene(a="True", b="True")
-    scene.lose("b", "rejection")
-    scene.gateways["b"] = gateway("b", NEW)
+    scene = Scene(a="True", lan="True")
+    scene.lose("lan", "rejection")
+    scene.gateways["lan"] = gateway("lan", LAN2)
     scene.hostnames.append(OTHER)
     scene.restart()
-    assert (scene.after(299), scene.after(0, OTHER), scene.after(1)) == ((f"{A} {B}", ""), (A, ""), (A, ""))
-    assert scene.attach(a="True", b="stale") == (A, "")
+    assert (scene.after(299), scene.after(0, OTHER), scene.after(1)) == ((A, LAN), (A, ""), (A, ""))
+    assert scene.attach(a="True", lan="stale") == (A, "")
+
+
+@pytest.mark.parametrize("loss", LOSSES)
+def test_lost_parent_goes_at_once_where_another_parent_serves_the_name(loss: str) -> None:
+    scene = Scene(a="True", b="True", lan="True")
+    assert (scene.lose("a", loss), scene.problems) == ((B, LAN), "")
+    assert (scene.lose("b", loss), scene.after(299), scene.after(1)) == ((B, LAN), (B, LAN), ("", LAN))
+
+
+def test_lost_parent_stays_beside_a_parent_of_another_address_family() -> None:
+    scene = Scene()
+    scene.gateways["b"] = gateway("b", "2001:db8::1")
+    scene.attach(a="True", b="True")
+    assert (scene.lose("a", "deletion"), scene.after(300)) == ((f"{A} 2001:db8::1", ""), ("2001:db8::1", ""))
 
 
 def test_parent_with_an_invalid_address_keeps_only_its_own() -> None:
