@@ -195,7 +195,11 @@ class Placement:
 def place(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) -> Placement:
     """Decide what a Zone publishes for a hostname. `claims` are in order of precedence."""
     claims = [_narrow_to_provider(zone, _choose_targets(zone, each)) for each in claims]
-    claims = _without_replaced_targets(zone, zones_of_domain, claims)
+    return _place_targets(zone, zones_of_domain, _without_replaced_targets(zone, zones_of_domain, claims))
+
+
+def _place_targets(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) -> Placement:
+    """Select and merge claims, without telling lost targets from others."""
     claims = [_narrow_to_gateways(zone, zones_of_domain, each) for each in claims]
     verdicts = {each.endpoint: _select(zone, zones_of_domain, each) for each in claims}
     verdicts |= _find_undiscovered(zone, claims, verdicts)
@@ -264,6 +268,23 @@ def _without_replaced_targets(zone: Zone, zones_of_domain: Sequence[Zone], claim
     """Remove the lost targets that another parent or source replaces in a Zone. See `lost.py`."""
     if not any(each.has_lost_targets for each in claims):
         return claims
+    offered = _find_replacements(zone, zones_of_domain, claims, among=None)
+    remaining = [_drop_replaced(zone, zones_of_domain, each, offered) for each in claims]
+    outcome = _place_targets(zone, zones_of_domain, remaining).spec
+    if outcome is None:
+        return remaining
+
+    # A replacement can still give way to another target. Suppose that a lost parent has declared an IPv4 and an IPv6
+    # address, and that another parent has an inferred IPv4 address. The declared IPv6 address stays and displaces the
+    # inferred address, so the hostname would be left without an IPv4 address.
+    published = _find_replacements(zone, zones_of_domain, claims, among=set(outcome.targets or ()))
+    return [_drop_replaced(zone, zones_of_domain, each, published) for each in claims]
+
+
+def _find_replacements(
+    zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim], *, among: set[EndpointTarget] | None
+) -> Replacements:
+    """Return the targets that can replace lost ones in a Zone. With `among`, no other targets count."""
     replacements = Replacements()
     for claim in claims:
         for origin in claim.origins:
@@ -271,8 +292,9 @@ def _without_replaced_targets(zone: Zone, zones_of_domain: Sequence[Zone], claim
             verdict = _select(zone, zones_of_domain, part)
             is_fallback = verdict.reason is PlacementReason.FALLBACK
             for target in _find_serving_targets(zone, part, verdict):
-                replacements.add(part.spec, origin, target, is_fallback=is_fallback)
-    return [_drop_replaced(zone, zones_of_domain, each, replacements) for each in claims]
+                if among is None or target in among:
+                    replacements.add(part.spec, origin, target, is_fallback=is_fallback)
+    return replacements
 
 
 def _find_serving_targets(zone: Zone, claim: Claim, verdict: Verdict) -> list[EndpointTarget]:

@@ -160,3 +160,17 @@ def test_source_that_is_its_own_target_deletes_nothing_when_it_is_alone(sources:
     sources.record_set()
     assert sources.decide().deleted == []
     assert sources.report("old").hostnames[0].conditions[0].reason == "InvalidHostname"
+
+
+def test_target_that_gives_way_to_a_declared_one_replaces_nothing(sources: Sources) -> None:
+    """The lost IPv6 address stays and displaces the inferred address, so the name would have no IPv4 address."""
+    sources.ingress("old", LOST, LOST_V6, origin={"lostAt": EARLIER, "inferred": None})
+    sources.ingress("new", OTHER)
+    assert sources.published() == [LOST, LOST_V6]
+
+
+def test_hostname_target_that_cannot_be_merged_replaces_nothing(sources: Sources) -> None:
+    sources.lost(LOST)
+    sources.ingress("second", OTHER_V6)
+    sources.ingress("third", GREEN)
+    assert sources.published() == [LOST, OTHER_V6]

@@ -202,6 +202,13 @@ def test_lost_parent_stays_beside_a_parent_of_another_address_family() -> None:
     assert (scene.lose("a", "deletion"), scene.after(300)) == ((f"{A} 2001:db8::1", ""), ("2001:db8::1", ""))
 
 
+def test_lost_dual_stack_parent_leaves_the_name_with_an_ipv4_address() -> None:
+    scene = Scene()
+    scene.gateways["a"] = gateway("a", A, target=f"{A},2001:db8::1")
+    scene.attach(a="True", b="True")
+    assert (scene.lose("a", "deletion"), scene.after(300)) == ((f"{A} 2001:db8::1", ""), (B, ""))
+
+
 def test_parent_with_an_invalid_address_keeps_only_its_own() -> None:
     scene = Scene(a="True", lan="True")
     scene.gateways["lan"] = gateway("lan", "invalid")
