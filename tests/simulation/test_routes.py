@@ -200,6 +200,20 @@ def test_name_outlasts_a_restart_in_which_its_new_source_is_listed_late(site: Si
     site.public.wait_for("www", NEW_ADDRESS)
 
 
+def test_name_outlasts_a_source_that_is_recreated_just_after_a_change_of_type(site: Site) -> None:
+    cluster, web = site.cluster, ingress(WEB, WWW)
+    assert balancer_after(site, with_balancer(web, "blue")) == {"blue"}
+    assert balancer_after(site, ingress({"namespace": OUTSIDER, "name": "web"}, WWW, address="192.0.2.66")) == {"blue"}
+    faults.lag_watches(cluster, lambda _, plural: (0.5, 0.5) if plural == "zoneunits" else (0, 0))
+    create(site, web)
+    cluster.world.sleep(0.3)
+    cluster.delete(web)
+    cluster.world.sleep(1)
+    create(site, web)
+    cluster.world.sleep(SETTLE_S)
+    assert site.public.answers("www") == only(OLD_ADDRESS)
+
+
 def test_each_view_follows_only_its_own_gateway_of_a_route() -> None:
     with run_site(internal=True) as site:
         assert site.internal is not None
