@@ -11,7 +11,7 @@ once. A Zone that selects only `blue` keeps that address until the grace period 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import NamedTuple
@@ -44,16 +44,21 @@ class Replacements:
 
     _served_until: dict[_Role, float] = field(default_factory=dict)
 
-    def add(self, spec: HostnameSpec, origin: Origin, target: EndpointTarget, *, is_fallback: bool) -> None:
-        """Record that the Zone publishes one of an origin's own targets."""
-        role = _Role(_set_identifiers(spec), _kind_of(target), is_fallback)
-        self._served_until[role] = max(_served_until(origin), self._served_until.get(role, -math.inf))
+    def add(self, spec: HostnameSpec, origin: Origin, targets: Iterable[EndpointTarget], *, is_fallback: bool) -> None:
+        """Record that the Zone publishes some of an origin's own targets."""
+        for kind in set(map(_kind_of, targets)):
+            role = _Role(_set_identifiers(spec), kind, is_fallback)
+            self._served_until[role] = max(_served_until(origin), self._served_until.get(role, -math.inf))
 
-    def is_replaced(self, spec: HostnameSpec, origin: Origin, target: EndpointTarget, *, is_fallback: bool) -> bool:
-        """Return whether an origin's target is lost, and another target has taken its place."""
-        lost_at = _served_until(origin)
-        roles = _replacing_roles(_Role(_set_identifiers(spec), _kind_of(target), is_fallback))
-        return any(self._served_until.get(each, -math.inf) > lost_at for each in roles)
+    def find_kept(self, spec: HostnameSpec, origin: Origin, *, is_fallback: bool) -> list[EndpointTarget]:
+        """Return the targets of `spec` that its only origin has not lost, or that nothing has replaced."""
+        lost_at, set_identifiers = _served_until(origin), _set_identifiers(spec)
+        replaced = []
+        for kind in _TargetKind:
+            roles = _replacing_roles(_Role(set_identifiers, kind, is_fallback))
+            if any(self._served_until.get(each, -math.inf) > lost_at for each in roles):
+                replaced.append(kind)
+        return [each for each in spec.targets or () if _kind_of(each) not in replaced]
 
 
 def _replacing_roles(lost: _Role) -> Iterator[_Role]:

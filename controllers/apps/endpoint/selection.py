@@ -277,12 +277,12 @@ def _without_replaced_targets(zone: Zone, zones_of_domain: Sequence[Zone], claim
     # A replacement can still give way to another target. Suppose that a lost parent has declared an IPv4 and an IPv6
     # address, and that another parent has an inferred IPv4 address. The declared IPv6 address stays and displaces the
     # inferred address, so the hostname would be left without an IPv4 address.
-    published = _find_replacements(zone, zones_of_domain, claims, among=set(outcome.targets or ()))
+    published = _find_replacements(zone, zones_of_domain, claims, among={each.value for each in outcome.targets or ()})
     return [_drop_replaced(zone, zones_of_domain, each, published) for each in claims]
 
 
 def _find_replacements(
-    zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim], *, among: set[EndpointTarget] | None
+    zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim], *, among: set[str] | None
 ) -> Replacements:
     """Return the targets that can replace lost ones in a Zone. With `among`, no other targets count."""
     replacements = Replacements()
@@ -291,9 +291,10 @@ def _find_replacements(
             part = claim.only_from(origin)
             verdict = _select(zone, zones_of_domain, part)
             is_fallback = verdict.reason is PlacementReason.FALLBACK
-            for target in _find_serving_targets(zone, part, verdict):
-                if among is None or target in among:
-                    replacements.add(part.spec, origin, target, is_fallback=is_fallback)
+            targets = _find_serving_targets(zone, part, verdict)
+            if among is not None:
+                targets = [each for each in targets if each.value in among]
+            replacements.add(part.spec, origin, targets, is_fallback=is_fallback)
     return replacements
 
 
@@ -305,8 +306,8 @@ def _find_serving_targets(zone: Zone, claim: Claim, verdict: Verdict) -> list[En
     if claim.spec.standby or claim.spec.restored:
         return []
     # The Zone's default targets are not the claim's own, so they do not show that the claim works.
-    own = set(claim.spec.targets or ())
-    return [each for each in _add_targets(zone, claim, verdict).targets if each in own]
+    own = {each.value for each in claim.spec.targets or ()}
+    return [each for each in _add_targets(zone, claim, verdict).targets if each.value in own]
 
 
 def _drop_replaced(zone: Zone, zones_of_domain: Sequence[Zone], claim: Claim, replacements: Replacements) -> Claim:
@@ -314,19 +315,16 @@ def _drop_replaced(zone: Zone, zones_of_domain: Sequence[Zone], claim: Claim, re
     if not claim.has_lost_targets:
         return claim
     origins = []
-    remaining: set[EndpointTarget] = set()
+    remaining: set[str] = set()
     for origin in claim.origins:
         part = claim.only_from(origin)
         is_fallback = _select(zone, zones_of_domain, part).reason is PlacementReason.FALLBACK
-        targets = part.spec.targets or ()
-        kept = [
-            each for each in targets if not replacements.is_replaced(part.spec, origin, each, is_fallback=is_fallback)
-        ]
-        if kept or not targets:
-            origins.append(origin.model_copy(update={"targets": tuple(each.value for each in kept)}))
+        kept = tuple(each.value for each in replacements.find_kept(part.spec, origin, is_fallback=is_fallback))
+        if kept or not part.spec.targets:
+            origins.append(origin.model_copy(update={"targets": kept}))
             remaining.update(kept)
     spec = claim.spec.model_copy(
-        update={"targets": tuple(each for each in claim.spec.targets or () if each in remaining)}
+        update={"targets": tuple(each for each in claim.spec.targets or () if each.value in remaining)}
     )
     if not origins:
         # The Zone's selectors still need an origin to match.
