@@ -111,7 +111,7 @@ spec:
                 description: Approximate time of the next credential check. Absent if none is scheduled.
               account:
                 type: object
-                description: Account that the token can access.
+                description: Account that the identity uses. It stays the same if the token gains other accounts.
                 required:
                 - id
                 - name

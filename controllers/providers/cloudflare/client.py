@@ -1,4 +1,4 @@
-"""Rate-limited Cloudflare API client. It translates errors, and never repeats a write.
+"""Rate-limited Cloudflare API client. It translates errors, and never repeats a write that may have been applied.
 
 Responses are parsed from raw bytes because the SDK treats a missing `result` as an empty one.
 """
@@ -47,8 +47,8 @@ from controllers.providers.cloudflare.errors import (
     UnavailableError,
     classify_error,
 )
-from controllers.providers.shared.lifecycle.errors import Scope
-from controllers.providers.shared.lifecycle.paging import repeat_throttled
+from controllers.providers.shared.lifecycle.errors import ProviderError, Scope
+from controllers.providers.shared.lifecycle.throttling import repeat_throttled
 from controllers.runtime.metrics import provider_call
 from kube.errors import ConfigError
 from kube.proxy import select_proxy
@@ -191,13 +191,16 @@ class CloudflareClient:
     async def close(self) -> None:
         await self._sdk.close()
 
-    async def verify_token(self) -> TokenInfo:
-        """Verify the token as a user's token or, if Cloudflare rejects that, as an account-owned token."""
+    async def verify_token(self, known_account_id: str | None = None) -> TokenInfo:
+        """Verify the token as a user's token or, if Cloudflare rejects that, as an account-owned token.
+
+        `known_account_id` is as for `list_accounts`.
+        """
         try:
             return await self._verify(self._sdk.user.tokens.with_raw_response.verify)
         except AccessDeniedError as rejection:
             try:
-                accounts = await self.list_accounts()
+                accounts = await self.list_accounts(known_account_id)
             except (AccessDeniedError, RejectedError):
                 raise rejection from None
             if len(accounts) != 1:
@@ -208,26 +211,37 @@ class CloudflareClient:
         response = await self._call(request, authenticating=True)
         return parse_token(read_object(_response_body(response), response.status_code, authenticating=True))
 
-    async def list_accounts(self) -> tuple[CloudflareAccount, ...]:
+    async def list_accounts(self, known_account_id: str | None = None) -> tuple[CloudflareAccount, ...]:
         """List the accounts that the token can read, or else those of its zones.
+
+        If the token still has the account `known_account_id`, only that account is returned.
+        """
+        readable = await self._list_readable_accounts()
+        if known_account_id in readable:
+            return (readable[known_account_id],)
+        if readable and known_account_id is None:
+            return tuple(readable.values())
+        # A token can read the settings of one account, and have only zone permissions in the known account.
+        zones = await self.list_zones()
+        of_zones = {zone.account_id: CloudflareAccount(zone.account_id, zone.account_name) for zone in zones}
+        if known_account_id in of_zones:
+            return (of_zones[known_account_id],)
+        return tuple((readable or of_zones).values())
+
+    async def _list_readable_accounts(self) -> dict[str, CloudflareAccount]:
+        """Return the accounts whose settings the token can read, by ID.
 
         A token with only zone permissions, like that of external-dns, gets an empty list of accounts or an error.
         """
         try:
-            if accounts := await self._list_readable_accounts():
-                return accounts
+            items, _ = await self._paginate(
+                lambda page: self._sdk.accounts.with_raw_response.list(page=page, per_page=ZONES_PER_PAGE)
+            )
         except InvalidTokenError:
             raise
         except AccessDeniedError:
-            pass
-        names = {zone.account_id: zone.account_name for zone in await self.list_zones()}
-        return tuple(CloudflareAccount(account_id, name) for account_id, name in names.items())
-
-    async def _list_readable_accounts(self) -> tuple[CloudflareAccount, ...]:
-        items, _ = await self._paginate(
-            lambda page: self._sdk.accounts.with_raw_response.list(page=page, per_page=ZONES_PER_PAGE)
-        )
-        return tuple(parse_account(each) for each in items)
+            return {}
+        return {account.id: account for account in map(parse_account, items)}
 
     async def get_zone(self, zone_id: str) -> CloudflareZone:
         """Fetch a zone, or raise NotFoundError."""
@@ -326,9 +340,7 @@ class CloudflareClient:
         total, listed_at, number = 0, utc_now(), 0
         while number < MAX_PAGES:
             number += 1
-            request = functools.partial(self._call, functools.partial(fetch, number))
-            # Before the first page there is nothing to lose, so the reconcile can wait without occupying a worker.
-            response = await (request() if number == 1 else repeat_throttled(request, ThrottledError))
+            response = await self._call(functools.partial(fetch, number), has_earlier_pages=number > 1)
             page = read_page(_response_body(response), response.status_code)
             if number == 1:
                 total, listed_at = page.total_count, parse_http_date(response.headers.get("date", "")) or listed_at
@@ -339,7 +351,21 @@ class CloudflareClient:
                 return items, listed_at
         raise InvalidResponseError(f"Cloudflare API returned more than {MAX_PAGES} pages")
 
-    async def _call(self, request: Callable[[], Awaitable[Any]], *, authenticating: bool = False) -> Any:
+    async def _call(
+        self, request: Callable[[], Awaitable[Any]], *, authenticating: bool = False, has_earlier_pages: bool = False
+    ) -> Any:
+        """Send a request, and repeat it if the account's rate limit refuses it."""
+
+        def is_throttled(error: ProviderError) -> bool:
+            if isinstance(error, RateLimitedError):
+                # Our own rate limiter has a long queue. The reconcile waits for that without occupying a worker,
+                # unless it would lose the pages that it has read.
+                return has_earlier_pages
+            return isinstance(error, ThrottledError) and error.scope is Scope.ACCOUNT
+
+        return await repeat_throttled(functools.partial(self._attempt, request, authenticating), is_throttled)
+
+    async def _attempt(self, request: Callable[[], Awaitable[Any]], authenticating: bool) -> Any:
         if self._has_invalid_proxy:  # Its URL can contain a password.
             raise UnavailableError("Cloudflare API cannot be reached: set HTTPS_PROXY to an http:// or https:// URL")
         try:

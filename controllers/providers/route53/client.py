@@ -1,4 +1,4 @@
-"""Rate-limited async Route 53 client. It never repeats a write, and never returns a partial listing."""
+"""Rate-limited async Route 53 client. It never repeats a write that may have been applied, or returns a partial listing."""
 
 from __future__ import annotations
 
@@ -10,6 +10,8 @@ from concurrent.futures import Executor
 from contextlib import aclosing
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar
+
+import structlog
 
 from controllers.providers.route53.codec import (
     ApiChange,
@@ -25,17 +27,18 @@ from controllers.providers.route53.codec import (
 )
 from controllers.providers.route53.errors import (
     AccessDeniedError,
+    AccountUnavailableError,
     BatchErrorKind,
     BatchRejectedError,
     InvalidInputError,
     NotFoundError,
     PermissionDeniedError,
+    Route53Error,
     ServiceUnavailableError,
 )
 from controllers.providers.route53.ownership_scan import skip_to_snapshots
 from controllers.providers.route53.session import CredentialChain, SessionCache, translate_errors
-from controllers.providers.shared.lifecycle.errors import Scope
-from controllers.providers.shared.lifecycle.paging import repeat_throttled
+from controllers.providers.shared.lifecycle.throttling import repeat_throttled
 from controllers.runtime.metrics import provider_call
 from kube.fencing import assert_leading
 from kube.ratelimit import RateLimiter
@@ -64,6 +67,8 @@ _OFTEN_DENIED: Final = frozenset(
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+_log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -310,22 +315,30 @@ class Route53Api:
             )
 
     async def _get_page(self, zone_id: str, max_items: int, cursor: Mapping[str, str]) -> Any:
-        """Read a page of record sets. A throttled request is repeated, so that the earlier pages are not lost."""
-        request = functools.partial(
-            self._call, "list_resource_record_sets", HostedZoneId=zone_id, MaxItems=str(max_items), **cursor
-        )
-        return await repeat_throttled(request, ServiceUnavailableError)
+        return await self._call("list_resource_record_sets", HostedZoneId=zone_id, MaxItems=str(max_items), **cursor)
 
     async def _call(self, operation: str, **params: Any) -> Any:
+        """Send a request, and repeat it if AWS throttles it or cannot be reached.
+
+        PriorRequestNotComplete is left to the lifecycle, because a hosted zone can stay busy for minutes.
+        """
+        attempt = functools.partial(self._attempt, operation, params)
+        return await repeat_throttled(attempt, lambda error: isinstance(error, AccountUnavailableError))
+
+    async def _attempt(self, operation: str, params: Mapping[str, Any]) -> Any:
         """Wait for the rate limiter, then send the request from a worker thread."""
         await self._limiter.acquire()
         try:
             with provider_call("route53"):
                 send = functools.partial(contextvars.copy_context().run, self._send, operation, params)
                 return await asyncio.get_running_loop().run_in_executor(self._executor, send)
-        except ServiceUnavailableError as failure:
-            if failure.scope is Scope.ACCOUNT:
-                self._limiter.pause(failure.retry_after_s)
+        except AccountUnavailableError as failure:
+            self._limiter.pause(failure.retry_after_s)
+            raise
+        except Route53Error as failure:
+            if failure.aws_text:
+                zone_id = params.get("HostedZoneId") or params.get("Id") or params.get("ResourceId")
+                _log.warning("Route 53 refused a request", operation=operation, zone_id=zone_id, cause=failure.aws_text)
             raise
 
     def _send(self, operation: str, params: Mapping[str, Any]) -> Any:

@@ -1,6 +1,7 @@
 """Route 53 and STS errors, translated from those of the AWS SDK.
 
-AWS error text is never passed on because it can contain account IDs, ARNs and record values.
+AWS error text can contain account IDs, ARNs and the record values of other tenants, so it never becomes an error's
+message. The text of a refused change is kept for the log, without account IDs and ARNs.
 """
 
 from __future__ import annotations
@@ -31,9 +32,14 @@ from kube.timestamp import parse_retry_after
 
 
 class Route53Error(ProviderError):
-    """A failed AWS request. `reason` and `message` are safe to use in a condition."""
+    """A failed AWS request. `reason` and `message` are safe to use in a condition.
+
+    Attributes:
+        aws_text: Why AWS refused the content of the request, in its own words. Only the log may show this text.
+    """
 
     reason = Reason.RECONCILE_ERROR
+    aws_text = ""
 
     @property
     def condition(self) -> ConditionResult:
@@ -156,7 +162,10 @@ INVALID_BATCH_TAG: Final = b"<InvalidChangeBatch"
 MAX_ROOT_TAG_OFFSET: Final = 200
 """Number of leading response bytes to search for the XML root element."""
 SERVICE_FAILED: Final = "The AWS request failed with a server or connection error; retrying."
-_REJECTED: Final = "Route 53 rejected the request as invalid."
+MAX_LOGGED_CHARS: Final = 1000
+"""AWS quotes the values of a refused batch, which can have 32,000 characters."""
+_SEE_LOG: Final = "The manager's log has the cause."
+_REJECTED: Final = f"Route 53 rejected the request as invalid. {_SEE_LOG}"
 
 _BATCH_MESSAGES: Final = {
     BatchErrorKind.ALREADY_EXISTS: "A record set with this name and type was created outside dns-api.",
@@ -168,7 +177,7 @@ _BATCH_MESSAGES: Final = {
     BatchErrorKind.CNAME_AT_APEX: "Route 53 does not allow a CNAME at the zone apex.",
     BatchErrorKind.QUOTA_EXCEEDED: "A Route 53 quota, such as record sets per hosted zone, was exceeded.",
     BatchErrorKind.NO_HEALTH_CHECK: "The AWS account has no health check with a healthCheckID of spec.options.routing.",
-    BatchErrorKind.INVALID_VALUE: "Route 53 rejected the record set as invalid.",
+    BatchErrorKind.INVALID_VALUE: f"Route 53 rejected the record set as invalid. {_SEE_LOG}",
 }
 _BATCH_ERROR_PATTERNS: Final = (
     ("but it already exists", BatchErrorKind.ALREADY_EXISTS),
@@ -193,13 +202,15 @@ _CAUSES: Final = (
     (r"DomainLabelEmpty|DomainNameEmpty", "a name or one of its labels is empty. Correct the name."),
     (r"is not permitted in zone", "the zone may not have this name or type. Change or delete the RecordSet."),
     (
-        r"set with the same name and type (already )?exists",
+        r"set with the same name and type (already )?exists|(RRSets exist|set exists) with the same name and type",
         "a record set with this name and type has another routing policy. Use one policy for all of them.",
     ),
+    (r"must (contain|have) the same TTL", "the weighted record sets with this name and type must all have one TTL."),
     (r"Invalid Resource Record", "a value is not valid for the record type. Correct the value."),
 )
 """Patterns in AWS's text about an invalid request, and our own words for each. The first match applies."""
 _QUOTA_EXCEEDED: Final = re.compile(r"\brecord(s| sets) limit of \d+ exceeded")
+_ARN_OR_ACCOUNT_ID: Final = re.compile(r"\barn:\S+|\b\d{12}\b")
 _ERROR_CODE: Final = re.compile(r"[A-Za-z]{1,64}")
 _QUOTED: Final = re.compile(r"'.*'", re.DOTALL)
 """Matches the user input that AWS quotes in an error message."""
@@ -244,7 +255,10 @@ def classify_error(error: Exception) -> Route53Error | None:
     """Translate an SDK exception, or return None for any other exception."""
     match error:
         case ClientError():
-            return _classify_response(error.response, error.operation_name)
+            failure = _classify_response(error.response, error.operation_name)
+            if isinstance(failure, RejectedError | ResourceConflictError):
+                failure.aws_text = _redact(error.response.get("Error", {}).get("Message") or "")
+            return failure
         case NoCredentialsError() | PartialCredentialsError() | CredentialRetrievalError():
             return CredentialUnavailableError("No AWS credentials were found in the environment of dns-api.")
         case ParamValidationError():
@@ -259,6 +273,16 @@ def classify_error(error: Exception) -> Route53Error | None:
         case BotoCoreError():
             return RejectedError("The AWS SDK cannot make the request.")
     return None
+
+
+def _redact(text: str) -> str:
+    """Return AWS's text as one line of limited length, without account IDs and ARNs."""
+    line = _ARN_OR_ACCOUNT_ID.sub("…", " ".join(text.split()))
+    if len(line) <= MAX_LOGGED_CHARS:
+        return line
+    # The cause can come before or after the quoted values.
+    half = MAX_LOGGED_CHARS // 2
+    return f"{line[: half - 1]}…{line[-half:]}"
 
 
 def _classify_response(response: Any, operation: str) -> Route53Error:

@@ -543,6 +543,28 @@ async def test_a_throttled_page_is_repeated(cloud: Route53, monkeypatch: pytest.
 
 
 @only(Route53)
+async def test_throttled_requests_do_not_restart_a_sync(cloud: Route53, monkeypatch: pytest.MonkeyPatch) -> None:
+    await cloud.create_zones(1, TRACKED)
+    await cloud.count_edit("z0", "first", "192.0.2.2")
+    unthrottled = await cloud.count_edit("z0", "second", "192.0.2.3")
+    two_in_three = cycle([Fault(FaultKind.THROTTLING), Fault(FaultKind.THROTTLING), None])
+    monkeypatch.setattr(cloud.aws.faults, "take", lambda _: next(two_in_three))
+
+    # The fake counts only the requests that it serves.
+    assert await asyncio.wait_for(cloud.count_edit("z0", "third", "192.0.2.4"), 200) <= unthrottled
+
+
+@only(Cloudflare)
+async def test_throttled_cloudflare_requests_do_not_restart_a_sync(cloud: Cloudflare) -> None:
+    await cloud.create_zones(1)
+    unthrottled = await cloud.count_edit("z0", "first", "192.0.2.2")
+    for is_throttled in (lambda call: call.writes, lambda call: call.path.endswith("/dns_records")):
+        cloud.api.fail(CloudflareFault.TOO_MANY, is_throttled, times=2, retry_after_s=1)
+
+    assert await cloud.count_edit("z0", "second", "192.0.2.3") == unthrottled + 4
+
+
+@only(Route53)
 async def test_edits_take_seconds_while_a_tenth_of_all_requests_is_throttled(
     cloud: Route53, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -64,6 +64,10 @@ def test_scope_of_cloudflare_error(status: int, code: int, is_write: bool, scope
         ("InvalidInput", "Value '[]' must have length less than or equal to 400", "more values"),
         ("InvalidChangeBatch", "Invalid Resource Record: 'FATAL problem: CharacterStringTooLong with 'x''", "too long"),
         ("InvalidChangeBatch", "Duplicate Resource Record: 'that target was not found'", "values are the same"),
+        ("InvalidChangeBatch", "It cannot be created as other RRSets exist with the same name and type.", "policy"),
+        ("InvalidChangeBatch", "A non-weighted set exists with the same name and type.", "another routing policy"),
+        ("InvalidChangeBatch", "It cannot be created as weighted sets must contain the same TTL.", "one TTL"),
+        ("InvalidChangeBatch", "The request contains an invalid set of changes", "manager's log"),
         ("AccessDenied", "Not authorized", "conditions on record names, types"),
         ("SomethingNew", "Unknown", "SomethingNew"),
     ],
@@ -72,6 +76,15 @@ def test_route53_message_gives_the_cause_in_its_own_words(code: str, text: str, 
     message = aws_error(code, f"[{text} {PRIVATE}]").condition.message
     assert cause in message
     assert "123456789012" not in message
+
+
+@pytest.mark.parametrize("code", ["InvalidChangeBatch", "InvalidInput", "HostedZoneNotEmpty", "SomethingNew"])
+def test_route53_text_for_the_log_is_one_short_line_without_the_account(code: str) -> None:
+    error = aws_error(code, f"Before\n{PRIVATE} of 123456789012 '{'x' * 32_000}' after.")
+    assert error.aws_text.startswith("Before … of … 'xxx")
+    assert error.aws_text.endswith("xxx' after.")
+    assert len(error.aws_text) == route53.MAX_LOGGED_CHARS
+    assert "Before" not in f"{error} {error.condition.message}"
 
 
 def test_cloudflare_message_gives_the_sanitized_error_chain() -> None:

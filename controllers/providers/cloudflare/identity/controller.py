@@ -78,10 +78,14 @@ class CheckResult:
         return self.reason is IdentityReason.PROVIDER_UNAVAILABLE
 
 
-async def check_token(client: CloudflareClient, now: datetime) -> CheckResult:
-    """Verify the token and find its account. API errors are returned in the result."""
+async def check_token(client: CloudflareClient, now: datetime, known_account_id: str | None) -> CheckResult:
+    """Verify the token and find its account. API errors are returned in the result.
+
+    A token must have exactly one account only until the identity has chosen one. A user's token for all zones gains
+    an account whenever that user joins one, which must not stop the zones of `known_account_id`.
+    """
     try:
-        token = await client.verify_token()
+        token = await client.verify_token(known_account_id)
         token_status = _build_token_status(token)
         if token.status != ACTIVE or (token.expires is not None and token.expires <= now):
             state = token.status if token.status != ACTIVE else "expired"
@@ -95,7 +99,7 @@ async def check_token(client: CloudflareClient, now: datetime) -> CheckResult:
                 token_status,
                 expires=token.not_before,
             )
-        accounts = await client.list_accounts()
+        accounts = await client.list_accounts(known_account_id)
     except InvalidTokenError as error:
         return CheckResult(IdentityReason.ACCESS_TOKEN_INVALID, error.message)
     except AccessDeniedError as error:
@@ -122,6 +126,18 @@ def _build_token_status(token: TokenInfo) -> TokenStatus:
         expires_on=format_time(token.expires) if token.expires is not None else None,
         not_before=format_time(token.not_before) if token.not_before is not None else None,
     )
+
+
+def _select_account(previous: AccountStatus | None, result: CheckResult | None) -> AccountStatus | None:
+    """Return the account for the status. `result` is None if the identity has no token to check.
+
+    Only the status remembers which of several accounts the identity uses, so a failure must not erase that account.
+    """
+    if result is None:
+        return previous
+    if result.reason is IdentityReason.CLOUDFLARE_ACCOUNT_AMBIGUOUS:
+        return None  # Cloudflare has listed the token's accounts, and the previous account is not among them.
+    return result.account or previous
 
 
 MIN_REQUEUE_S: Final = 1.0
@@ -194,19 +210,19 @@ class IdentityReconciler:
             return previous
         account = self._accounts.get(key) if previous is not None else None
         client = account.client if account is not None else self._create_client(key, token)
-        result = await check_token(client, self._context.wall_clock())
+        known = account or identity.status.account
+        result = await check_token(client, self._context.wall_clock(), known.id if known is not None else None)
         failures = previous.failures + 1 if previous is not None and result.transient else int(result.transient)
         if previous is not None and result.transient and previous.result.status is ConditionStatus.TRUE:
             result = previous.result
         check = self._checks.record(key, inputs, result, failures, self._next_check_s(result, failures))
         if result.account is None:
             self._accounts.remove(key)
-        if account is None:
-            if result.account is not None:
-                client.limiter = self._limiters.for_key(result.account.id)
-                self._accounts.put(key, result.account.id, client)
-            else:
+            if account is None:
                 self._accounts.retire(client)
+        elif account is None or account.id != result.account.id:
+            client.limiter = self._limiters.for_key(result.account.id)
+            self._accounts.put(key, result.account.id, client)
         return check
 
     def _create_client(self, key: ObjectKey, token: ApiToken) -> CloudflareClient:
@@ -235,7 +251,7 @@ class IdentityReconciler:
         kept = [condition for condition in old.conditions if condition.type in types]
         return CloudflareIdentityStatus(
             observed_generation=generation,
-            account=check.result.account if check is not None else None,
+            account=_select_account(old.account, check.result if check is not None else None),
             access_token=check.result.token if check is not None else None,
             conditions=merge_conditions(kept, conditions, self._context.now_rfc3339()),
             last_credential_check_time=check.last_check_time if check is not None else old.last_credential_check_time,

@@ -94,7 +94,10 @@ class TokenStatus(Model):
 class CloudflareIdentityStatus(IdentityStatus):
     """Observed state of a CloudflareIdentity."""
 
-    account: Annotated[AccountStatus | None, Field(description="Account that the token can access.")] = None
+    account: Annotated[
+        AccountStatus | None,
+        Field(description="Account that the identity uses. It stays the same if the token gains other accounts."),
+    ] = None
     access_token: Annotated[TokenStatus | None, Field(description="Token metadata reported by Cloudflare.")] = None
 
 

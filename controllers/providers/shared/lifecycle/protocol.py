@@ -65,7 +65,7 @@ class Codec(Protocol):
 
 
 class Backend(Protocol):
-    """The requests for one Zone. Methods raise ProviderError and never repeat a write.
+    """The requests for one Zone. Methods raise ProviderError and never repeat a write that may have been applied.
 
     The lifecycle cancels a method at any `await` once the Lease is lost. A method that writes from another task must
     wrap its work in `kube.fencing.fenced`, and one that writes from a thread must call `assert_leading` there.

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -17,6 +19,7 @@ from kube.timestamp import format_time, utc_now
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.harness import (
+    DOMAIN,
     IDENTITY,
     INTERVALS,
     SECRET,
@@ -33,6 +36,8 @@ from tests.controllers.providers.cloudflare.harness import (
 from tools.polling import wait_until
 
 pytestmark = pytest.mark.slow
+
+CHECK_S = 2.0
 
 Mutation = Callable[[FakeCloudflare], object]
 
@@ -139,9 +144,80 @@ async def test_identity_tracks_secret_changes(env: Harness) -> None:
     await until_ready(env)
     await env.delete(SECRETS, SECRET)
     await until_ready(env, "SecretNotFound")
-    found = env.identity
-    assert found is not None
-    assert found.status.account is None
+    assert account_of(env) == env.account
+
+
+def account_of(env: Harness) -> str | None:
+    assert env.identity is not None
+    return env.identity.status.account.id if env.identity.status.account is not None else None
+
+
+@pytest.fixture
+async def rechecking(tmp_path: Path) -> AsyncIterator[Harness]:
+    """An installation that checks its token every CHECK_S."""
+    intervals = replace(INTERVALS, credential_check_s=CHECK_S, credential_retry_s=CHECK_S)
+    async with Harness(tmp_path, intervals=intervals) as env:
+        yield env
+
+
+@pytest.mark.parametrize("account_owned", [False, True])
+@pytest.mark.parametrize("has_only_zone_permissions", [False, True])
+async def test_identity_keeps_its_account_when_the_token_gains_another(
+    rechecking: Harness, has_only_zone_permissions: bool, account_owned: bool
+) -> None:
+    env, state = rechecking, rechecking.cloudflare.state
+    token = state.tokens[TOKEN]
+    token.zone_read_and_dns_edit_only, token.account_owned = has_only_zone_permissions, account_owned
+    await env.ready_zone(adoption={"zoneID": state.add_zone(env.account, DOMAIN)})
+    state.share_account(TOKEN, "second.example")
+    await asyncio.sleep(2 * CHECK_S)
+    await env.publish(a("after-check"))
+
+    await env.stop_manager()
+    await env.start_manager()
+    await env.publish(a("after-restart"))
+
+    token.status = "disabled"
+    await until_ready(env, "AccessTokenInactive")
+    token.status = "active"
+    await env.delete(SECRETS, SECRET)
+    await until_ready(env, "SecretNotFound")
+    await env.stop_manager()
+    await env.apply(secret())
+    await env.start_manager()
+    await env.publish(a("after-failures"))
+    assert account_of(env) == env.account
+
+
+async def test_identity_keeps_an_account_that_only_its_zones_show(
+    rechecking: Harness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    env, state = rechecking, rechecking.cloudflare.state
+    await env.ready_zone()
+    second = state.share_account(TOKEN, "second.example")
+    list_page = env.cloudflare._page
+
+    def without_first_account(request: Any, found: list[Any], kind: Any) -> object:
+        return list_page(request, [each for each in found if each["id"] != env.account], kind)
+
+    monkeypatch.setattr(env.cloudflare, "_page", without_first_account)
+    await asyncio.sleep(2 * CHECK_S)
+    await env.publish(a("www"))
+    assert account_of(env) == env.account != second
+
+
+async def test_identity_gives_up_an_account_that_the_token_has_lost(rechecking: Harness) -> None:
+    env, state = rechecking, rechecking.cloudflare.state
+    await env.apply(secret(), identity())
+    await until_ready(env)
+    second, third = state.add_account("Second"), state.add_account("Third")
+    state.tokens[TOKEN].accounts = [second]
+    await env.wait_until(lambda: account_of(env) == second)
+    assert state.zones[await env.ready_zone()]["account"]["id"] == second
+
+    state.tokens[TOKEN].accounts = [env.account, third]
+    await until_ready(env, "CloudflareAccountAmbiguous")
+    assert account_of(env) is None
 
 
 async def test_zone_uses_rotated_token_and_pauses_without_one(env: Harness) -> None:

@@ -14,6 +14,7 @@ from controllers.providers.route53.identity.resource import IdentitySpec
 from controllers.providers.route53.ownership_backend import Route53Backend
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from controllers.providers.shared.lifecycle.model import Listing
+from controllers.providers.shared.lifecycle.throttling import MAX_ATTEMPTS
 from kube.objects import ObjectKey
 from kube.ratelimit import RateLimiter, RateLimitPolicy
 from kube.timestamp import utc_now
@@ -161,7 +162,7 @@ async def test_concurrent_txt_write_is_a_conflict(aws: FakeAws, backend: Backend
 async def test_aws_faults_map_to_backend_errors(
     aws: FakeAws, backend: Backend, fault_kind: FaultKind, operation: str, expected: type[BackendError]
 ) -> None:
-    aws.faults.inject(Fault(fault_kind, operation))
+    aws.faults.inject(Fault(fault_kind, operation, times=MAX_ATTEMPTS if fault_kind is FaultKind.THROTTLING else 1))
     with pytest.raises(expected):
         await backend.add_txt(NAME, b"one", ())
 

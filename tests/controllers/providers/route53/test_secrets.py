@@ -1,4 +1,7 @@
-"""Tests that credentials, account IDs, ARNs and AWS error text do not leak into logs, Events or status."""
+"""Tests that credentials, account IDs, ARNs and AWS error text do not leak into logs, Events or status.
+
+Only the log has the text of a refused change.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +15,7 @@ import structlog
 
 from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
+from controllers.providers.shared.lifecycle.throttling import MAX_ATTEMPTS
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.harness import (
     ACCOUNT,
@@ -31,7 +35,8 @@ pytestmark = pytest.mark.slow
 ROLE = f"arn:aws:iam::{OTHER_ACCOUNT}:role/planted-role"
 EXTERNAL_ID = "planted-external-id"
 KINDS = (ZONE_CLASSES, ZONES, RECORD_SETS, ZONE_UNITS, ROUTE53_IDENTITIES)
-AWS_ERROR_TEXT = ("not authorized", "security token", "FATAL problem", "Rate exceeded", "is not permitted")
+AWS_ERROR_TEXT = ("not authorized", "security token", "Rate exceeded")
+REFUSAL_TEXT = "is not permitted"
 
 
 @pytest.fixture
@@ -88,7 +93,9 @@ async def test_secrets_do_not_leak_to_objects_events_or_logs(env: Harness, log: 
         (FaultKind.HALF_ANSWER, "ListResourceRecordSets"),
         (FaultKind.NO_XML, "GetHostedZone"),
     ):
-        env.aws.faults.inject(Fault(fault_kind, operation))
+        env.aws.faults.inject(
+            Fault(fault_kind, operation, times=MAX_ATTEMPTS if fault_kind is FaultKind.THROTTLING else 1)
+        )
         await env.request_reconcile(f"{fault_kind}-{operation}-{marker}")
         await env.apply(a(f"r-{secrets.token_hex(3)}"))
     await env.apply(cname("deep", "x.example.net"), a("www"))
@@ -114,6 +121,8 @@ async def test_secrets_do_not_leak_to_objects_events_or_logs(env: Harness, log: 
     logged = "\n".join(log)
     assert messages
     assert "Provider request failed" in logged, "logs must be captured"
+    assert REFUSAL_TEXT in logged
+    assert not any(REFUSAL_TEXT in text for text in (json.dumps(objects), *messages))
     private = [*identities.secrets, EXTERNAL_ID]
     assert len(identities.secrets) > 4, "roles must have been assumed"
     for secret in identities.secrets:

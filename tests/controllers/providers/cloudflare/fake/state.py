@@ -117,6 +117,17 @@ class State:
         self.records[zone["id"]] = {}
         return str(zone["id"])
 
+    def share_account(self, token: str, domain: str) -> str:
+        """Let the token's user join a new account that has a zone for `domain`, and return the account's ID."""
+        account = self.add_account("Second")
+        self.add_zone(account, domain)
+        self.tokens[token].accounts.append(account)
+        return account
+
+    def delegate_elsewhere(self, zone_id: str) -> None:
+        """Act as Cloudflare does when it finds that the domain has other name servers."""
+        self.zones[zone_id]["status"] = "moved"
+
     def add_record(self, zone_id: str, **body: Any) -> str:
         """Create a record out of band and return its ID."""
         return str(self._post(zone_id, self.records[zone_id], body)["id"])
