@@ -40,7 +40,15 @@ from ownership.naming import OwnerID
 IDENTITY_NOT_READY: Final = condition_false(
     Reason.PROVIDER_IDENTITY_NOT_READY, "Changes are paused until the ZoneClass's identity is ready."
 )
-WAITING_FOR_ZONE: Final = "Waiting for the zone. See the Zone's conditions."
+WAITING_FOR_ZONE: Final = condition_false(
+    Reason.PROVIDER_CHANGE_DEFERRED, "Waiting for the zone. See the Zone's conditions."
+)
+"""The condition of a RecordSet while its zone has a problem.
+
+The Zone's own reason is not copied. On a RecordSet, ProviderConflict means that someone else has the name, for example.
+"""
+_ZONE_PROBLEMS: Final = (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST, Reason.EXTERNAL_RESOURCE_NOT_FOUND)
+"""The reasons of a failed request that concern only the zone. Identity failures and outages concern its records too."""
 RECORD_SETS_REMAIN: Final = condition_false(
     Reason.PROVIDER_CONFLICT, "The zone cannot be deleted while it has RecordSets. Delete them first."
 )
@@ -153,7 +161,7 @@ class Steps:
             store.registry_import = DUE  # It is saved together with the zone's ID, so no crash can skip the import.
         outcome = await self._ensure_zone(manager)
         if outcome.usable_zone is None:
-            return self._report_without_zone(outcome)
+            return await self._sync_unusable(manager, outcome)
 
         state = await self._create_importer(manager, outcome.usable_zone).advance(store.registry_import)
         if state == DUE:
@@ -163,6 +171,17 @@ class Steps:
             store.registry_import = state
             await store.save_zone(store.zone)
         return await self._sync_records(manager, outcome, self._open_items())
+
+    async def _sync_unusable(self, manager: ZoneManager, outcome: ZoneOutcome) -> Report:
+        """Defer all changes but deletions, which proceed if the zone exists and is this Zone's.
+
+        Cloudflare marks a zone as moved once the delegation has changed, which is just when a move deletes its records.
+        """
+        deferred = self._report_without_zone(outcome)
+        if outcome.zone is None or not self._pending_deletions():
+            return deferred
+        report = await self._sync_records(manager, ZoneOutcome(zone=outcome.zone), self._open_items(), WAITING_FOR_ZONE)
+        return replace(report, programmed=outcome.programmed, waits_s=[*report.waits_s, *deferred.waits_s])
 
     def _create_importer(self, manager: ZoneManager, zone: RemoteZone) -> RegistryImporter:
         codec, memory = self.provider.codec, self.memory.imports
@@ -476,12 +495,7 @@ class Steps:
 
     def _report_without_zone(self, outcome: ZoneOutcome) -> Report:
         """Report that the zone is missing, is not this Zone's, or cannot be changed at present."""
-        if outcome.zone is None and outcome.programmed is CREATING:
-            waiting = DEFERRED
-        elif outcome.zone is None:
-            waiting = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, WAITING_FOR_ZONE)
-        else:
-            waiting = replace(outcome.programmed, message=WAITING_FOR_ZONE)
+        waiting = DEFERRED if outcome.programmed is CREATING else WAITING_FOR_ZONE
         results = {item.key: self._result(item, waiting) for item in self.store.items if not item.deleting}
         if outcome.is_gone:
             results |= {item.key: DELETED for item in self.store.items if item.deleting}
@@ -497,7 +511,8 @@ class Steps:
         zone_condition = error.condition
         if zone_condition.reason is Reason.PROVIDER_CHANGE_DEFERRED:  # Admission allows it only for RecordSets.
             zone_condition = replace(zone_condition, reason=Reason.PROVIDER_CHANGE_PENDING)
-        return replace(self._report_unobserved(zone_condition, error.condition), failure=error)
+        item_condition = WAITING_FOR_ZONE if error.reason in _ZONE_PROBLEMS else error.condition
+        return replace(self._report_unobserved(zone_condition, item_condition), failure=error)
 
     def _handle_failure(self, manager: ZoneManager, error: ProviderError) -> None:
         manager.backend.abilities.on_failure(error)

@@ -133,7 +133,7 @@ async def test_records_wait_until_zone_is_usable(env: Harness, state: str, reaso
     env.cloudflare.calls.clear()
     await env.apply(a("www"))
     await env.wait_until(lambda: env.has_reason(env.zone, "Programmed", "False", reason))
-    await env.wait_until(lambda: env.record_has_reason("www", "False", reason))
+    await env.wait_until(lambda: env.record_has_reason("www", "False", "ProviderChangeDeferred"))
     assert env.cloudflare.writes == []
     env.cloudflare.state.zones[zone_id]["status"] = "active"
     await env.wait_until(lambda: env.is_programmed("www"))

@@ -195,10 +195,22 @@ def test_unusable_zone_is_neither_changed_nor_cached() -> None:
     cluster.service.zone = replace(ZONE, unusable=condition_false(Reason.PROVIDER_CONFLICT, "The zone is locked."))
     assert cluster.reconcile(PAST_RESYNC_S) == Intervals().rejection_retry_s
     cluster.apply(a())
-    assert cluster.names == []
+    assert (cluster.names, cluster.condition().reason) == ([], Reason.PROVIDER_CHANGE_DEFERRED)
     cluster.service.zone = ZONE
     cluster.reconcile(Intervals().rejection_retry_s)
     assert cluster.names == ["www"]
+
+
+def test_unusable_zone_completes_deletions_and_defers_other_changes() -> None:
+    cluster = published(a(), a("old"))
+    cluster.service.zone = replace(ZONE, unusable=condition_false(Reason.PROVIDER_CONFLICT, "The zone has moved."))
+    cluster.apply(a(), a("old", deleting=True), a("new"))
+    cluster.reconcile(Intervals().change_poll_s)
+    assert (cluster.names, cluster.is_deleted("old")) == (["www"], True)
+    assert (cluster.zone_condition.message, cluster.condition().message) == (
+        "The zone has moved.",
+        WAITING_FOR_ZONE.message,
+    )
 
 
 def after_lost_creation(**parameters: Any) -> Cluster:
@@ -307,6 +319,26 @@ def test_zone_never_reports_a_reason_that_only_record_sets_may_have() -> None:
     assert cluster.zone_condition.reason == Reason.PROVIDER_CHANGE_PENDING
 
 
+@pytest.mark.parametrize(
+    ("zone_reason", "record_reason"),
+    [
+        (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_CHANGE_DEFERRED),
+        (Reason.PROVIDER_INVALID_REQUEST, Reason.PROVIDER_CHANGE_DEFERRED),
+        (Reason.EXTERNAL_RESOURCE_NOT_FOUND, Reason.PROVIDER_CHANGE_DEFERRED),
+        (Reason.PROVIDER_ACCESS_DENIED, Reason.PROVIDER_ACCESS_DENIED),
+        (Reason.PROVIDER_IDENTITY_NOT_READY, Reason.PROVIDER_IDENTITY_NOT_READY),
+        (Reason.PROVIDER_UNAVAILABLE, Reason.PROVIDER_UNAVAILABLE),
+    ],
+)
+def test_records_report_only_identity_failures_and_outages(zone_reason: Reason, record_reason: Reason) -> None:
+    cluster, error = Cluster(), ProviderError("The request failed.")
+    error.reason = zone_reason
+    cluster.service.failures["find_zone"] = error
+    cluster.declare(a())
+    cluster.reconcile()
+    assert (cluster.zone_condition.reason, cluster.condition().reason) == (zone_reason, record_reason)
+
+
 def test_private_zone_is_marked_before_the_provider_answers() -> None:
     cluster = Cluster()
     cluster.manifest["spec"]["zone"]["serverGroup"] = PRIVATE_GROUP
@@ -337,7 +369,7 @@ def test_missing_zone_is_named_and_completes_the_deletions_in_it() -> None:
     cluster.service.zone = None
     cluster.apply(a(), a("old", deleting=True))
     assert cluster.zone_condition.message == f"Test has no zone {ZONE.id}."
-    assert (cluster.condition().message, cluster.is_deleted("old")) == (WAITING_FOR_ZONE, True)
+    assert (cluster.condition().message, cluster.is_deleted("old")) == (WAITING_FOR_ZONE.message, True)
 
 
 def test_settings_are_repaired_by_the_drift_check_and_not_by_an_edit() -> None:
