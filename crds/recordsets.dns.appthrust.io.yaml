@@ -422,7 +422,7 @@ spec:
               ttl:
                 type: integer
                 description: Published TTL, if the ZoneClass or the provider has changed spec.ttl.
-                minimum: 1
+                minimum: 0
               conditions:
                 type: array
                 description: Current conditions, one per type.

@@ -695,6 +695,26 @@ spec:
             type: object
             description: Observed state of the records.
             properties:
+              ttlAdjustment:
+                type: object
+                description: Set if the service has changed the TTL.
+                required:
+                - requested
+                - published
+                properties:
+                  requested:
+                    type: integer
+                    description: TTL in seconds that was asked for.
+                    minimum: 1
+                    maximum: 2147483647
+                  published:
+                    type: integer
+                    description: TTL in seconds that the service uses instead.
+                    minimum: 0
+                    maximum: 2147483647
+                  shared:
+                    type: boolean
+                    description: True if the TTL is that of other writers' members of the routing policy.
               health:
                 type: array
                 description: Health of each value, if it has a health check.

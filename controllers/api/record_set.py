@@ -96,7 +96,7 @@ class RecordSetStatus(CompactModel):
     zone: Annotated[InternedZoneStatus | None, Field(description="Zone that the record set belongs to.")] = None
     provider: Annotated[ProviderData | None, Field(description="Provider-specific status of the records.")] = None
     ttl: Annotated[
-        int | None, Field(ge=1, description="Published TTL, if the ZoneClass or the provider has changed spec.ttl.")
+        int | None, Field(ge=0, description="Published TTL, if the ZoneClass or the provider has changed spec.ttl.")
     ] = None
     conditions: Conditions = ()
     cause: ProgrammedCause = None

@@ -36,7 +36,10 @@ class TtlAdjustment(Model):
     """A TTL that the provider's service has changed."""
 
     requested: Annotated[int, Field(ge=1, le=MAX_TTL_S, description="TTL in seconds that was asked for.")]
-    published: Annotated[int, Field(ge=1, le=MAX_TTL_S, description="TTL in seconds that the service uses instead.")]
+    published: Annotated[int, Field(ge=0, le=MAX_TTL_S, description="TTL in seconds that the service uses instead.")]
+    shared: Annotated[
+        bool | None, Field(description="True if the TTL is that of other writers' members of the routing policy.")
+    ] = None
 
 
 class TtlData(Model):

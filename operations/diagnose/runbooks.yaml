@@ -25,7 +25,7 @@ AssumeRoleFailed:
   meaning: AWS STS denied the AssumeRole request.
   action: Check the external ID and the trust policy of the role named in the message.
 CloudflareAccountAmbiguous:
-  meaning: The API token has access to more than one Cloudflare account.
+  meaning: The API token has access to more than one Cloudflare account, and the identity is not already using one of them.
   action: Create a token that is scoped to one account.
 CloudflareAccountNotFound:
   meaning: The API token can read no Cloudflare zone and no account.
@@ -320,7 +320,7 @@ SourceUnreadable:
   meaning: The manager cannot list the source's kind or one that it depends on, or the source was deleted together with its CRD.
   action: Restore the CRD, its objects or the manager's permission to list them. To delete the records instead, delete the EndpointRecordSet.
 TTLAdjusted:
-  meaning: The records are published with the TTL in `status.ttl`, because the ZoneClass or the provider does not allow `spec.ttl`.
+  meaning: The records are published with the TTL in `status.ttl`, because the ZoneClass or the provider does not allow `spec.ttl`. On Route 53, the weighted members of all writers share one TTL.
   action: None is needed. To remove the warning, set that TTL in the RecordSet or its source, or as `ttl.default` in the ZoneClass.
 TargetConflict:
   meaning: Another source in the namespace publishes the hostname, and their targets cannot be merged.

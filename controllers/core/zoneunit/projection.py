@@ -250,7 +250,12 @@ def _find_ttl_change(claim: RecordSet, in_unit: _StoredRecords) -> _TtlChange | 
     declared_s = item.declared_ttl or item.ttl
     provider = in_unit.result.provider if in_unit.result is not None else None
     adjustment = read_ttl_adjustment(provider.data if provider is not None else None, item.ttl)
-    if adjustment is not None:
+    if adjustment is not None and adjustment.shared:
+        ttl_s, cause = (
+            adjustment.published,
+            "other writers' members of the routing policy have it, and all need the same",
+        )
+    elif adjustment is not None:
         ttl_s, cause = adjustment.published, "the provider changes it"
     elif item.ttl is not None:
         ttl_s, cause = item.ttl, "that is the minimum of the ZoneClass"

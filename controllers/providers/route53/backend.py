@@ -175,16 +175,17 @@ class HostedZoneBackend(Backend):
         self._emit_submitted(ZoneOperation.DELETE, zone.id, change_id)
         return change_id
 
-    async def configure_zone(self, zone: RemoteZone, *, created: bool) -> None:
-        if created:
-            # These tags are required: they identify the hosted zone if the Zone's status is lost.
+    async def configure_zone(self, zone: RemoteZone, *, created: bool, is_new: bool) -> None:
+        if is_new:
+            # A new hosted zone must get its tags, which identify it if the Zone's status is lost. Later, a failure
+            # to repair the tags must not stop changes to the records.
             await self._sync_tags(zone.id, overwrite=True)
             return
         if not self.denials.should_try(Permission.TAGS):
             return
         try:
             # The writers of a shared zone must not keep overwriting each other's tags.
-            await self._sync_tags(zone.id, overwrite=self.parameters.ownership.owner is None)
+            await self._sync_tags(zone.id, overwrite=created or self.parameters.ownership.owner is None)
         except PermissionDeniedError:
             self.denials.record_denied(Permission.TAGS, self.events)
         except RejectedError as error:

@@ -384,6 +384,11 @@ def build_alias_record(
     return parse_record({"Name": f"{key.name}.", "Type": key.type, "AliasTarget": target})
 
 
+def with_ttl(record: Route53Record, ttl_s: int) -> Route53Record:
+    """Return the record set with another TTL. An alias has no TTL, and is returned unchanged."""
+    return record if record.ttl_s is None else parse_record({**record.raw, "TTL": ttl_s})
+
+
 def raw_values(record: Route53Record) -> list[str]:
     """Return the values verbatim."""
     return [str(each["Value"]) for each in record.raw.get("ResourceRecords", ())]

@@ -38,10 +38,10 @@ from controllers.api.provider import (
     ZoneSchemas,
     ZoneUnitContract,
     build_provider_manifest,
-    empty_payload_schema,
     payload_schema,
 )
 from controllers.api.routing import ROUTING
+from controllers.api.ttl import TtlData
 from controllers.api.zone_unit import UnitZone
 from controllers.core.providercontract.field import format_errors
 from controllers.providers.route53.codec import CODECS
@@ -557,7 +557,7 @@ def provider_manifest() -> dict[str, Any]:
                 schemas=RecordSetSchemas(
                     options=payload_schema(Options, "Route 53 settings of the record set."),
                     adoption=payload_schema(RecordAdoption, "Adoption of an existing record set."),
-                    status_provider_data=empty_payload_schema("Always empty. Route 53 record sets have no IDs."),
+                    status_provider_data=payload_schema(TtlData, "Observed state of the records."),
                 ),
                 validation_rules=RECORD_SET_RULES,
                 disable_validations=tuple(

@@ -27,6 +27,7 @@ from controllers.providers.route53.routing import (
     LatencyMember,
     MemberWithTtl,
     MultivalueMember,
+    PolicyKind,
     Route53Routing,
     SetMember,
 )
@@ -123,9 +124,7 @@ def _repeated_slot(records: Sequence[Route53Record]) -> str | None:
     return next((slot for slot in slots if slots.count(slot) > 1), None)
 
 
-def find_group_conflict(
-    desired: Sequence[Route53Record], others: Sequence[Route53Record], *, is_joining: bool
-) -> str | None:
+def find_group_conflict(desired: Sequence[Route53Record], others: Sequence[Route53Record]) -> str | None:
     """Return why Route 53 would not accept `desired` beside other writers' record sets, or None if it would."""
     if not desired:
         return None
@@ -142,13 +141,21 @@ def find_group_conflict(
         return (
             f"Route 53 allows {MAX_MEMBERS} {own.kind} record sets per name and type, and {len(others)} others exist."
         )
-    # Only a newcomer is refused. Otherwise two writers could never change their common TTL, as each would wait for the other.
-    own_ttls_s, other_ttls_s = _ttls_s(desired), _ttls_s(others)
-    if is_joining and own_ttls_s and other_ttls_s and not own_ttls_s <= other_ttls_s:
-        return (
-            f"The other {own.kind} record sets with this name and type have a TTL of {min(other_ttls_s)}. Use the same."
-        )
     return None
+
+
+def find_required_ttl_s(desired: Sequence[Route53Record], others: Sequence[Route53Record]) -> int | None:
+    """Return the TTL that `desired` must have beside other writers' record sets, or None if it can keep its own.
+
+    The weighted record sets of a group must have one TTL, and so must the multivalue ones. Aliases have no TTL.
+    """
+    own = desired[0].policy if desired else None
+    if own is None or own.kind not in (PolicyKind.WEIGHTED, PolicyKind.MULTIVALUE):
+        return None
+    other_ttls_s = _ttls_s([each for each in others if each.policy is not None and each.policy.kind is own.kind])
+    if not other_ttls_s or _ttls_s(desired) <= other_ttls_s:
+        return None
+    return min(other_ttls_s)
 
 
 def _ttls_s(records: Sequence[Route53Record]) -> set[int]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
 from typing import Final
 
 from controllers.api.routing import ROUTING, parse_routing
@@ -23,9 +24,15 @@ from controllers.providers.route53.codec import (
     txt_strings,
     txt_values,
     value_to_member,
+    with_ttl,
 )
 from controllers.providers.route53.contract import parse_alias_target
-from controllers.providers.route53.record_group import build_group, desired_sets, find_group_conflict
+from controllers.providers.route53.record_group import (
+    build_group,
+    desired_sets,
+    find_group_conflict,
+    find_required_ttl_s,
+)
 from controllers.providers.route53.routing import Route53Routing
 from controllers.providers.shared.api import parse_adoption
 from controllers.providers.shared.lifecycle.abilities import (
@@ -51,8 +58,16 @@ class _Route53Peers(RoutingPeers):
     def set_identifier(self, record: Route53Record) -> str:
         return record.routing_id or ""
 
-    def find_conflict(self, item: Item, peers: Sequence[Route53Record], *, is_joining: bool) -> str | None:
-        return find_group_conflict(desired_sets(item), peers, is_joining=is_joining)
+    def find_conflict(self, item: Item, peers: Sequence[Route53Record]) -> str | None:
+        return find_group_conflict(desired_sets(item), peers)
+
+    def with_shared_ttl(self, item: Item, peers: Sequence[Route53Record]) -> Item:
+        desired = desired_sets(item)
+        ttl_s = find_required_ttl_s(desired, peers)
+        if ttl_s is None:
+            return item
+        adjusted = tuple(with_ttl(record, ttl_s) for record in desired)
+        return replace(item, desired=adjusted, adjusted_ttl_s=ttl_s, is_ttl_shared=True)
 
 
 def _resolve_targets(items: Sequence[Item], zone_id: str, listing: Listing) -> Sequence[Item]:

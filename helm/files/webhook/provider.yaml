@@ -263,8 +263,11 @@ spec:
                   published:
                     type: integer
                     description: TTL in seconds that the service uses instead.
-                    minimum: 1
+                    minimum: 0
                     maximum: 2147483647
+                  shared:
+                    type: boolean
+                    description: True if the TTL is that of other writers' members of the routing policy.
               health:
                 type: array
                 description: Health of each value, if it has a health check.

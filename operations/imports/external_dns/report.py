@@ -143,7 +143,8 @@ class ZoneResults:
         with_old_ttl = codec.convert(item.source.model_copy(update={"ttl": old_s}), self.zone.domain)
         if with_old_ttl.error or codec.diff(split_by_set_identifier(codec, with_old_ttl)[identifier], existing):
             return ""
-        return f"Only the TTL changes, from {old_s} to {item.adjusted_ttl_s or item.source.ttl}"
+        new_s = item.source.ttl if item.adjusted_ttl_s is None else item.adjusted_ttl_s
+        return f"Only the TTL changes, from {old_s} to {new_s}"
 
     def _describe_unplanned(self, record: RemoteRecord) -> Result:
         key, owners = self._key(record), self.zone.owners(record)

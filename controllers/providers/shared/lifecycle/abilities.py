@@ -31,8 +31,14 @@ class RoutingPeers(Protocol):
     def set_identifier(self, record: Any) -> str:
         """Return the identifier of a routing policy's member, or an empty string for any other record."""
 
-    def find_conflict(self, item: Item, peers: Sequence[Any], *, is_joining: bool) -> str | None:
-        """Return why a valid item cannot be written beside these peers. `is_joining` means that it has no records yet."""
+    def find_conflict(self, item: Item, peers: Sequence[Any]) -> str | None:
+        """Return why a valid item cannot be written beside these peers."""
+
+    def with_shared_ttl(self, item: Item, peers: Sequence[Any]) -> Item:
+        """Return a valid item with the TTL of these peers as its `adjusted_ttl_s`, if the service requires one TTL.
+
+        The provider must have `TtlData` in the schema of its RecordSets' status.
+        """
 
 
 class Alterations(Protocol):
@@ -87,8 +93,8 @@ class ZoneAdministration(Protocol):
 class ZoneSettings(Protocol):
     """The ZoneClass has settings for the zone itself, such as tags."""
 
-    async def configure_zone(self, zone: RemoteZone, *, created: bool) -> None:
-        """Apply the settings. `created` is False for an adopted zone."""
+    async def configure_zone(self, zone: RemoteZone, *, created: bool, is_new: bool) -> None:
+        """Apply the settings. `created` is False for an adopted zone. `is_new` holds until a creation has propagated."""
 
 
 class Propagation(Protocol):

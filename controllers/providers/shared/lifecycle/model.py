@@ -51,6 +51,7 @@ class Item:
         desired: The records in the provider's form, or None if the item is invalid.
         error: Why the item is invalid, starting with a field path relative to spec.
         adjusted_ttl_s: The TTL that the service uses instead of that of `source`. `desired` then has it too.
+        is_ttl_shared: `adjusted_ttl_s` is the TTL of other writers' members of the item's routing policy.
         obstacle: Why a valid item cannot be written yet, such as an alias target that does not exist.
         is_omitted: Health checks keep `desired` out of the zone for now. The item keeps its ownership entries.
     """
@@ -61,6 +62,7 @@ class Item:
     adoption: Adoption | None = None
     error: str = ""
     adjusted_ttl_s: int | None = None
+    is_ttl_shared: bool = False
     obstacle: ConditionResult | None = None
     is_omitted: bool = False
 
@@ -227,7 +229,7 @@ class RemoteZone:
     Attributes:
         public_data: The Zone's `status.provider.data`.
         mismatch: Why this cannot be the Zone's zone, such as a different name. It is then neither changed nor deleted.
-        unusable: Why its records cannot be changed at present.
+        unusable: Why its records cannot be created or updated at present. Deletions are still sent.
         requires_glue: The service refuses to delete the last address of a name server that is inside the zone.
     """
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
+from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
 from controllers.providers.shared.lifecycle.protocol import Codec
 from ownership.member import Member, members_of
 
@@ -51,10 +51,24 @@ def is_peer(codec: Codec, item: Item, record: RemoteRecord) -> bool:
     return all(each.id != record.id for each in routing.desired_records(item))
 
 
-def find_peer_conflict(codec: Codec, item: Item, records: Sequence[RemoteRecord], *, is_joining: bool) -> str | None:
+def find_peer_conflict(codec: Codec, item: Item, records: Sequence[RemoteRecord]) -> str | None:
     """Return why a valid item cannot be written beside the peers among `records`."""
     routing = codec.abilities.peers
     if routing is None:
         return None
     peers = [record for record in records if is_peer(codec, item, record)]
-    return routing.find_conflict(item, peers, is_joining=is_joining) if peers else None
+    return routing.find_conflict(item, peers) if peers else None
+
+
+def share_ttl(codec: Codec, item: Item, listing: Listing, own_ids: Collection[str]) -> Item:
+    """Return the item with the TTL of other writers' members, if the service allows no other TTL beside them.
+
+    Suppose that `blue` and `green` have a TTL of 300, and the writer of `blue` asks for 60. The service would refuse
+    that change, and with it every later change to the weight of `blue`.
+    """
+    routing = codec.abilities.peers
+    if routing is None or item.error or item.deleting:
+        return item
+    # The item's own former members are deleted in the batch that sets the new TTL.
+    peers = [record for record in listing.matching(item) if record.id not in own_ids and is_peer(codec, item, record)]
+    return routing.with_shared_ttl(item, peers) if peers else item

@@ -367,7 +367,7 @@ class Planner:
     def _peer_conflict(self, item: Item, own: Sequence[RemoteRecord], others: Sequence[RemoteRecord]) -> str | None:
         """Return why other writers' members of a routing policy keep the item's `own` records from being changed."""
         codec = self.provider.codec
-        conflict = find_peer_conflict(codec, item, others, is_joining=not own)
+        conflict = find_peer_conflict(codec, item, others)
         if conflict is None or codec.diff(item, own) is None:
             return None
         return conflict

@@ -38,6 +38,7 @@ from controllers.providers.shared.lifecycle.holders import Holders
 from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone
 from controllers.providers.shared.lifecycle.ownership.orphans import plan_leftovers
 from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTracker, Tracking
+from controllers.providers.shared.lifecycle.peers import share_ttl
 from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend
 from controllers.providers.shared.lifecycle.registry import Heir
@@ -94,7 +95,9 @@ async def plan_and_review(
     """
     # A large zone takes seconds, during which the Lease must be renewed and probes must be answered.
     listing, time_slice = planner.listing, TimeSlice()
-    items = planner.provider.codec.abilities.resolve_targets(holders.items, planner.zone.id, listing)
+    codec = planner.provider.codec
+    writable = await time_slice.collect(share_ttl(codec, item, listing, saved[item.key].ids) for item in holders.items)
+    items = codec.abilities.resolve_targets(writable, planner.zone.id, listing)
     # These plans say how much of the snapshot to read. They are final unless it has a say in them.
     plans = await time_slice.collect(replace(planner, holders=holders).plan(items, saved))
     if tracker is not None and (review := await tracker.read(plans, saved, holders.heirs)):
@@ -180,9 +183,9 @@ class RecordSetSyncer:
         )
         tracker = self._create_tracker(planner, is_complete=is_complete)
         adjusted = [self._accept_listed_ttl(item, listing) for item in await self.backend.abilities.adjust(items)]
-        self.store.observe_ttls(adjusted)
         holders = self._find_holders(adjusted, listing, is_complete=is_complete)
         plans = list(map(self._with_pending_change, await self._plan(planner, holders, tracker)))
+        self.store.observe_ttls(plan.item for plan in plans)
         self._emit_plan_events(plans)
         self._observe_tracking(tracker)
 

@@ -199,7 +199,9 @@ class StatusStore:
             if item.adjusted_ttl_s is None or item.source.ttl is None:
                 self.ttl_adjustments.pop(item.key, None)
             else:
-                self.ttl_adjustments[item.key] = TtlAdjustment(requested=item.source.ttl, published=item.adjusted_ttl_s)
+                self.ttl_adjustments[item.key] = TtlAdjustment(
+                    requested=item.source.ttl, published=item.adjusted_ttl_s, shared=item.is_ttl_shared or None
+                )
 
     def forget_zone(self) -> None:
         """Drop everything about a zone that no longer exists."""

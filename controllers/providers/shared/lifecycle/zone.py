@@ -40,7 +40,7 @@ class ZoneOutcome:
     """The Zone's conditions after a step.
 
     Attributes:
-        zone: Set only if this Zone manages it. Its records can be changed if `programmed` is also True.
+        zone: Set only if this Zone manages it. Its records can be created and updated if `programmed` is also True.
         is_gone: The Zone has nothing at the service, so its RecordSets have no records to delete.
         retry_s: When to requeue, if that is not the usual delay after a rejection.
     """
@@ -217,7 +217,7 @@ class ZoneManager:
         self.store.zone = state = replace(self.store.zone, account=self.backend.account_id)
         settings = self.backend.abilities.zone_settings
         if configure and settings is not None:
-            await settings.configure_zone(zone, created=state.recreate)
+            await settings.configure_zone(zone, created=state.recreate, is_new=state.zone_change is not None)
         if state.zone_change is not None:
             if not await self._confirm_change(zone.id, state.zone_change):
                 return self._pending(CREATING)

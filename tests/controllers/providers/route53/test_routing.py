@@ -15,6 +15,7 @@ from controllers.providers.route53.state import Route53Format
 from controllers.providers.shared.lifecycle.gate import block_intruders
 from controllers.providers.shared.lifecycle.holders import Holders
 from controllers.providers.shared.lifecycle.model import Item, Listing
+from controllers.providers.shared.lifecycle.peers import share_ttl
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, Harness, a
@@ -84,26 +85,24 @@ def test_changes_that_route_53_would_reject_are_invalid(fields: Object, error: s
 
 
 @pytest.mark.parametrize(
-    ("own", "other", "is_joining", "conflict"),
+    ("own", "other", "conflict"),
     [
-        (weighted("a"), weighted("b"), True, ""),
-        (item("www", ONE), weighted("b"), True, "have a routing policy"),
-        (weighted("a"), primary("b"), False, "only one policy"),
-        (primary("a"), primary("b"), False, "already has role Primary"),
-        (primary("a"), routed(TWO, ttl=5, failover=[{"id": "b", "role": "Secondary"}]), True, ""),
-        (weighted("a"), weighted("b", ttl=5), True, "a TTL of 5"),
-        (weighted("a"), weighted("b", ttl=5), False, ""),
-        (weighted("a"), routed(weighted=[{"id": "b", "weight": 1, "alias": ALIAS}]), True, ""),
+        (weighted("a"), weighted("b"), ""),
+        (item("www", ONE), weighted("b"), "have a routing policy"),
+        (weighted("a"), primary("b"), "only one policy"),
+        (primary("a"), primary("b"), "already has role Primary"),
+        (primary("a"), routed(TWO, ttl=5, failover=[{"id": "b", "role": "Secondary"}]), ""),
+        (weighted("a"), weighted("b", ttl=5), ""),
+        (weighted("a"), routed(weighted=[{"id": "b", "weight": 1, "alias": ALIAS}]), ""),
         (
             weighted("a"),
             routed(ONE, weighted=[{"id": str(each), "weight": 1} for each in range(100)]),
-            False,
             "allows 100",
         ),
     ],
 )
-def test_rules_for_sharing_a_name(own: Object, other: Object, is_joining: bool, conflict: str) -> None:
-    found = find_group_conflict(sets(own), sets(other), is_joining=is_joining)
+def test_rules_for_sharing_a_name(own: Object, other: Object, conflict: str) -> None:
+    found = find_group_conflict(sets(own), sets(other))
     assert conflict in (found or "")
     assert bool(found) == bool(conflict)
 
@@ -166,6 +165,34 @@ async def test_two_clusters_share_a_name(aws: FakeAws, tracks_ownership: bool) -
         await west.request_reconcile()
         await west.reconcile_until_programmed(20)
         assert list(stored_sets(aws)) == ["west"]
+
+
+@pytest.mark.parametrize(
+    ("own", "other", "ttl_s"),
+    [
+        (weighted("a"), weighted("b", ttl=5), 5),
+        (weighted("a"), weighted("b"), None),
+        (routed(ONE, multivalue=[{"id": "a"}]), routed(TWO, ttl=5, multivalue=[{"id": "b"}]), 5),
+        (weighted("a"), routed(weighted=[{"id": "b", "weight": 1, "alias": ALIAS}]), None),
+        (routed(weighted=[{"id": "a", "weight": 1, "alias": ALIAS}]), weighted("b", ttl=5), None),
+        (weighted("a"), routed(TWO, ttl=5, multivalue=[{"id": "b"}]), None),
+        (primary("a"), routed(TWO, ttl=5, failover=[{"id": "b", "role": "Secondary"}]), None),
+        (item("www", ONE), weighted("b", ttl=5), None),
+    ],
+)
+def test_ttl_of_other_writers_is_used_where_route_53_requires_it(own: Object, other: Object, ttl_s: int | None) -> None:
+    assert share_ttl(CODEC, convert(own), Listing(sets(other)), ()).adjusted_ttl_s == ttl_s
+
+
+def test_own_former_member_does_not_decide_the_ttl() -> None:
+    (former,) = sets(weighted("old", ttl=5))
+    assert share_ttl(CODEC, convert(weighted("new")), Listing([former]), [former.id]).adjusted_ttl_s is None
+
+
+def test_alias_member_gets_no_shared_ttl() -> None:
+    own = routed(ONE, weighted=[{"id": "a", "weight": 1}, {"id": "lb", "weight": 1, "alias": ALIAS}])
+    adjusted = share_ttl(CODEC, convert(own), Listing(sets(weighted("b", ttl=5))), ())
+    assert [each.ttl_s for each in desired_sets(adjusted)] == [5, None]
 
 
 @pytest.mark.slow

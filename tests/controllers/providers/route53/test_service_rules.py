@@ -47,6 +47,7 @@ REJECTED = {
     "wildcard": upserts(api_record_set("*.z.test", "NS", "ns.example.net")),
     "limit of 100": upserts(*(member(each, Weight="1") for each in range(101))),
     "other RRSets exist": upserts(member(1, Weight="1"), member(2, Region="eu-west-1")),
+    "same TTL": upserts(member(1, Weight="1"), member(2, Weight="1") | {"TTL": "5"}),
     "same Region": upserts(member(1, Region="eu-west-1"), member(2, Region="eu-west-1")),
     "'weight'": upserts(member(1, Weight="256")),
     "'setIdentifier'": upserts(member("x" * 129, Weight="1")),

@@ -223,6 +223,8 @@ def _check_group(members: list[RecordSet]) -> Iterator[str]:
         yield f"{refused} other RRSets exist with the same name and type."
     elif policy in EXCLUSIVE_POLICIES and len({repr(each.wire[policy]) for each in members}) < len(members):
         yield f"{refused} another RRSet has the same {policy}."
+    elif policy == "Weight" and len({each.ttl for each in members if each.alias is None}) > 1:
+        yield f"{refused} weighted sets must contain the same TTL."
     if len(members) > MAX_MEMBERS:
         yield f"{refused} the limit of {MAX_MEMBERS} RRSets with the same name and type is exceeded."
 
