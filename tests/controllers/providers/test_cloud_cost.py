@@ -550,8 +550,7 @@ async def test_throttled_requests_do_not_restart_a_sync(cloud: Route53, monkeypa
     two_in_three = cycle([Fault(FaultKind.THROTTLING), Fault(FaultKind.THROTTLING), None])
     monkeypatch.setattr(cloud.aws.faults, "take", lambda _: next(two_in_three))
 
-    # The fake counts only the requests that it serves.
-    assert await asyncio.wait_for(cloud.count_edit("z0", "third", "192.0.2.4"), 200) <= unthrottled
+    assert await asyncio.wait_for(cloud.count_edit("z0", "third", "192.0.2.4"), 200) == 3 * unthrottled
 
 
 @only(Cloudflare)
