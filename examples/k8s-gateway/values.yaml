@@ -1,10 +1,8 @@
-# Chart values for switching from k8s_gateway. Pass them after helm/values-hosted.yaml, which enables Ingresses and HTTPRoutes.
+# Chart values for switching from k8s_gateway. Pass them after helm/values-hosted.yaml, which enables Ingresses, HTTPRoutes, GRPCRoutes and TLSRoutes.
 # Replace the registry, the address and the domain, which is also in the pattern under `exclude`.
 manager: {image: {repository: registry.example.com/dns-api-manager}}
 providers: {hosted: {server: {image: {repository: registry.example.com/dns-api-server}}}}
-endpoint:  # Keep the kinds that your k8s_gateway watches. Their CRDs are optional.
-  grpcRouteSource: {enabled: true}
-  tlsRouteSource: {enabled: true}
+endpoint:  # Keep this if your k8s_gateway watches DNSEndpoints. The CRD is optional.
   dnsEndpointSource: {enabled: true}
 zones:
 - address: 192.0.2.53

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 import dns.rcode
@@ -12,9 +13,10 @@ import pytest
 import yaml
 from prometheus_client import REGISTRY
 
+from controllers.apps.source.gateway_plan import GRPC_ROUTES, TLS_ROUTES
 from controllers.runtime.recorder import EVENTS
 from operations.diagnose.doctor.rbac import parse_manager_flags
-from tests.controllers.apps.gateway_api import definitions
+from tests.controllers.apps.gateway_api import definition, definitions
 from tests.helm.chart import container
 from tests.helm.documented import documented_values
 from tests.helm.test_zones import parse, template_values
@@ -72,7 +74,7 @@ def count_watch_failures() -> float:
 def test_readme_values_wait_quietly_for_the_gateway_crds(tmp_path: Path) -> None:
     with install(tmp_path, documented_values("hosted")) as cluster:
         cluster.remove_managers()
-        cluster.delete(*definitions())
+        cluster.delete(*definitions(), definition(GRPC_ROUTES), definition(TLS_ROUTES))
         cluster.world.sleep(30)
         failures, started_s = count_watch_failures(), cluster.world.now
         cluster.restore_managers()
@@ -92,6 +94,38 @@ def test_readme_values_wait_quietly_for_the_gateway_crds(tmp_path: Path) -> None
         cluster.delete(*definitions())
         cluster.world.sleep(30)
         assert count_watch_failures() > failures, "the loss of a kind that was in use is a failure"
+
+
+@pytest.mark.parametrize(("grpc_version", "tls_version"), [("v1", "v1"), (None, None), ("v1", "v1alpha2")])
+def test_readme_values_publish_the_route_kinds_that_the_cluster_has(
+    tmp_path: Path, grpc_version: str | None, tls_version: str | None
+) -> None:
+    versions = {GRPC_ROUTES: grpc_version, TLS_ROUTES: tls_version}
+    installed = [replace(ref, version=version) for ref, version in versions.items() if version is not None]
+    edge = gateway(AT_GATEWAY)
+    edge["spec"]["listeners"].append(edge["spec"]["listeners"][0] | {"name": "tls", "port": 443, "protocol": "TLS"})
+    routes = [route(named("app"), "app.example.com")]
+    for ref in installed:
+        routes.append(
+            route(named("app"), f"{ref.plural}.example.com") | {"apiVersion": ref.api_version, "kind": ref.kind}
+        )
+
+    with install(tmp_path, documented_values("hosted")) as cluster:
+        cluster.remove_managers()
+        cluster.delete(*map(definition, versions))
+        cluster.world.sleep(30)
+        cluster.apply(*map(definition, installed))
+        cluster.restore_managers()
+        cluster.world.sleep(120)
+        publish(cluster, edge, *routes)
+        hostnames = [each["spec"]["hostnames"][0] for each in routes]
+        assert {each: answer(cluster, each) for each in hostnames} == dict.fromkeys(hostnames, AT_GATEWAY)
+        assert_no_complaints(cluster)
+
+        # A deletion waits until every source has been listed, but a kind that is not installed must not delay it.
+        cluster.delete(*routes)
+        cluster.world.sleep(30)
+        assert {each: answer(cluster, each) for each in hostnames} == dict.fromkeys(hostnames, "NXDOMAIN")
 
 
 def test_k8s_gateway_values_answer_only_for_requested_names(tmp_path: Path) -> None:
