@@ -35,6 +35,8 @@ from tests.interop.external_dns.workloads import (
     SAME,
     hosts,
     own_host,
+    service,
+    traefik,
     with_metadata,
 )
 from tests.standalone.kubectl.command import Command
@@ -123,11 +125,11 @@ class Cluster:
         created = self.aws.create_hosted_zone(Name=domain, CallerReference=str(uuid.uuid4()), **settings)
         return created["HostedZone"]["Id"].rpartition("/")[2]
 
-    def run_external_dns(self) -> str:
+    def run_external_dns(self, domain: str = DOMAIN, sources: Iterable[str] = SOURCES) -> str:
         """Let external-dns fill a new hosted zone, and return the zone's ID."""
-        zone_id = self.create_hosted_zone()
+        zone_id = self.create_hosted_zone(domain)
         flags = ["--once", "--provider=aws", f"--zone-id-filter={zone_id}", f"--kubeconfig={self.product.kubeconfig}"]
-        command = [os.environ["DNS_API_EXTERNAL_DNS"], *COMMON_FLAGS, *flags, *(f"--source={each}" for each in SOURCES)]
+        command = [os.environ["DNS_API_EXTERNAL_DNS"], *COMMON_FLAGS, *flags, *(f"--source={each}" for each in sources)]
         done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
         assert done.returncode == 0, done.stderr
         return zone_id
@@ -232,16 +234,43 @@ def cluster(tmp_path_factory: pytest.TempPathFactory, history: object) -> Iterat
         assert product.logged_errors() == ""
 
 
-def test_same_objects_produce_the_same_records(cluster: Cluster) -> None:
-    examples = [example for example, _ in DIFFERENT.values()]
-    zone_id = cluster.create_hosted_zone()
+def shared_zone(zone_id: str, domain: str) -> Manifest:
+    """Return a Zone that adopts a hosted zone, and grants all names to the workloads' namespaces."""
     zone = with_metadata(route53.zone(adopt=zone_id), namespace="dns")
     selector = {"matchExpressions": [{"key": "kubernetes.io/metadata.name", "operator": "In", "values": NAMESPACES}]}
     grant = {
         "namespaces": {"selector": selector},
         "records": [{"name": {"pattern": ".*"}, "types": ["A", "AAAA", "CNAME", "MX"]}],
     }
-    zone["spec"] |= {"domainName": DOMAIN, "zoneClassRef": {"name": "route53"}, "allowedRecordSets": [grant]}
+    zone["spec"] |= {"domainName": domain, "zoneClassRef": {"name": "route53"}, "allowedRecordSets": [grant]}
+    return zone
+
+
+def test_service_wins_over_a_traefik_dashboard_that_is_its_own_target(cluster: Cluster) -> None:
+    """Every IngressRoute targets the name of Traefik's Service, and the dashboard also has that name as its host."""
+    domain = "proxy.example"
+    proxy, shop = f"traefik.{domain}", f"shop.{domain}"
+    routes = [
+        traefik("edge/dashboard", f"Host(`{proxy}`)", target=proxy),
+        traefik("behind-traefik", f"Host(`{shop}`)", target=proxy),
+    ]
+    zone_id = cluster.create_hosted_zone(domain)
+    zone = shared_zone(zone_id, domain)
+    try:
+        cluster.apply(zone, *routes)
+        for address in ("192.0.2.73", "192.0.2.74"):
+            cluster.apply(service("edge/traefik", address, hostname=proxy))
+            expected = cluster.records(cluster.run_external_dns(domain, ("service", "traefik-proxy")))
+            assert expected == {proxy: {f"A 300 {address}"}, shop: {f"CNAME 300 {proxy}"}}
+            wait_until_equal(lambda: cluster.records(zone_id), expected)
+    finally:
+        cluster.send([zone, *routes, service("edge/traefik")], "delete", "--ignore-not-found")
+
+
+def test_same_objects_produce_the_same_records(cluster: Cluster) -> None:
+    examples = [example for example, _ in DIFFERENT.values()]
+    zone_id = cluster.create_hosted_zone()
+    zone = shared_zone(zone_id, DOMAIN)
     try:
         cluster.apply(*examples, *ROUTED, zone)
         expected = cluster.records(cluster.run_external_dns())
