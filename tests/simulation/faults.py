@@ -21,6 +21,7 @@ TAKEOVER_S: Final = 25.0
 """Long enough for a Lease to expire and for the other manager to start its controllers."""
 SECRET_TEXT: Final = "password=swordfish"
 _WATCH: Final = re.compile(rb"GET \S*/(?P<plural>\w+)\?watch=true")
+_LIST: Final = re.compile(rb"GET \S*/(?P<plural>\w+)(?!\?watch=true)[? ]")
 _HTTP_WRITES: Final = (b"POST /", b"PUT /", b"PATCH /", b"DELETE /")
 
 
@@ -107,6 +108,24 @@ def lag_watches(cluster: Cluster, bounds_s: Callable[[str, str], tuple[float, fl
         return cluster.world.scheduler.uniform(*bounds_s(packet.destination.name, watch["plural"].decode()))
 
     cluster.world.network.lag_s = lag_s
+
+
+@contextmanager
+def late_list(cluster: Cluster, plural: str, delay_s: float) -> Iterator[None]:
+    """Answer the managers' lists of one resource no earlier than `delay_s` after the start of the block."""
+    world = cluster.world
+    usual_lag_s, due_s = world.network.lag_s, world.now + delay_s
+
+    def lag_s(packet: Packet) -> float:
+        request = _LIST.match(packet.request)
+        is_late = request is not None and request["plural"].decode() == plural
+        if is_late and packet.destination.name in MANAGERS:
+            return max(due_s - world.now, 0.0)
+        return usual_lag_s(packet) if usual_lag_s is not None else 0.0
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(world.network, "lag_s", lag_s)
+        yield
 
 
 def cut_off(cluster: Cluster, component: str, other: str = API) -> AbstractContextManager[None]:

@@ -277,7 +277,7 @@ def lost_address_is_announced(trial: Trial) -> None:
 
 @promise()
 def route_follows_each_parent(trial: Trial) -> None:
-    """A parent that is silent or rejects a route affects only its own addresses."""
+    """A silent parent keeps its address. One that rejects the route keeps it only if no other parent serves the name."""
     cluster, site = trial.cluster, trial.site
     first, second = trial.publish(SHOP, "www"), trial.publish(SHOP, "other")
     route, other = (trial.path.objects(site, each)[-1] for each in (first, second))
@@ -287,9 +287,13 @@ def route_follows_each_parent(trial: Trial) -> None:
     trial.assert_stays("www", first.value)
     cluster.apply(route_status(route, None, "True"), subresource="status")
     cluster.world.sleep(QUIET_S)
+    trial.assert_stays("www", first.value, second.value)
     cluster.apply(route_status(route, "False", "True"), subresource="status")
     moved = trial.publish(SHOP, "other")
-    _assert_grace_period(trial, "is not accepted", [first.value, moved.value], [moved.value])
+    cluster.world.sleep(QUIET_S)
+    trial.assert_stays("www", moved.value)
+    cluster.apply(route_status(route, "False", "False"), subresource="status")
+    _assert_grace_period(trial, "is not accepted", [moved.value], [])
 
 
 @promise()

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
-from controllers.api.group import CRDS
+from controllers.api.group import CRDS, ZONE_UNITS
 from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES
 from kube.objects import ResourceRef
 from tests.product.harness import condition
@@ -25,9 +25,11 @@ from tests.simulation.exact.installation import (
     HAND_MADE,
     OWNER_ID,
     SECOND_OWNERS,
+    SOURCE_KINDS,
+    WILDCARD,
 )
 from tests.simulation.exact.model import CHILD, SHARED_ROUTE, Source, Zone
-from tests.simulation.exact.run import RECOVERY_S, Run, require, step
+from tests.simulation.exact.run import PROMPT_S, RECOVERY_S, BrokenPromiseError, Run, require, step
 from tests.simulation.exact.steps import ownership, records
 from tests.simulation.exact.steps.providers import REJECTED
 from tests.simulation.exact.steps.sources import TARGET_GRACE_S, apply_source, remove_source
@@ -35,11 +37,14 @@ from tests.simulation.exact.tenancy import ACME, HOST_TYPES, OWNER, Unmanaged
 from tests.simulation.generated.dice import Dice
 from tests.simulation.neighbor import run_neighbor
 from tests.simulation.site import OTHER_TEAM, SHOP, TTL
-from tests.support.gateway_move import without
+from tests.support.gateway_move import route_status, without
 
 _AUTHORS: Final = (SHOP, OTHER_TEAM, CAPPED)
 _IPV6: Final = "2001:db8::8"
-_TARGETS: Final = (*ADDRESSES[:3], _IPV6, "lb.example.net")
+_HOSTNAME: Final = "lb.example.net"
+_TARGETS: Final = (*ADDRESSES[:3], _IPV6, _HOSTNAME)
+_RIVAL_ADDRESS: Final = ADDRESSES[-1]
+"""No holder has this target, so a request for it is never an equal request."""
 _ROUTE_KINDS: Final = ("gateway", SHARED_ROUTE)
 
 
@@ -340,6 +345,174 @@ def _forget_turns(run: Run, names: set[str]) -> None:
     """The RecordSets for these names were all created at once, so their order is not defined."""
     for claim in run.main.tenancy.claims:
         claim.may_have_lost_turn |= claim.name in names
+
+
+# A name passes between the sources of its holder, while another namespace waits for it
+
+
+def _hold_against_rival(run: Run, dice: Dice, kind: str, target: str) -> str:
+    """Replace a holder's only source, and let another namespace wait for the hostname. Return the new source's name."""
+    holding = _holding(run)
+    # Only one namespace has a grant for the wildcard, so nobody can wait for that name.
+    candidates = (name for name, each in holding.items() if _siblings(run, each) == [name] and each.name != WILDCARD)
+    old = dice.pick("source", candidates)
+    held = holding[old]
+    new = _add(run, replace(held, kind=kind, target=target))
+    remove_source(run, old)
+    _add(run, Source(_draw_other_author(dice, held), "ingress", held.name, _RIVAL_ADDRESS))
+    _check(run)
+    return new
+
+
+def _objects_of(run: Run, name: str) -> list[Object]:
+    return manifests.source_objects(run.cluster, run.main, name, run.model.sources[name])
+
+
+@step(contested=4)
+def lose_one_of_two_parents(run: Run, dice: Dice) -> None:
+    """A route has the parents blue and green, and blue stops serving it. Perhaps blue comes back."""
+    blue_target, green_target = _draw_blue_and_green(dice)
+    blue = _hold_against_rival(run, dice, "gateway", blue_target)
+    # The model has a source for each parent, because parents are merged by the same rules as sources.
+    green = run.new_name()
+    run.model.sources[green] = replace(run.model.sources[blue], target=green_target)
+    blue_gateway, route = _objects_of(run, blue)
+    green_gateway, green_route = _objects_of(run, green)
+    route["spec"]["parentRefs"] += green_route["spec"]["parentRefs"]
+
+    def serve_with_both() -> None:
+        run.note(f"  {blue} has the parents {blue} at {blue_target} and {green} at {green_target}")
+        run.cluster.apply(*(without(each, "status") for each in (blue_gateway, green_gateway, route)))
+        statuses = without(blue_gateway, "spec"), without(green_gateway, "spec"), route_status(route, "True", "True")
+        run.cluster.apply(*statuses, subresource="status")
+
+    serve_with_both()
+    _check(run)
+    loss = dice.pick("loss", ("is deleted", "loses its address", "rejects the route"))
+    run.note(f"  the Gateway {blue} {loss}")
+    if loss == "is deleted":
+        run.cluster.delete(blue_gateway)
+    elif loss == "loses its address":
+        _clear_status(run, blue_gateway)
+    else:
+        run.cluster.apply(route_status(route, "False", "True"), subresource="status")
+    lost = _await_switch(run, blue, green)
+    if dice.chance("comes back", 0.5):
+        _restore_as_first(run, blue, lost)
+        serve_with_both()
+        _check(run)
+        del run.model.sources[blue]
+
+    # Later steps expect each source of the model to have a route of its own.
+    apply_source(run, green, run.model.sources[green])
+    run.cluster.delete(route, blue_gateway)
+    _check(run)
+
+
+@step(contested=3)
+def lose_one_of_two_sources(run: Run, dice: Dice) -> None:
+    """The sources blue and green of one namespace have the same hostname, and blue loses its address for a while."""
+    blue_target, green_target = _draw_blue_and_green(dice)
+    blue = _hold_against_rival(run, dice, dice.pick("kind of blue", SOURCE_KINDS), blue_target)
+    green_kind = dice.pick("kind of green", SOURCE_KINDS)
+    green = _add(run, replace(run.model.sources[blue], kind=green_kind, target=green_target))
+    _check(run)
+    run.note(f"  {blue} loses its address")
+    _clear_status(run, _objects_of(run, blue)[0])
+    lost = _await_switch(run, blue, green)
+    if _can_replace(run.model.sources[green], lost):
+        _restore_as_first(run, blue, lost)
+    apply_source(run, blue, lost)
+    _check(run)
+
+
+def _draw_blue_and_green(dice: Dice) -> tuple[str, str]:
+    blue = dice.pick_weighted("blue", {_HOSTNAME: 3, ADDRESSES[0]: 2, _IPV6: 1})
+    green = dice.pick_weighted("green", {"green.example.net": 3, ADDRESSES[1]: 2, "2001:db8::9": 1})
+    return blue, green
+
+
+def _clear_status(run: Run, manifest: Object) -> None:
+    run.cluster.apply(without(manifest, "spec") | {"status": {}}, subresource="status")
+
+
+def _can_replace(remaining: Source, lost: Source) -> bool:
+    """Return whether a source ends the grace period of another (docs/reference/sources.md)."""
+    lost_family = "A" if lost.type == "CNAME" else lost.type  # A lost hostname counts as an IPv4 address.
+    return remaining.type in (lost_family, "CNAME")
+
+
+def _await_switch(run: Run, blue: str, green: str) -> Source:
+    """Check that blue's lost target stays only if green cannot replace it. Remove blue from the model, and return it."""
+    lost = run.model.sources[blue]
+    if _can_replace(run.model.sources[green], lost):
+        # At a slow provider, `check` would wait for as long as the grace period lasts.
+        run.world.sleep(PROMPT_S)
+        records = run.seen.listing(run.main).get((lost.name, lost.type))
+        if records is not None and lost.target in {each.removesuffix(".") for each in records.values}:
+            raise BrokenPromiseError(f"lost_address_gives_way: {lost.name} keeps {lost.target}, although {green} works")
+    else:
+        run.world.sleep(TARGET_GRACE_S - 30.0)
+        _check_answers(run)
+        run.world.sleep(30.0)
+    del run.model.sources[blue]
+    _check_answers(run)
+    return lost
+
+
+def _restore_as_first(run: Run, name: str, source: Source) -> None:
+    """Tell the model that a source is back with its former precedence, so the hostname gets its former answer."""
+    run.model.sources[name] = source
+    run.model.first_sources[source.author, source.name] = name
+
+
+@step(contested=4)
+def change_kind_during_restart(run: Run, dice: Dice) -> None:
+    """A source of another kind replaces the holder's, and the restarted manager gets one list of the new kind late."""
+    cluster = run.cluster
+    new_kind = dice.pick_weighted("new kind", {"gateway": 4, "ingress": 1, "service": 1})
+    old_kind = dice.pick("old kind", set(SOURCE_KINDS) - {new_kind})
+    old = _hold_against_rival(run, dice, old_kind, dice.pick("old target", _TARGETS))
+    new = run.new_name()
+    source = replace(run.model.sources[old], kind=new_kind, target=dice.pick("new target", _TARGETS))
+    objects = manifests.source_objects(cluster, run.main, new, source)
+    late_plural = dice.pick("late list", (cluster.ref_of(each).plural for each in objects))
+    delay_s = dice.pick("delay", (8.0, 15.0, 30.0))
+    order = dice.pick("order", ("before the restart", "while the manager is down", "with an address at once"))
+    run.note(f"  {new} replaces {old} {order}, and the list of {late_plural} is {delay_s} s late")
+
+    if order != "before the restart":
+        cluster.remove_managers()
+    if order == "with an address at once":
+        apply_source(run, new, source)
+    else:
+        cluster.apply(*(without(each, "status") for each in objects))
+    remove_source(run, old)
+    if order == "before the restart":
+        run.world.sleep(dice.pick("pause", (0.0, 2.0, 20.0)))
+        cluster.remove_managers()
+    with faults.late_list(cluster, late_plural, delay_s):
+        cluster.restore_managers()
+        run.world.sleep(delay_s + faults.TAKEOVER_S)
+    apply_source(run, new, source)
+    _check(run)
+
+
+@step(contested=4)
+def recreate_after_type_change(run: Run, dice: Dice) -> None:
+    """The holder's source is deleted and created again, before the manager has seen its new record type published."""
+    address = dice.pick("address", (ADDRESSES[0], _IPV6))
+    old_target, new_target = dice.pick("targets", ((_HOSTNAME, address), (address, _HOSTNAME)))
+    old = _hold_against_rival(run, dice, dice.pick("kind", SOURCE_KINDS), old_target)
+    changed = replace(run.model.sources[old], target=new_target)
+    new = old if dice.chance("same name", 0.5) else run.new_name()
+    with faults.delayed_watch(run.cluster, run.cluster.leader, ZONE_UNITS.plural):
+        apply_source(run, old, changed)
+        run.world.sleep(dice.pick("time until the deletion", (0.3, 1.0, 2.0)))
+        remove_source(run, old)
+        run.world.sleep(dice.pick("time without a source", (1.0, 2.5)))
+    apply_source(run, new, changed)
+    _check(run)
 
 
 # Splits
