@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from itertools import pairwise
 from typing import Final
+from weakref import WeakValueDictionary
 
 from ownership.codec.encoding import (
     DIGEST_DIGITS,
@@ -124,7 +125,7 @@ MAX_DECOMPRESSED_BYTES: Final = 256 * 1024
 _ENTRY_FIELDS: Final = frozenset({"name", "value"})
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, weakref_slot=True)
 class Page:
     """A sorted group of unique entries, with its exact TXT value and digest."""
 
@@ -148,9 +149,23 @@ def join_entries(texts: Iterable[bytes]) -> bytes:
     return b"[%b]" % b",".join(texts)
 
 
-@lru_cache(maxsize=256)  # every publish and resync reads the same immutable pages again
+_pages_in_use: Final[WeakValueDictionary[bytes, Page]] = WeakValueDictionary()
+"""The decoded pages that some snapshot still refers to, by TXT value.
+
+Every publish and drift check reads the unchanged pages again, and decoding them is slow. The references are weak
+because each revision replaces a page, and a decoded page can take most of a megabyte.
+"""
+
+
 def decode_page(value: bytes) -> Page:
     """Decode and validate a page's TXT value. Raises FormatError."""
+    page = _pages_in_use.get(value)
+    if page is None:
+        page = _pages_in_use[value] = _parse_page(value)
+    return page
+
+
+def _parse_page(value: bytes) -> Page:
     content = decompress(unwrap(PAGE_PREFIX, value, "page"), MAX_DECOMPRESSED_BYTES, "page")
     found = require_array(parse_json(content, "page"), "page")
     if len(found) > MAX_ENTRIES:
