@@ -25,7 +25,7 @@ from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBER
 from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone_sources import ParentKind, ServiceType, SourceKind
 from kube.objects import ResourceRef
-from zonemodel.model import Model
+from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.records import MAX_TTL_S, RecordType, decode_rrset
 from zonemodel.records.address import AAAABody, ABody
 from zonemodel.records.cname import CNAMEBody
@@ -116,7 +116,7 @@ class PlacementReason(StrEnum):
     SOURCE_UNKNOWN = "SourceUnknown"
 
 
-class EndpointTarget(Model):
+class EndpointTarget(CompactModel):
     """An IP address or hostname that the endpoint resolves to."""
 
     type: Annotated[TargetType, Field(description="Type of the target: Hostname or IPAddress.")]
@@ -146,7 +146,7 @@ class ProviderProperty(Model):
 AliasType = Literal["A", "AAAA"]
 
 
-class RoutingSet(Model):
+class RoutingSet(CompactModel):
     """Targets that form one member of a routing policy, like an endpoint with a set identifier in external-dns."""
 
     id: Annotated[str | None, Field(max_length=MAX_ID_CHARS, description="Set identifier.")] = None
@@ -247,7 +247,7 @@ def first_of_each_scope(settings: Iterable[UnusableSetting]) -> tuple[UnusableSe
     return tuple(found.values()) or None
 
 
-class EndpointOptions(Model):
+class EndpointOptions(CompactModel):
     """Settings of the records for a hostname's targets. A provider uses those that apply to it."""
 
     ttl: Ttl = None
@@ -381,7 +381,7 @@ ParentKey = tuple[str | None, str | None]
 """The Gateway and the ListenerSet that tell the origins of one route apart."""
 
 
-class Origin(Model):
+class Origin(CompactModel):
     """The properties by which Zones select the object that requested a hostname."""
 
     kind: Annotated[SourceKind, Field(description="Kind of the object.")]
@@ -449,7 +449,7 @@ Origins = Annotated[
 ]
 
 
-class HostnameSpec(Model):
+class HostnameSpec(CompactModel):
     """The targets and settings of one hostname."""
 
     hostname: Annotated[str, Field(description="An item of spec.hostnames.")]
@@ -487,7 +487,7 @@ class HostnameSpec(Model):
         return any(each.value == self.hostname for each in self.targets or ())
 
 
-class EndpointRecordSetSpec(Model):
+class EndpointRecordSetSpec(CompactModel):
     """A set of hostnames and their targets."""
 
     hostnames: Annotated[
@@ -572,7 +572,7 @@ class HostnamePlacement(Model):
     ] = None
 
 
-class HostnameRecordSet(Model):
+class HostnameRecordSet(CompactModel):
     """A RecordSet generated for a hostname."""
 
     ref: Annotated[FullRef, Field(description="Reference to the RecordSet.")]
@@ -596,7 +596,7 @@ class HostnameState(StrEnum):
     FROZEN = "Frozen"
 
 
-class Publication(Model):
+class Publication(CompactModel):
     """The state of a hostname, with its reason and fix."""
 
     state: Annotated[
@@ -622,7 +622,7 @@ class Publication(Model):
         return self.state is HostnameState.LIVE
 
 
-class HostnameStatus(Model):
+class HostnameStatus(CompactModel):
     """The observed state of one hostname."""
 
     hostname: Annotated[str, Field(description="The hostname.")]
@@ -630,7 +630,8 @@ class HostnameStatus(Model):
         Publication | None, Field(description="State of the hostname. Omitted if it is outside all Zones.")
     ] = None
     zone: Annotated[
-        HostnameZone | None, Field(description="Zone that contains the hostname, or the oldest of several.")
+        Annotated[HostnameZone, INTERNED] | None,
+        Field(description="Zone that contains the hostname, or the oldest of several."),
     ] = None
     placements: Annotated[
         tuple[HostnamePlacement, ...] | None,
@@ -646,7 +647,7 @@ class HostnameStatus(Model):
     conditions: Conditions = ()
 
 
-class EndpointRecordSetStatus(Model):
+class EndpointRecordSetStatus(CompactModel):
     """The observed state of an EndpointRecordSet."""
 
     observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
@@ -716,12 +717,12 @@ class ConversionZone(Model):
     id: Annotated[str | None, Field(description="Hosted zone ID. Set only if an alias is requested.")] = None
 
 
-class ConversionInput(Model):
+class ConversionInput(CompactModel):
     """One hostname and its targets."""
 
     hostname: Annotated[str, Field(min_length=1, max_length=253, description="Fully qualified hostname.")]
     name: Annotated[str, Field(min_length=1, max_length=253, description="The hostname relative to the zone.")]
-    zone: Annotated[ConversionZone, Field(description="Zone of the hostname.")]
+    zone: Annotated[ConversionZone, INTERNED, Field(description="Zone of the hostname.")]
     targets: Annotated[
         tuple[EndpointTarget, ...],
         Field(
@@ -741,7 +742,7 @@ class ConversionSpec(Model):
     input: Annotated[ConversionInput, Field(description="Endpoint to convert.")]
 
 
-class Fragment(Model):
+class Fragment(CompactModel):
     """The content of one RecordSet to generate."""
 
     type: Annotated[RecordType, Field(description="A, AAAA or CNAME.")]

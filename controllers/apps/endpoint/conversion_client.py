@@ -6,6 +6,7 @@ Backoff is shared per API, so that endpoints do not each wait for an unavailable
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
@@ -125,7 +126,8 @@ _log = structlog.get_logger(__name__)
 
 CONVERSION_TIMEOUT_S: Final = 5.0
 MAX_CONCURRENT_REQUESTS: Final = 16
-MAX_CACHE_ENTRIES: Final = 20_000
+MAX_CACHE_KIB: Final = 20_000
+"""The limit on the JSON of the cached inputs and fragments. An ordinary conversion counts as 1 KiB."""
 CACHE_TTL_S: Final = 600.0
 BACKOFF: Final = Backoff(first_s=1.0, base_s=2.0, cap_s=30.0)
 
@@ -136,6 +138,12 @@ class _Outage:
     since: float
     until: float
     result: EndpointFailure
+
+
+@dataclass(frozen=True, slots=True)
+class _CachedConversion:
+    fragments: tuple[Fragment, ...]
+    size_kib: int
 
 
 class EndpointConversionClient:
@@ -156,8 +164,8 @@ class EndpointConversionClient:
         self._client = client
         self._clock = clock
         self._timeout_s = timeout_s
-        self._cache = TTLCache[tuple[ResourceRef, ConversionInput], EndpointConversionResult](
-            MAX_CACHE_ENTRIES, CACHE_TTL_S, clock
+        self._cache = TTLCache[tuple[ResourceRef, ConversionInput], _CachedConversion](
+            MAX_CACHE_KIB, CACHE_TTL_S, clock, getsizeof=lambda cached: cached.size_kib
         )
         self._outages: dict[ResourceRef, _Outage] = {}
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_REQUESTS)
@@ -166,7 +174,7 @@ class EndpointConversionClient:
         """Convert an endpoint to RecordSet fragments. API errors are returned as an EndpointFailure."""
         cached = self._cache.get((api, conversion_input))
         if cached is not None:
-            return cached
+            return cached.fragments
         async with self._semaphore:
             outage = self._outages.get(api)
             if outage is not None and outage.until > self._clock():
@@ -203,8 +211,12 @@ class EndpointConversionClient:
             self._record_outage(api, result, started)
             return
         self._outages.pop(api, None)
-        if not isinstance(result, EndpointFailure):
-            self._cache[api, conversion_input] = result
+        if isinstance(result, EndpointFailure):
+            return
+        # One input can have a hundred routing sets with a hundred targets each, so a count would not bound the memory.
+        size_kib = math.ceil(sum(len(each.model_dump_json()) for each in (conversion_input, *result)) / 1024)
+        if size_kib <= self._cache.maxsize:
+            self._cache[api, conversion_input] = _CachedConversion(result, size_kib)
 
     def _record_outage(self, api: ResourceRef, result: EndpointFailure, started: float) -> None:
         """Extend the API's backoff. Requests that were in flight together count as one failure."""

@@ -10,7 +10,7 @@ from unittest.mock import AsyncMock, MagicMock
 import pytest
 
 from controllers.api.condition import ORDINARY_CHANGE_S, STALLED
-from controllers.api.endpoint import EndpointReason
+from controllers.api.endpoint import MAX_TARGETS, EndpointReason
 from controllers.api.endpoint_group import (
     MANAGED_BY_LABEL,
     OMITTED_HOSTNAMES_ANNOTATION,
@@ -433,6 +433,26 @@ async def test_cached_conversion_expires(caches: Caches, monkeypatch: pytest.Mon
     for now[0], expected in ((0, 1), (1, 1), (CACHE_TTL_S + 1, 2)):
         await conversions.convert(request.api, request.input)
         assert len(posts) == expected
+
+
+@pytest.mark.parametrize(("targets", "is_evicted"), [(1, False), (MAX_TARGETS, True)])
+async def test_conversion_cache_keeps_fewer_large_inputs(
+    caches: Caches, monkeypatch: pytest.MonkeyPatch, targets: int, is_evicted: bool
+) -> None:
+    cache_kib = 10
+    monkeypatch.setattr("controllers.apps.endpoint.conversion_client.MAX_CACHE_KIB", cache_kib)
+    post = AsyncMock(return_value=())
+    conversions = EndpointConversionClient(caches.client, lambda: 0.0)
+    monkeypatch.setattr(conversions, "_post", post)
+    (request,) = build_requests(caches.inputs())
+    assert isinstance(request, HostnameRequest)
+    assert request.input is not None
+    sized = request.input.model_copy(update={"targets": request.input.targets * targets})
+    inputs = [sized.model_copy(update={"name": f"app{number}"}) for number in range(cache_kib)]
+
+    for each in (*inputs, inputs[-1], inputs[0]):
+        await conversions.convert(request.api, each)
+    assert post.await_count == len(inputs) + is_evicted
 
 
 async def test_conversion_backoff_is_shared_between_hostnames(caches: Caches, monkeypatch: pytest.MonkeyPatch) -> None:
