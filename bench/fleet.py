@@ -5,6 +5,7 @@ In one zone, one address then changes, and then all do. In many zones, only the 
 In a busy zone, edits arrive at random times, while earlier ones are still PENDING.
 In a large zone, an edit competes with a restart, and with the new Ingresses of another namespace.
 The chart's request limit applies, because it decides how many changes share a batch. It accounts for most of the time.
+The part with many edits measures only memory, and therefore sends its requests and batches faster.
 """
 
 from __future__ import annotations
@@ -27,8 +28,9 @@ from bench.workload import domain
 from tools.chart import Manifest
 
 ONE_ZONE, BUSY_ZONE, MANY_ZONES, LARGE_ZONE = "one-zone", "busy-zone", "many-zones", "large-zone"
+MANY_EDITS = "many-edits"
 EXTERNAL_DNS, DEFAULT, SMALLEST = "external-dns", "default", "smallest"
-PARTS: Final = (ONE_ZONE, BUSY_ZONE, MANY_ZONES, LARGE_ZONE)
+PARTS: Final = (ONE_ZONE, BUSY_ZONE, MANY_EDITS, MANY_ZONES, LARGE_ZONE)
 PROGRAMS: Final = (EXTERNAL_DNS, DEFAULT, SMALLEST)
 HOSTNAMES: Final = 300
 ZONES: Final = 20
@@ -44,6 +46,12 @@ QUIET_S: Final = 6.0
 """Longer than the five seconds for which external-dns collects events, and for which dns-api waits before GetChange."""
 DEFAULT_SETTINGS: Final = ("webhook.service.enabled=true", "manager.replicas=2")
 SMALLEST_SETTINGS: Final = ("webhook.service.enabled=false", "manager.replicas=1")
+MANY_EDITS_SETTINGS: Final = (
+    *SMALLEST_SETTINGS,
+    "providers.route53.requestsPerSecond=100",
+    "manager.extraArgs={--route53-change-check-seconds=0.2}",
+)
+"""A busy zone sends one batch for each check of a pending change. With the chart's pace, an edit takes ten seconds."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,6 +65,7 @@ class Row:
 
 
 Results = Iterator[tuple[Row, float]]
+Installer = Callable[[Site], Release]
 Table = Mapping[Row, Mapping[str, float]]
 
 
@@ -73,12 +82,19 @@ def measure(
     installers = _find_installers()
     table: defaultdict[Row, dict[str, float]] = defaultdict(dict)
 
-    def run(program: str, zones: int, hostnames: int, workload: Callable[[Fleet, int], Results]) -> None:
-        if program not in installers:
+    def run(
+        program: str,
+        zones: int,
+        hostnames: int,
+        workload: Callable[[Fleet, int], Results],
+        install: Installer | None = None,
+    ) -> None:
+        install = install or installers.get(program)
+        if install is None:
             print(f"  skipped: {program} is not installed; run `make bench NAME=fleet`", flush=True)
             return
         print(f"  {program}: {hostnames:,} hostnames, {hostnames // zones:,} in each zone", flush=True)
-        with run_fleet(installers[program], zones, seconds, targets) as fleet:
+        with run_fleet(install, zones, seconds, targets) as fleet:
             for row, value in workload(fleet, hostnames):
                 table[row][program] = value
 
@@ -88,6 +104,8 @@ def measure(
     if BUSY_ZONE in parts:
         for program in (each for each in programs if each in (EXTERNAL_DNS, SMALLEST)):
             run(program, 1, records, _edit_busy_zone)
+    if MANY_EDITS in parts and SMALLEST in programs:
+        run(SMALLEST, 1, records, _edit_every_hostname, partial(install_chart, MANY_EDITS_SETTINGS))
     if MANY_ZONES in parts:
         for program in (each for each in programs if each in (EXTERNAL_DNS, DEFAULT)):
             run(program, ZONES, LARGE_FACTOR * records, _sync_many_zones)
@@ -98,8 +116,8 @@ def measure(
     yield from filter(None, (_evaluate(row, results) for row, results in table.items()))
 
 
-def _find_installers() -> dict[str, Callable[[Site], Release]]:
-    installers: dict[str, Callable[[Site], Release]] = {
+def _find_installers() -> dict[str, Installer]:
+    installers: dict[str, Installer] = {
         DEFAULT: partial(install_chart, DEFAULT_SETTINGS),
         SMALLEST: partial(install_chart, SMALLEST_SETTINGS),
     }
@@ -147,6 +165,19 @@ def _edit_busy_zone(fleet: Fleet, hostnames: int) -> Results:
     yield Row(f"{title}: median, seconds", 1, SMALLEST, EXTERNAL_DNS), statistics.median(waits_s)
     yield Row(f"{title}: slowest, seconds"), max(waits_s)
     yield Row(f"{title}: Route 53 requests per edit", 20, SMALLEST), requests / len(numbers)
+
+
+def _edit_every_hostname(fleet: Fleet, hostnames: int) -> Results:
+    fleet.first_sync(hostnames)
+    first_mb = fleet.pods_memory_mb()
+    print(f"    first sync: the pods use {first_mb:.0f} MiB", flush=True)
+    yield Row("Memory of the pod after the first sync, MiB"), first_mb
+
+    fleet.rename_one_by_one(range(hostnames))
+    later_mb, title = fleet.pods_memory_mb(), f"After {hostnames:,} separate edits"
+    yield Row(f"{title}: memory of the pod, MiB"), later_mb
+    yield Row(f"{title}: growth, percent", 15, SMALLEST), 100 * (later_mb / first_mb - 1)
+    yield Row(f"{title}: peak memory of the pod, MiB"), peak_memory_mb(fleet.release.pods[-1].process.pid)
 
 
 def _sync_many_zones(fleet: Fleet, hostnames: int) -> Results:

@@ -24,6 +24,7 @@ from controllers.api.group import API_VERSION
 from controllers.apps.source.ingress import INGRESSES
 from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
 from kube.config import connect
+from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tools.chart import NAMESPACE, Manifest
@@ -37,6 +38,7 @@ CONCURRENCY: Final = 4
 POLL_INTERVAL_S: Final = 0.25
 EDIT_POLL_INTERVAL_S: Final = 0.02
 EDIT_PAUSE_S: Final = 2.0
+EDITS_PER_REPORT: Final = 25
 PENDING_S: Final = 30.0
 """For how long Route 53 reports a change as PENDING."""
 RECORD_SETS_QUOTA: Final = 50_000
@@ -134,6 +136,7 @@ class Fleet:
         self._uses_elb = targets == ELB
         self._balancers = count(1)
         self._addresses: dict[int, str] = {}
+        self._renames: Counter[int] = Counter()
         self._pod_pids: list[int] = []
 
     def first_sync(self, hostnames: int) -> Cost:
@@ -151,6 +154,24 @@ class Fleet:
         """Change one Ingress, and return the seconds until Route 53 has its address."""
         asyncio.run(self._write_ingresses([number]))
         return self._wait_for(number, "edit", time.monotonic())
+
+    def rename_one_by_one(self, numbers: Sequence[int]) -> None:
+        """Give each Ingress a new hostname, after the edit of the previous Ingress is published.
+
+        Ownership is published before a new record, so each of these edits writes its own ownership revision. Edits of
+        only the address would have to be REVISION_DELAY_S apart for that.
+        """
+        self._aws.route53.pending_s = lambda: 0.0  # The provider limits its pending changes, which would add waits.
+        for done, number in enumerate(numbers, 1):
+            self._renames[number] += 1
+            asyncio.run(self._write_hostname(number))
+            self._wait_until_published(number, "rename")
+            if done % EDITS_PER_REPORT == 0:
+                print(f"    {done} of {len(numbers)} edits: the pods use {self.pods_memory_mb():.0f} MiB", flush=True)
+        self._settle("last edits", REVISION_DELAY_S)
+
+    def pods_memory_mb(self) -> float:
+        return sum(map(usage.memory_mb, self._pod_pids))
 
     def time_restart(self, number: int) -> float:
         """Change one Ingress while the program is stopped. Return the seconds from its start until that is published."""
@@ -219,7 +240,7 @@ class Fleet:
         status = {"status": {"loadBalancer": {"ingress": [{"hostname" if self._uses_elb else "ip": address}]}}}
 
         async def write(number: int) -> None:
-            name, team = f"app-{number}", TEAMS[number // len(self._zones) % len(TEAMS)]
+            team, name = self._ingress_key(number)
             if number not in self._addresses:
                 await client.create(INGRESSES, build_ingress(team, name, [self._hostname(number)]))
             await client.patch_merge(INGRESSES, status, namespace=team, name=name, subresource="status")
@@ -228,13 +249,26 @@ class Fleet:
         async with connect(self.plane.kubeconfig) as client:
             await map_concurrently(write, numbers, CONCURRENCY)
 
-    def _hostname(self, number: int) -> str:
-        return f"app-{number}.{domain(number % len(self._zones))}"
+    async def _write_hostname(self, number: int) -> None:
+        team, name = self._ingress_key(number)
+        patch = {"spec": {"rules": [{"host": self._hostname(number)}]}}
+        async with connect(self.plane.kubeconfig) as client:
+            await client.patch_merge(INGRESSES, patch, namespace=team, name=name)
 
-    def _wait_for(self, number: int, title: str, started_s: float) -> float:
+    def _ingress_key(self, number: int) -> ObjectKey:
+        return ObjectKey(TEAMS[number // len(self._zones) % len(TEAMS)], f"app-{number}")
+
+    def _hostname(self, number: int) -> str:
+        suffix = f"-v{self._renames[number]}" if number in self._renames else ""
+        return f"app-{number}{suffix}.{domain(number % len(self._zones))}"
+
+    def _wait_until_published(self, number: int, title: str) -> None:
         for _ in self._poll(title, EDIT_POLL_INTERVAL_S):
             if self._is_published(number):
-                break
+                return
+
+    def _wait_for(self, number: int, title: str, started_s: float) -> float:
+        self._wait_until_published(number, title)
         published_s = time.monotonic() - started_s
         print(f"    {title}: published in {published_s:.1f} s", flush=True)
         return published_s
