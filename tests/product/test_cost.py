@@ -253,7 +253,7 @@ def test_route53_requests_for_ingresses_that_trickle_in() -> None:
         fleet.cluster.restore_managers()
         # At either size, a zone gets one hostname a second.
         fleet.expose(range(75 * zones), "198.51.100.1", 1 / zones)
-    assert cost.requests.total() <= 100 * zones, cost
+    assert cost.requests.total() <= 81 * zones, cost  # This is a tenth above the 74 that one zone takes.
     # A batch lists the zone, writes the snapshot, reads the manifest back and writes the records. The other reads
     # do not grow with the number of batches.
     assert cost.requests["ListResourceRecordSets"] <= cost.requests["ChangeResourceRecordSets"] + 8 * zones, cost

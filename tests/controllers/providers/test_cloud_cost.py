@@ -136,6 +136,15 @@ class Cloud(ABC):
         await self.env.stop_manager()
         await self.env.start_manager()
 
+    async def finish_drift_checks(self) -> None:
+        """Check all zones for drift now, which leaves time to count two edits before the next checks.
+
+        A drift check lists every page of a zone, and `count_edit` would count those requests too. Cloudflare zones
+        are checked about every five minutes, and counting one edit takes almost a minute.
+        """
+        await self.restart()
+        await asyncio.sleep(60)
+
     async def time_edit(self, zone: str, address: str) -> float:
         """Return the seconds until the service has a new address for www."""
         await self.declare(zone, "www", address)
@@ -286,6 +295,7 @@ async def test_an_edit_takes_as_many_requests_in_twenty_pages_as_in_one(cloud: C
     await cloud.add_pages("z1", 19)
 
     for owner, address in (("www", "192.0.2.2"), ("new", "192.0.2.3"), ("new", None)):
+        await cloud.finish_drift_checks()
         small = await cloud.count_edit("z0", owner, address)
         large = await cloud.count_edit("z1", owner, address)
         assert large == small <= 7
@@ -303,8 +313,7 @@ async def test_a_tracked_edit_takes_as_many_requests_in_a_zone_in_use_as_in_an_e
         cloud.add_other_owner(zone)
 
     for owner, address in (("www", "192.0.2.2"), ("new", "192.0.2.3")):
-        await cloud.restart()  # The drift checks are then over, and the next ones are far away.
-        await asyncio.sleep(60)
+        await cloud.finish_drift_checks()
         small = await cloud.count_edit("z0", owner, address)
         large = await cloud.count_edit("z1", owner, address)
         assert small <= large <= cloud.tracked_edit_requests
