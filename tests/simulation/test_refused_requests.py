@@ -8,7 +8,7 @@ from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from kube.objects import ObjectKey
 from tests.simulation.cluster import Object
-from tests.simulation.site import FOREIGN, OTHER_TEAM, SHOP, Site
+from tests.simulation.site import FOREIGN, HOSTED, OTHER_TEAM, PLATFORM, SHOP, Site, View, only, provider_ref
 from tests.simulation.test_frozen_names import blocked, classes, edit
 from tests.simulation.test_orphans import PROVIDERS, SETTLE_S, run_tracked_zone
 from tests.simulation.test_routes import grant
@@ -95,3 +95,22 @@ def test_refused_request_needs_no_confirmation_to_go() -> None:
         cluster.delete(new_namespace(OTHER_TEAM))
         cluster.world.sleep(SETTLE_S)
         assert (blocked(site), cluster.list(RECORD_SETS)) == (None, [])
+
+
+def test_refused_request_needs_a_confirmation_to_go_while_the_zone_moves(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Route 53 rejects the request as invalid, but the destination of the move publishes it."""
+    with run_tracked_zone("route53", admission=False) as (site, _):
+        cluster = site.cluster
+        cluster.backends["route53"].intercept_batches(monkeypatch, NEW, lambda: None)
+        expose(site, "www", NEW)
+        cluster.world.sleep(SETTLE_S)
+        destination = View(cluster, "next", site.domain)
+        cluster.apply(destination.zone_class())
+        zone_class = {"namespace": PLATFORM, "name": destination.name}
+        change_zone(site, moves=[{"zoneClassRef": zone_class, "provider": provider_ref(HOSTED)}])
+        destination.wait_for("www", NEW)
+        assert [each["reason"] for each in publications(cluster)] == ["ProviderInvalidRequest"]
+
+        edit(site, classes("alb"))
+        assert blocked(site) is not None
+        assert destination.answers("www") == only(NEW)
