@@ -20,6 +20,7 @@ from controllers.api.endpoint import EndpointConversion
 from controllers.api.group import (
     NAMESPACES,
     PROVIDERS,
+    RECORD_SETS,
     ZONES,
 )
 from controllers.api.provider import Provider, parse_provider
@@ -59,7 +60,7 @@ from kube.client import Client
 from kube.errors import KubeError, NotFound, ResourceNotServed
 from kube.informer import Informer
 from kube.leader_election import LeaderElector
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 
 T = TypeVar("T")
 
@@ -180,7 +181,9 @@ class Manager:
         self._client = client
         self._config = config
         self._core = CoreInformers.from_client(client, WithdrawalInformers.from_client(client))
-        self._recorder = EventRecorder(client, "dns-api", instance=config.identity, is_generated=self._is_generated)
+        self._recorder = EventRecorder(
+            client, "dns-api", instance=config.identity, is_generated=self._is_generated, find_uid=self._find_uid
+        )
         shared = SharedInformers(self._core.providers, self._core.zone_classes, self._core.all_units)
         shared.register_indexes()
         self._health = HealthMonitor(config.health)
@@ -361,6 +364,15 @@ class Manager:
     def _is_generated(self, key: ObjectKey) -> bool:
         record_set = self._core.record_sets.get(key)
         return record_set is not None and is_generated(record_set)
+
+    def _find_uid(self, reference: ObjectReference) -> str:
+        key = ObjectKey(reference.namespace, reference.name)
+        found: Zone | RecordSet | None = None
+        if reference.kind == ZONES.kind:
+            found = self._core.zones.get(key)
+        elif reference.kind == RECORD_SETS.kind:
+            found = self._core.record_sets.get(key)
+        return found.meta.uid if found is not None else ""
 
     def _build_auditor(self) -> Auditor:
         core = self._core

@@ -10,7 +10,7 @@ import asyncio
 import socket
 from collections import OrderedDict
 from collections.abc import Callable, Hashable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from enum import StrEnum
 from typing import Any, Final
@@ -48,6 +48,9 @@ class EventType(StrEnum):
 @dataclass(frozen=True, slots=True)
 class EventPolicy:
     """Queue size, global and per-object rate limits, and the window for aggregating repeats.
+
+    The `object_` limits apply to the Normal Events and the Warnings of an object separately, so that the steps of a few
+    quick edits do not suppress a Warning.
 
     The `normal_` limits apply to the Normal Events of one reason and kind of object in one namespace. Without them, a
     bulk load writes more Events than RecordSets, and they delay every Warning. The `routine_` limits apply in the same way
@@ -113,7 +116,11 @@ class _KeyedRateLimit:
 
 
 class EventRecorder:
-    """An asynchronous Event writer. `event` queues Events and `run` writes them."""
+    """An asynchronous Event writer. `event` queues Events and `run` writes them.
+
+    `find_uid` returns the UID of a referenced object, or "" if the object is unknown. `kubectl describe` selects Events
+    by UID, but a provider knows only the names of Zones and RecordSets. The recorder adds the UID for such callers.
+    """
 
     def __init__(
         self,
@@ -124,6 +131,7 @@ class EventRecorder:
         policy: EventPolicy | None = None,
         clock: Callable[[], datetime] = utc_now,
         is_generated: Callable[[ObjectKey], bool] = lambda _: False,
+        find_uid: Callable[[ObjectReference], str] = lambda _: "",
     ) -> None:
         self._client = client
         self._component = component
@@ -131,6 +139,7 @@ class EventRecorder:
         self._policy = policy or EventPolicy()
         self._clock = clock
         self._is_generated = is_generated
+        self._find_uid = find_uid
         self._pending: OrderedDict[_EventKey, _PendingEvent] = OrderedDict()
         self._recorded: LRUCache[_EventKey, _RecordedEvent] = LRUCache(_CACHE_SIZE)
         self._object_limit = _KeyedRateLimit(self._policy.object_rate_per_s, self._policy.object_burst)
@@ -152,6 +161,9 @@ class EventRecorder:
         related: ObjectReference | None = None,
     ) -> None:
         """Queue an Event about `regarding`, optionally referencing a `related` object."""
+        regarding = self._with_uid(regarding)
+        if related is not None:
+            related = self._with_uid(related)
         event_key = _EventKey(regarding, EventType(type), reason, message[:_MAX_MESSAGE_CHARS], related)
         now, group = self._clock(), (regarding.namespace, regarding.kind, reason)
         if (pending := self._pending.get(event_key)) is not None:
@@ -159,7 +171,7 @@ class EventRecorder:
             pending.last = now
         elif len(self._pending) >= self._policy.max_pending:
             metrics.EVENTS_DROPPED.labels("queue full").inc()
-        elif not self._object_limit.try_acquire(regarding):
+        elif not self._object_limit.try_acquire((regarding, event_key.type)):
             metrics.EVENTS_DROPPED.labels("too many about one object").inc()
         elif event_key.type is EventType.NORMAL and not self._normal_limit.try_acquire(group):
             metrics.EVENTS_DROPPED.labels("too many in one namespace").inc()
@@ -190,6 +202,9 @@ class EventRecorder:
                 event_key, pending = self._pending.popitem(last=False)
                 await self._write_with_retry(event_key, pending)
             self._wake.clear()
+
+    def _with_uid(self, reference: ObjectReference) -> ObjectReference:
+        return reference if reference.uid else replace(reference, uid=self._find_uid(reference))
 
     async def _write_with_retry(self, event_key: _EventKey, pending: _PendingEvent) -> None:
         for attempt in range(_MAX_ATTEMPTS):

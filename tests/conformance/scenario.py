@@ -8,6 +8,7 @@ from controllers.api.group import RECORD_SETS
 from controllers.runtime.recorder import EVENTS
 from tests.conformance.drivers import TTL, Driver, Object, RRset
 from tests.conformance.harness import OWNER, Harness, key_of, zone, zone_class
+from tests.support.events import is_shown_for_name
 from tests.support.installation import current_condition
 
 
@@ -80,8 +81,8 @@ class Scenario:
 
     def expect_event(self, manifest: Object, reason: str) -> None:
         for _ in self.harness.poll(lambda: f"no {reason} event"):
-            events = {(each["involvedObject"]["name"], each["reason"]) for each in self.harness.list_objects(EVENTS)}
-            if (manifest["metadata"]["name"], reason) in events:
+            events = [each for each in self.harness.list_objects(EVENTS) if each["reason"] == reason]
+            if any(is_shown_for_name(each, manifest["metadata"]["name"]) for each in events):
                 return
 
     def clean_up(self) -> None:

@@ -22,6 +22,7 @@ from kube.errors import NotFound, TooManyRequests
 from kube.objects import ResourceRef
 from tests.product.claim import ZONE, Claim, Record, zone_class
 from tests.server.client import DnsClient, records
+from tests.support.events import is_shown_for_name
 from tests.support.objects import zone
 
 TIMEOUT_S = 60.0
@@ -151,14 +152,14 @@ class Harness:
         async with asyncio.timeout(TIMEOUT_S):
             listing = await self.client.list(EVENTS, namespace=self.namespace)
             for obj in listing.items:
-                if (obj["involvedObject"]["name"], obj["reason"]) == (name, reason):
+                if is_shown_for_name(obj, name) and obj["reason"] == reason:
                     return obj
             version = listing.resource_version
             events = self.client.watch(EVENTS, resource_version=version, namespace=self.namespace, bookmarks=False)
             async with aclosing(events):
                 async for event in events:
                     obj = event.object
-                    if (obj["involvedObject"]["name"], obj["reason"]) == (name, reason):
+                    if is_shown_for_name(obj, name) and obj["reason"] == reason:
                         return obj
         raise AssertionError(f"there is no event {reason} about {name}")
 

@@ -229,7 +229,7 @@ def source_shows_its_state(trial: Trial) -> None:
         # A route follows its Gateway, and a Service precedes its EndpointSlice.
         *_, kind = (each["kind"] for each in path.objects(site, change) if each["kind"] != "EndpointSlice")
         own = (each for each in cluster.list(EVENTS) if each["metadata"]["namespace"] == change.author)
-        return [each for each in own if each["involvedObject"]["kind"] == kind]
+        return [each for each in own if each["involvedObject"]["kind"] == kind and "uid" in each["involvedObject"]]
 
     def expect(change: Change, reason: str, text: str) -> None:
         def is_shown() -> bool:

@@ -31,6 +31,7 @@ from tests.simulation.test_tracked_zone import (
     run_second_site,
     wait_for_records,
 )
+from tests.support.events import is_shown_for, is_shown_for_name
 from tests.support.objects import new_namespace
 
 pytestmark = pytest.mark.slow
@@ -108,8 +109,8 @@ def test_misspelt_class_is_reported_everywhere_and_undone_without_a_write_to_dns
     assert "4 names: api.example.test, cart.example.test" in (blocked(site) or {})["message"]
     assert CONFIRM_CHANGE in (condition(stored_zone(site), "Stalled") or {})["message"]
     warnings = [each for each in cluster.list(EVENTS) if each["type"] == "Warning"]
-    assert any("still published" in each["message"] for each in warnings if each["involvedObject"]["kind"] == "Zone")
-    assert any(each["reason"] == "HostnameFrozen" for each in warnings if each["involvedObject"]["name"] == "www")
+    assert any("still published" in each["message"] for each in warnings if is_shown_for(each, stored_zone(site)))
+    assert any(each["reason"] == "HostnameFrozen" for each in warnings if is_shown_for_name(each, "www"))
     assert REGISTRY.get_sample_value("dns_api_change_guard_held_zones") == 1
     doctor = cluster.cli.run("doctor")
     unwrapped = " ".join(doctor.stdout.split())

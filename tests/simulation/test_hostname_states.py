@@ -29,6 +29,7 @@ from tests.simulation.site import (
     create_namespaces,
     only,
 )
+from tests.support.events import is_shown_for_name
 
 SETTLE_S = 10.0
 ANNOTATION = "external-dns.alpha.kubernetes.io/"
@@ -64,7 +65,7 @@ def ingress(site: Site, namespace: str, *hosts: str, address: str = "192.0.2.9",
 
 def events(site: Site, namespace: str, name: str = "web") -> list[Object]:
     found = (each for each in site.cluster.list(EVENTS) if each["metadata"]["namespace"] == namespace)
-    own = (each for each in found if each["involvedObject"]["name"] == name)
+    own = (each for each in found if is_shown_for_name(each, name))
     # Timestamps are whole seconds.
     return sorted(own, key=lambda each: (each["lastTimestamp"], int(each["metadata"]["resourceVersion"])))
 

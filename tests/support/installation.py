@@ -43,6 +43,7 @@ from standalone.up.config import SYSTEM_NAMESPACE
 from standalone.up.install import install
 from tests.cluster.api import admin_access, installed_api, manager_access_for
 from tests.standalone.preinstalled import Installer, preinstalled_api
+from tests.support.events import is_shown_for_name
 from tests.support.objects import Fields, Object, manifest, new_namespace
 from tools.polling import TIMEOUT_S, wait_until
 
@@ -164,9 +165,9 @@ class ApiHarness:
         return _find_condition(await self.get(ref, name), kind)
 
     async def events(self, name: str | None = None) -> list[Object]:
-        """Return the Events about the objects with this name, or all Events."""
+        """Return the Events that `describe` shows for the objects with this name, or all Events."""
         listing = await self.client.list(EVENTS, namespace=self.default_namespace)
-        return [each for each in listing.items if name in (None, each["involvedObject"]["name"])]
+        return [each for each in listing.items if name is None or is_shown_for_name(each, name)]
 
     async def event_reasons(self, name: str) -> set[str]:
         return {each["reason"] for each in await self.events(name)}

@@ -22,6 +22,7 @@ from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from controllers.runtime.recorder import EVENTS
 from kube.errors import Invalid
 from tests.controllers.apps.conftest import NAMESPACE, PROVIDER, Harness, WriteBlocker, grant
+from tests.support.events import is_shown_for_name
 from tools.polling import wait_until
 
 pytestmark = pytest.mark.slow
@@ -278,7 +279,7 @@ async def test_unresolved_hostname_emits_event(harness: Harness) -> None:
 
     async def has_event() -> bool:
         events = (await harness.client.list(EVENTS, namespace=NAMESPACE)).items
-        return any((each["reason"], each["involvedObject"]["name"]) == ("ZoneNotFound", "one") for each in events)
+        return any(is_shown_for_name(each, "one") and each["reason"] == "ZoneNotFound" for each in events)
 
     await wait_until(has_event)
     await harness.zone("zone", "example.test")

@@ -12,6 +12,7 @@ from controllers.apps.source.gateway_plan import GATEWAYS
 from controllers.apps.source.plan import parse_targets
 from controllers.runtime.recorder import EVENTS
 from tests.controllers.apps.conftest import NAMESPACE, Harness
+from tests.support.events import is_shown_for_name
 from tools.control_plane import binary_dir
 from tools.polling import wait_until
 
@@ -84,7 +85,5 @@ async def test_gateway_publishes_only_valid_addresses(harness: Harness) -> None:
 
 async def has_event(harness: Harness, name: str, message: str) -> bool:
     events = (await harness.client.list(EVENTS, namespace=NAMESPACE)).items
-    found = [
-        each for each in events if (each["reason"], each["involvedObject"]["name"]) == ("EndpointTargetUnusable", name)
-    ]
+    found = [each for each in events if is_shown_for_name(each, name) and each["reason"] == "EndpointTargetUnusable"]
     return any(message in each["message"] for each in found)

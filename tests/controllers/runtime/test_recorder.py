@@ -186,6 +186,15 @@ async def test_event_survives_short_outage_and_is_dropped_after_long_outage(
     await eventually(lambda: dropped("api unavailable") == before + 1)
 
 
+async def test_normal_events_of_an_object_do_not_suppress_its_warnings(client: Client) -> None:
+    recorder = EventRecorder(client, "composer", policy=EventPolicy(object_burst=2))
+    for number in range(3):
+        recorder.event(ZONE, EventType.NORMAL, "Submitted", f"change {number}")
+    assert recorder.pending == 2
+    recorder.event(ZONE, EventType.WARNING, "ProviderConflict", "two zones have this name")
+    assert recorder.pending == 3
+
+
 async def test_event_queue_is_bounded(client: Client) -> None:
     recorder = EventRecorder(client, "composer", policy=EventPolicy(max_pending=10))
     for number in range(20_000):

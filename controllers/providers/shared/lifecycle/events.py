@@ -1,4 +1,4 @@
-"""Kubernetes Events about a Zone and its RecordSets. They omit UIDs because providers do not read those objects."""
+"""Kubernetes Events about a Zone and its RecordSets. Providers do not read those objects, so the recorder adds the UIDs."""
 
 from __future__ import annotations
 
