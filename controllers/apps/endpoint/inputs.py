@@ -25,10 +25,12 @@ from controllers.api.endpoint_group import (
 from controllers.api.meta import ProviderRef
 from controllers.api.provider import ProviderVersion
 from controllers.api.record_set import RecordSet, accepted_reason
+from controllers.api.server_group import group_of_class
 from controllers.api.source_history import current_settings
 from controllers.api.ttl import default_ttl_s
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import SourceSettings
+from controllers.api.zone_tree import Servers
 from controllers.apps.endpoint.selection import Claim, Placement, deciding_zones, domain_suffixes, is_usable, place
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, read_skipped_hostnames
@@ -120,6 +122,11 @@ class HostnameInputs:
 
     def default_ttl_s(self, zone: Zone) -> int:
         return default_ttl_s(self.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace)))
+
+    def servers_of(self, zone: Zone) -> Servers:
+        """Return who serves a Zone. The server group is unknown while the Zone's class is missing."""
+        zone_class = self.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
+        return Servers.of_zone(zone, group_of_class(zone_class) if zone_class is not None else None)
 
     def parameters_of(self, zone: Zone) -> Mapping[str, Any]:
         """Return the parameters of a Zone's class, or none if that is missing."""
