@@ -22,6 +22,7 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBERS, MAX_WEIGHT
+from controllers.api.traits import SettingScope
 from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone_sources import ParentKind, ServiceType, SourceKind
 from kube.objects import ResourceRef
@@ -220,17 +221,6 @@ class EndpointRouting(Model):
             json_schema_extra=_ATOMIC,
         ),
     ] = None
-
-
-class SettingScope(StrEnum):
-    """The providers at which a setting of a source steers traffic, by their name or by a feature that they have."""
-
-    ROUTE53 = "Route53"
-    CLOUDFLARE = "Cloudflare"
-    WEBHOOK = "Webhook"
-    ALIASES = "Aliases"
-    WEIGHTS = "Weights"
-    ROUTING_POLICIES = "RoutingPolicies"
 
 
 class UnusableSetting(Model):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from controllers.api.zone_sources import unsupported_defaults
+from controllers.api.traits import traits_of
 
 _TUNNEL_SUFFIX: Final = ".cfargotunnel.com"
 _DISCARD_ADDRESS: Final = "100::"  # RFC 6666
@@ -14,7 +14,7 @@ _PLACEHOLDERS: Final = frozenset({"192.0.2.0", "192.0.2.1"})
 
 def has_no_proxy(provider: str) -> bool:
     """Return whether a provider is known to have no proxy. A third party's may be Cloudflare."""
-    return "proxied" in unsupported_defaults(provider)
+    return traits_of(provider).has_proxy is False
 
 
 def is_tunnel(hostname: str) -> bool:

@@ -11,13 +11,11 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
-from controllers.api.group import GROUP
-from zonemodel.hosted_zone import GROUP as HOSTED
+from controllers.api.traits import traits_of
 from zonemodel.records import RecordBodies, RecordType, record_values
 from zonemodel.records.strict import CHECKED_TYPES, find_strict_problem
 
 MAX_TRANSFERABLE_RECORDS: Final = 100
-_TRANSFERRING_PROVIDERS: Final = (HOSTED, f"rfc2136.{GROUP}")
 
 
 class TransferProblem(NamedTuple):
@@ -32,7 +30,7 @@ def find_transfer_problem(
     provider: str, record_type: RecordType, bodies: RecordBodies, options: Mapping[str, Any] | None
 ) -> TransferProblem | None:
     """Return why a valid record set would stop the transfers of its zone."""
-    if provider not in _TRANSFERRING_PROVIDERS:
+    if not traits_of(provider).serves_transfers:
         return None
     values = bodies.rdata or record_values(record_type, bodies)
     # A transfer also has the values of weighted members, which the body need not list.

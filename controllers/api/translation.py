@@ -8,8 +8,8 @@ from typing import Any, Final
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import ROUTING, Routing, WeightedRouting, parse_routing
+from controllers.api.traits import Aliases, traits_of
 from controllers.api.ttl import DEFAULT_TTL_S
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import APEX
 from zonemodel.records import RecordType
 
@@ -37,7 +37,7 @@ def translate_spec(spec: RecordSetSpec, provider: ProviderRef) -> RecordSetSpec 
         update["options"] = {ROUTING: options[ROUTING]}
     if "alias" in options:
         target = options["alias"].get("dnsName") if isinstance(options["alias"], Mapping) else None
-        if provider.name != HOSTED or not target:
+        if traits_of(provider.name).aliases is not Aliases.BY_NAME or not target:
             return None
         update["options"] = {"alias": {"dnsName": target}}
     return spec.model_copy(update=update)
@@ -74,9 +74,9 @@ def depends_on_provider(options: Mapping[str, Any] | None) -> bool:
 
 
 def _supports_routing(provider: ProviderRef, routing: Mapping[str, Any]) -> bool:
-    """Return whether another provider's routing means the same here: health checks do, and weights if hosted."""
+    """Return whether another provider's routing means the same here: health checks do, and weights may."""
     try:
-        parse_routing(WeightedRouting if provider.name == HOSTED else Routing, routing)
+        parse_routing(WeightedRouting if traits_of(provider.name).accepts_translated_weights else Routing, routing)
     except ValueError:
         return False
     return True

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from pydantic import Field, WithJsonSchema
 
-from controllers.api.group import GROUP
 from controllers.api.meta import LabelSelector, NamespacedRef
+from controllers.api.traits import Aliases, traits_of
 from zonemodel.model import Model, encode_canonical
 from zonemodel.records import MAX_TTL_S
 
@@ -34,9 +34,6 @@ PRIVATE_NETWORKS: Final = tuple(
         *("0.0.0.0/8", "127.0.0.0/8", "::/127"),  # Unspecified and loopback
     )
 )
-CLOUDFLARE: Final = "cloudflare.dns.appthrust.io"
-_DEFAULT_PROVIDERS: Final = {"proxied": ("cloudflare",), "alias": ("route53", "hosted")}
-"""The defaults that only some of the built-in providers have."""
 _ATOMIC: Final = {"x-kubernetes-list-type": "atomic"}
 
 Network = IPv4Network | IPv6Network
@@ -314,10 +311,9 @@ def allows_hostname(patterns: HostnameFilter | None, hostname: str) -> bool:
 
 def unsupported_defaults(provider: str) -> list[str]:
     """Return the defaults that a built-in provider cannot turn on. Those of other providers are unknown."""
-    name, _, group = provider.partition(".")
-    if group != GROUP:
-        return []
-    return [field for field, providers in _DEFAULT_PROVIDERS.items() if name not in providers]
+    traits = traits_of(provider)
+    is_unsupported = {"proxied": traits.has_proxy is False, "alias": traits.aliases is Aliases.NONE}
+    return [field for field in is_unsupported if is_unsupported[field]]
 
 
 def parse_networks(text: str) -> tuple[Network, ...]:

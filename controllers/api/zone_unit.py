@@ -26,7 +26,6 @@ from controllers.api.condition import (
     find_refusal,
     is_condition_true,
 )
-from controllers.api.group import EXTERNAL
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.move import place_name
 from controllers.api.ownership import OwnershipStatus
@@ -34,13 +33,13 @@ from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
 from controllers.api.routing import HEALTH
 from controllers.api.server_group import PRIVATE_GROUP, group_of_class, is_private
+from controllers.api.traits import traits_of
 from controllers.api.ttl import TTL_ADJUSTMENT
 from controllers.api.zone import Secondary, Takeover
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_sources import HostnameFilter
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
@@ -326,7 +325,7 @@ class ZoneUnitSpec(Model):
     @property
     def has_unknown_group(self) -> bool:
         """Whether this is a hosted zone from the Go dns-api or a development version, which record no server group."""
-        return self.provider.name == HOSTED and self.zone.controller_name is None
+        return traits_of(self.provider.name).has_server_groups and self.zone.controller_name is None
 
 
 class PrivateProviderData(Model):
@@ -566,8 +565,8 @@ def holds_nothing(result: UnitRecordSetStatus, units: Sequence[ZoneUnit], at_nam
         return False
     if result.is_refusal:  # The provider keeps this result while it cannot list the zone.
         return find_refusal(status.zone.conditions) is None
-    # Hosted and external zones keep no state of an item's records, and report these reasons for live ones too.
-    if units[0].spec.provider.name in (HOSTED, EXTERNAL):
+    # A provider that keeps no state of an item's records reports these reasons for live ones too.
+    if not traits_of(units[0].spec.provider.name).reports_owned_records:
         return False
     return is_condition_true(status.zone.conditions, ConditionType.PROGRAMMED)
 

@@ -12,6 +12,7 @@ from controllers.api.derived import derivation_of
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.group import GROUP
 from controllers.api.server_group import group_of_zone
+from controllers.api.traits import traits_of
 from controllers.api.transfer_limit import find_transfer_problem
 from controllers.api.zone import Zone
 from controllers.audit.findings import AuditedRecord, AuditedZone
@@ -44,8 +45,9 @@ def read_zone(zone: Zone, server_group: str | None = None) -> AuditedZone:
     """Return a Zone without its records. `server_group` replaces the one in its status."""
     spec, group = zone.spec, group_of_zone(zone) if server_group is None else server_group
     is_hosted = spec.provider.name == HOSTED
-    # At any other provider, a zone can have records without a RecordSet.
-    is_declared = is_hosted and spec.secondary is None and not spec.catalog
+    is_declared = (
+        traits_of(spec.provider.name).has_only_declared_records and spec.secondary is None and not spec.catalog
+    )
     servers = tuple(each.rstrip(".").lower() for each in zone.status.name_servers)
     dnssec = Field("", zone.status.provider.data if zone.status.provider else None).child("dnssec")
     key_tags = frozenset(str(key.child("tag").value) for key in dnssec.child("keys").items())

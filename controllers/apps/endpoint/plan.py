@@ -48,10 +48,10 @@ from controllers.api.replacement import can_replace
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.api.routing import ROUTING
 from controllers.api.source_history import NO_SETTINGS, selected_by
+from controllers.api.traits import traits_of
 from controllers.api.translation import restate
 from controllers.api.ttl import AUTOMATIC_TTL, DEFAULT_TTL_S
 from controllers.api.zone import Zone
-from controllers.api.zone_sources import CLOUDFLARE
 from controllers.api.zone_unit import items_of
 from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
 from controllers.apps.endpoint.defaults import defaults_of, fill_options
@@ -340,7 +340,7 @@ def _literal_fragments(spec: HostnameSpec, zone: Zone, default_ttl_s: int) -> It
     name = relative_name(spec.hostname, zone)
     for kind in sorted({each.type for each in spec.records}):
         ttl_s = min(each.ttl or defaults_of(zone).ttl or default_ttl_s for each in spec.records if each.type == kind)
-        if ttl_s == AUTOMATIC_TTL and zone.spec.provider.name == CLOUDFLARE:
+        if ttl_s == AUTOMATIC_TTL and traits_of(zone.spec.provider.name).has_automatic_ttl:
             yield Fragment(type=kind, name=name, options={"ttl": "Auto"})
         else:
             yield Fragment(type=kind, name=name, ttl=ttl_s)

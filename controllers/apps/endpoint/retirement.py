@@ -15,7 +15,7 @@ from controllers.api.endpoint_group import (
     OWNER_NAMESPACE_LABEL,
     RETIREMENT_ANNOTATION,
 )
-from controllers.api.group import HOSTED_ZONES, RECORD_SETS
+from controllers.api.group import RECORD_SETS
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec, accepted_reason
 from controllers.api.record_withdrawal import (
@@ -25,6 +25,7 @@ from controllers.api.record_withdrawal import (
     RecordWithdrawal,
     address_label,
 )
+from controllers.api.traits import traits_of
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, HostnameInputs, lost_conflict, record_key
 from controllers.apps.endpoint.plan import GeneratedRecordSet
@@ -176,8 +177,8 @@ def _wants_withdrawals(zone: Zone, endpoint_annotations: Mapping[str, str]) -> b
     choices = (zone.meta.annotations.get(RETIREMENT_ANNOTATION), endpoint_annotations.get(RETIREMENT_ANNOTATION))
     if "disabled" in choices:
         return False
-    # Each withdrawal must be deleted by hand. In a hosted zone, Programmed already shows that a removal is served.
-    is_default = zone.spec.provider.name != HOSTED_ZONES.group
+    # Each withdrawal must be deleted by hand. At some providers, Programmed already shows that a removal is served.
+    is_default = not traits_of(zone.spec.provider.name).confirms_serving
     return is_default or "enabled" in choices
 
 

@@ -2,26 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Final
-
-from controllers.api.endpoint import MAX_TARGETS, EndpointRouting, HostnameSpec, RoutingSet, SettingScope, TargetType
-from controllers.api.group import GROUP
+from controllers.api.endpoint import MAX_TARGETS, EndpointRouting, HostnameSpec, RoutingSet, TargetType
 from controllers.api.proxy import has_no_proxy, is_tunnel
+from controllers.api.traits import SettingScope, traits_of
 from controllers.api.zone import Zone
-
-_FEATURES: Final = frozenset({SettingScope.ALIASES, SettingScope.WEIGHTS, SettingScope.ROUTING_POLICIES})
-_SCOPES: Final[dict[str, frozenset[SettingScope]]] = {
-    f"route53.{GROUP}": _FEATURES | {SettingScope.ROUTE53},
-    f"hosted.{GROUP}": frozenset({SettingScope.ALIASES, SettingScope.WEIGHTS}),
-    f"cloudflare.{GROUP}": frozenset({SettingScope.CLOUDFLARE}),
-    f"webhook.{GROUP}": frozenset({SettingScope.WEBHOOK}),
-    f"rfc2136.{GROUP}": frozenset(),
-    f"external.{GROUP}": frozenset(),
-}
 
 
 def _scopes_of(zone: Zone) -> frozenset[SettingScope]:
-    return _SCOPES.get(zone.spec.provider.name, _FEATURES)  # A third-party provider may have any feature.
+    return traits_of(zone.spec.provider.name).setting_scopes
 
 
 def find_unusable(spec: HostnameSpec, zone: Zone) -> str | None:

@@ -15,11 +15,11 @@ from controllers.api.endpoint import (
     EndpointOptions,
     EndpointReason,
     ProviderProperty,
-    SettingScope,
     UnusableSetting,
     first_of_each_scope,
 )
 from controllers.api.endpoint_group import ENDPOINT_GROUP
+from controllers.api.traits import SettingScope
 from controllers.apps.shared.hostnames import SkippedHostname, split_list
 from controllers.apps.source.plan import (
     KEEP,

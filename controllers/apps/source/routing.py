@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from controllers.api.endpoint import EndpointRouting, EndpointTarget, RoutingSet, SettingScope
+from controllers.api.endpoint import EndpointRouting, EndpointTarget, RoutingSet
 from controllers.api.endpoint_group import ENDPOINT_GROUP
 from controllers.api.routing import (
     MAX_CHECKED_VALUES,
@@ -15,6 +15,7 @@ from controllers.api.routing import (
     format_health_check,
     parse_health_check,
 )
+from controllers.api.traits import SettingScope
 from controllers.apps.shared.hostnames import split_list
 from controllers.apps.source.plan import classify_targets
 

@@ -244,7 +244,7 @@ class UpdateReconciler:
             await self._wait(scope, lambda: can_acknowledge(ZoneView(self._context, scope), touched))
         except TimeoutError:
             raise RejectedError(f"Timed out. Check the conditions of Zone {scope.zone}.", Rcode.SERVFAIL) from None
-        if not view.is_hosted or view.standby_units:
+        if not view.confirms_serving or view.standby_units:
             with suppress(TimeoutError):
                 await self._wait_for_progress(scope, touched, Progress.CONFIRMED, BRIEF_WAIT_S)
 

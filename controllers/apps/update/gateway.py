@@ -19,6 +19,7 @@ from dns.rdatatype import RdataType
 from structlog.typing import FilteringBoundLogger
 
 from controllers.api.server_group import group_of_zone
+from controllers.api.traits import traits_of
 from controllers.api.update_key import UpdateKey, tsig_name
 from controllers.apps.update.controller import Update, UpdateReconciler
 from controllers.apps.update.dyndns import AddressRequest, Code, HostResult, plan_addresses
@@ -42,7 +43,6 @@ from kube.errors import KubeError
 from kube.fairness import FairScheduler
 from kube.objects import ObjectKey
 from kube.ratelimit import TokenBucket
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import APEX, ancestors
 
 _DOMAIN_INDEX: Final = "update/domain"
@@ -268,10 +268,10 @@ class UpdateGateway:
     def _is_in_group(self, key: ObjectKey, group: str | None) -> bool:
         """Return whether a group's servers may show and change a zone. Only hosted zones belong to a group."""
         zone = self._context.zones.get(key)
-        if group is None or zone is None or zone.spec.provider.name != HOSTED:
+        if group is None or zone is None or not traits_of(zone.spec.provider.name).has_server_groups:
             return True
         standby = (unit.spec for unit in find_standby_units(self._context, zone))
-        if any(each.provider.name == HOSTED and each.zone.group == group for each in standby):
+        if any(traits_of(each.provider.name).has_server_groups and each.zone.group == group for each in standby):
             return True
         # Until the provider has reported on a zone, its group is unknown.
         return zone.status.provider is not None and group_of_zone(zone) == group

@@ -10,11 +10,11 @@ from dns.rdatatype import RdataType
 
 from controllers.api.condition import Condition, ConditionStatus, ConditionType, Reason, find_condition
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
+from controllers.api.traits import traits_of
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, items_of, results_of
 from controllers.apps.update.message import RejectedError
 from controllers.apps.update.plan import RRsetKey
 from controllers.apps.update.view import ZoneView
-from zonemodel.hosted_zone import GROUP as HOSTED
 
 _PROVIDER_REJECTIONS: Final = (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
 
@@ -42,11 +42,14 @@ def find_progress(view: ZoneView, touched: Collection[RRsetKey]) -> Progress:
 def can_acknowledge(view: ZoneView, touched: Collection[RRsetKey]) -> bool:
     """Return whether each hosted place serves the RRsets, and any other has them in its ZoneUnit. Raises RejectedError."""
     found = list(_progress_at_places(view, touched))
-    return all(progress >= (Progress.CONFIRMED if is_hosted else Progress.COMPOSED) for progress, is_hosted in found)
+    return all(
+        progress >= (Progress.CONFIRMED if confirms_serving else Progress.COMPOSED)
+        for progress, confirms_serving in found
+    )
 
 
 def _progress_at_places(view: ZoneView, touched: Collection[RRsetKey]) -> Iterator[tuple[Progress, bool]]:
-    """Yield the progress of each RecordSet at each place that resolvers may use, and whether that place is hosted."""
+    """Yield the progress of each RecordSet at each place that resolvers may use, and whether that place confirms serving."""
 
     def is_touched(records: RecordSetSpec | UnitRecordSet) -> bool:
         return (records.name, records.type.code) in touched or (records.name, RdataType.ANY) in touched
@@ -54,41 +57,44 @@ def _progress_at_places(view: ZoneView, touched: Collection[RRsetKey]) -> Iterat
     names = sorted({name for name, _ in touched})
     claims = [claim for claim in view.claims_at(names) if is_touched(claim.spec)]
     active, standby = view.units_at(names), view.standby_units
-    yield from _progress_at(active, claims, is_hosted=view.is_hosted)
+    yield from _progress_at(active, claims, confirms_serving=view.confirms_serving)
     if not standby:
         return
-    is_hosted = standby[0].spec.provider.name == HOSTED
-    yield from _progress_at(standby, claims, is_hosted=is_hosted)
+    confirms_serving = traits_of(standby[0].spec.provider.name).confirms_serving
+    yield from _progress_at(standby, claims, confirms_serving=confirms_serving)
     # A copy can outlast its RecordSet.
     originals = {item.key for item in items_of(active)}
     for item in items_of(standby):
         if item.key not in originals and is_touched(item):
-            yield _deletion_progress(item, is_hosted=is_hosted), is_hosted
+            yield _deletion_progress(item, confirms_serving=confirms_serving), confirms_serving
 
 
 def _progress_at(
-    units: Sequence[ZoneUnit], claims: Sequence[RecordSet], *, is_hosted: bool
+    units: Sequence[ZoneUnit], claims: Sequence[RecordSet], *, confirms_serving: bool
 ) -> Iterator[tuple[Progress, bool]]:
     items = {item.key: item for item in items_of(units)}
     results = {result.key: result for result in results_of(units)}
     for claim in claims:
         if is_active(claim):
-            yield _write_progress(claim, items.get(claim.key), results.get(claim.key), is_hosted=is_hosted), is_hosted
+            yield (
+                _write_progress(claim, items.get(claim.key), results.get(claim.key), confirms_serving=confirms_serving),
+                confirms_serving,
+            )
         else:
-            yield _deletion_progress(items.get(claim.key), is_hosted=is_hosted), is_hosted
+            yield _deletion_progress(items.get(claim.key), confirms_serving=confirms_serving), confirms_serving
 
 
-def _deletion_progress(item: UnitRecordSet | None, *, is_hosted: bool) -> Progress:
+def _deletion_progress(item: UnitRecordSet | None, *, confirms_serving: bool) -> Progress:
     if item is None:
         return Progress.CONFIRMED  # The item is removed once the provider has deleted the records.
     if not item.deletion_requested:
         return Progress.STORED
     # A deletion cannot conflict with anything, so there is no reason to wait for a cloud provider.
-    return Progress.COMPOSED if is_hosted else Progress.CONFIRMED
+    return Progress.COMPOSED if confirms_serving else Progress.CONFIRMED
 
 
 def _write_progress(
-    claim: RecordSet, item: UnitRecordSet | None, result: UnitRecordSetStatus | None, *, is_hosted: bool
+    claim: RecordSet, item: UnitRecordSet | None, result: UnitRecordSetStatus | None, *, confirms_serving: bool
 ) -> Progress:
     generation = claim.meta.generation
     own_conditions = [each for each in claim.status.conditions if each.observed_generation == generation]
@@ -102,7 +108,7 @@ def _write_progress(
     programmed = find_condition(reported, ConditionType.PROGRAMMED)
     if programmed is None:
         return Progress.COMPOSED
-    if is_hosted and not _is_served(programmed):
+    if confirms_serving and not _is_served(programmed):
         return Progress.COMPOSED
     return Progress.CONFIRMED
 

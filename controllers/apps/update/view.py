@@ -21,6 +21,7 @@ from controllers.api.condition import ConditionResult, ConditionStatus
 from controllers.api.derived import gives_way
 from controllers.api.group import HOSTED_ZONES
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
+from controllers.api.traits import traits_of
 from controllers.api.update_key import (
     ADOPTED_ANNOTATION,
     DYNAMIC_LABEL,
@@ -171,6 +172,7 @@ class ZoneView:
         self.zone = zone
         self.standby_units = find_standby_units(context, zone)
         self.is_hosted = self.units[0].spec.provider.name == HOSTED_ZONES.group
+        self.confirms_serving = traits_of(self.units[0].spec.provider.name).confirms_serving
         self._header = HostedZoneSpec()
         self._nodes: dict[str, dict[int, Content]] = {}
         self._sources: dict[str, dict[int, RecordSet | UnitRecordSet]] = {}

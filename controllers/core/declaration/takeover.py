@@ -173,7 +173,7 @@ class Handover:
 
     def _takes_from(self, family: Family, parent: Parent) -> bool:
         child = self._child
-        if not child.trusts(parent) or parent.is_read_only or parent.is_external:
+        if not child.trusts(parent) or parent.is_read_only or parent.is_written_by_hand:
             return False
         is_target = child.is_in_view_of(parent) and any(each is child for each in family.children_of(parent))
         return self._is_neighbor(parent) or (is_target and child.zone.spec.delegation is not None)

@@ -23,6 +23,7 @@ from controllers.api.condition import (
 )
 from controllers.api.derived import CHILD_DS, DELEGATION, source_of
 from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.traits import traits_of
 from controllers.api.ttl import minimum_ttl_s
 from controllers.api.zone_unit import UnitRecordSet, results_of
 from controllers.core.declaration.takeover import Handover
@@ -36,7 +37,6 @@ from controllers.core.state.delegation_records import (
 from controllers.core.state.family import Child, Family, Parent
 from controllers.generated.derived import DerivedPlan, DerivedRecord, plan_derived
 from kube.objects import ObjectKey
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.records import RecordType
 
 _SEVERITY: Final = (ConditionStatus.FALSE, ConditionStatus.UNKNOWN, ConditionStatus.TRUE)
@@ -201,7 +201,7 @@ class _ParentPlanner:
     def _find_obstacle(self) -> str:
         """Return why the parent cannot get a generated delegation, or ""."""
         parent = self._parent
-        if parent.is_read_only or parent.is_external:
+        if parent.is_read_only or parent.is_written_by_hand:
             return f"dns-api does not write to Zone {parent.key}. Add the NS records where that zone is edited."
         if parent.unit.deleting or (parent.zone is not None and parent.zone.deleting):
             return f"Zone {parent.key} is being deleted."
@@ -276,7 +276,8 @@ class _ParentPlanner:
     def _plan_ds(self, child: Child, referral: Sequence[RecordSetSpec]) -> list[RecordSetSpec]:
         parent, existing, records = self._parent, self._ds, child.cds
         # We do not manage the keys at other providers, so a child there gets DS records only on request.
-        is_maintained = child.zone.spec.provider.name == HOSTED or child.zone.spec.delegation is not None
+        manages_keys = traits_of(child.zone.spec.provider.name).manages_dnssec_keys
+        is_maintained = manages_keys or child.zone.spec.delegation is not None
         if records == () or parent.has_manual_ds or (existing is None and not is_maintained):
             return []
         ttl_s: int | None
@@ -314,7 +315,7 @@ class _ParentPlanner:
             return None
         if _asks(child):
             return self._evaluate_unmet_request(child, target)
-        if parent.is_read_only or parent.is_external or not child.name_servers:
+        if parent.is_read_only or parent.is_written_by_hand or not child.name_servers:
             return None  # Nothing is known, or there is nothing to delegate to.
         return self._explain_not_delegated(target)
 
@@ -334,7 +335,7 @@ class _ParentPlanner:
     def _has_passed_provider(self, cut: UnitRecordSet) -> bool:
         """Return whether the parent's provider can no longer block NS records for hiding unmanaged records."""
         parent = self._parent
-        if parent.is_external or parent.unit.spec.provider.name == HOSTED:
+        if parent.is_written_by_hand or traits_of(parent.unit.spec.provider.name).has_only_declared_records:
             return True
         results = results_of(self._family.lookups.units_of(parent.key))
         # A refusal means that the provider has unmanaged NS records at the name.

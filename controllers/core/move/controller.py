@@ -17,6 +17,7 @@ from controllers.api.move import Move, MovePhase, MoveStatus, MoveStep, StandbyS
 from controllers.api.ownership import OwnershipStatus
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
+from controllers.api.traits import traits_of
 from controllers.api.zone import Removal, Zone, count_switched, is_removal_requested, pending_move
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, find_missing_part, is_pruned
@@ -79,7 +80,6 @@ from kube.fairness import TimeSlice
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference
 from kube.timestamp import format_time, parse_time, utc_now
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import is_at_or_below
 
 POLL_S: Final = 5.0
@@ -455,7 +455,8 @@ class _Step:
         """Take one step to delete a place's ZoneUnits. Return the problems."""
         stored = self.memory.standby
         # A hosted zone stops answering with its ZoneUnits. Emptying it first would make it deny every name.
-        must_empty = erases and standby.units[0].spec.provider.name != HOSTED and not _is_released(standby)
+        keeps_zone = traits_of(standby.units[0].spec.provider.name).keeps_zone_after_deletion
+        must_empty = erases and keeps_zone and not _is_released(standby)
         if must_empty and self._shares_servers(standby):
             return ["Both places have a name server in common, which could lose the records. Remove deleteRecords."]
         if must_empty and stored.items:
@@ -472,7 +473,7 @@ class _Step:
     def _shares_servers(self, standby: ZoneInputs) -> bool:
         """Return whether both places may be one zone, which two identities or providers reach in different ways."""
         units = self.inputs.units
-        if not units or units[0].spec.provider.name == HOSTED:
+        if not units or traits_of(units[0].spec.provider.name).has_server_groups:
             return False
         return not set(name_servers_of(units)).isdisjoint(name_servers_of(standby.units))
 

@@ -12,11 +12,11 @@ from typing import Any, Final
 from controllers.api.condition import Cause, ConditionResult, Reason, condition_unknown
 from controllers.api.derived import derivation_of, is_generated
 from controllers.api.endpoint import CONVERTED_TYPES
-from controllers.api.group import GROUP
 from controllers.api.meta import ApiObject, NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec, RecordSetStatus
 from controllers.api.replacement import can_replace
 from controllers.api.routing import ROUTING
+from controllers.api.traits import Aliases, traits_of
 from controllers.api.translation import depends_on_provider
 from controllers.api.ttl import minimum_ttl_s
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, with_deletion_request, with_disabled
@@ -36,7 +36,6 @@ from controllers.core.state.parts import (
 )
 from controllers.core.state.places import find_failure
 from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import APEX
 from zonemodel.records import RecordBodies, RecordType
 
@@ -139,8 +138,8 @@ def without_contested(copies: Copies, active: MergedZoneUnit, stored: MergedZone
         # A first copy that lacked a published name would deny it, so an earlier generation's result is enough.
         return is_in_conflict(active, active.items[key])
 
-    # A hosted zone has no foreign records.
-    if not active.units or active.units[0].spec.provider.name == HOSTED:
+    # Only foreign records can contest a name.
+    if not active.units or traits_of(active.units[0].spec.provider.name).has_only_declared_records:
         return copies
     contested = {active.items[key].name for key in copies if is_contested(key)}
     # What a contested RecordSet replaces stays until it is decided.
@@ -167,8 +166,10 @@ def _has_portable_form(spec: RecordSetSpec, provider: ProviderRef) -> bool:
         return False
     if spec.name != APEX:
         return True
-    # The apex cannot have a CNAME. Only the aliases of Route 53 can be translated, into hosted ones.
-    return provider.name == f"route53.{GROUP}" if "alias" in options else spec.type is not RecordType.CNAME
+    if "alias" in options:
+        # An alias to a resource can be translated into an alias by name, but not the other way around.
+        return traits_of(provider.name).aliases is Aliases.BY_RESOURCE
+    return spec.type is not RecordType.CNAME  # The apex cannot have a CNAME.
 
 
 def plan_items(

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from controllers.api.condition import Reason
-from controllers.api.group import GROUP
 from controllers.api.record_set import RecordSet
+from controllers.api.traits import traits_of
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.delegation.plan import has_records, is_live
@@ -17,7 +17,6 @@ from controllers.core.state.inputs import ZoneInputs, zone_key_of
 from controllers.core.state.places import name_servers_of
 from zonemodel.records import RecordType
 
-RFC2136: Final = f"rfc2136.{GROUP}"
 _ZONE_IS_GONE: Final = (Reason.EXTERNAL_RESOURCE_NOT_FOUND, Reason.PROVIDER_ACCESS_DENIED)
 """Some servers deny the transfer of a zone that they do not have."""
 
@@ -43,7 +42,8 @@ def find_shadowing_servers(family: Family, child: Child, leaving: ZoneInputs) ->
     A server that has both a parent and its child answers from the child, and RFC 2136 cannot remove a zone.
     """
     status = leaving.units[0].status.zone
-    if leaving.units[0].spec.provider.name != RFC2136 or status is None or not status.name_servers:
+    traits = traits_of(leaving.units[0].spec.provider.name)
+    if not traits.may_shadow_delegation or status is None or not status.name_servers:
         return
     if any(each.reason in _ZONE_IS_GONE for each in status.conditions):
         return

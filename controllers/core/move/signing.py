@@ -13,9 +13,10 @@ from dns.dnssectypes import Algorithm
 
 from controllers.api.condition import ConditionType, find_condition
 from controllers.api.delegation import DNSKEYS_FIELD, read_cds, read_dnskeys
+from controllers.api.meta import ProviderRef
+from controllers.api.traits import traits_of
 from controllers.core.state.inputs import ZoneInputs, contracts_of
 from controllers.core.state.places import name_servers_of
-from zonemodel.hosted_zone import GROUP as HOSTED
 
 SIGNING_UNKNOWN: Final = "It is not known yet whether the zone is signed. See its conditions."
 _UNSIGN: Final = "or turn signing off and wait until the zone is unsigned"
@@ -28,13 +29,13 @@ def find_signing_obstacle(current: ZoneInputs, destination: ZoneInputs) -> str |
     # A provider whose first reconciles have all failed has reported only Programmed.
     reported = main.status.zone.conditions if main.status.zone is not None else ()
     has_result = bool(main.status.zone_data) or find_condition(reported, ConditionType.ACCEPTED) is not None
-    if main.spec.provider.name == HOSTED and not has_result:
+    if _manages_keys(main.spec.provider) and not has_result:
         return SIGNING_UNKNOWN
     keys = read_dnskeys(main.status.zone_data)
     if not keys:
         return None
     problem = f"The zone is signed with DNSSEC, but ZoneClass {zone_class.key}"
-    if zone_class.spec.provider.name != HOSTED:
+    if not _manages_keys(zone_class.spec.provider):
         return None if _reports_keys(destination) else f"{problem} cannot use its keys. Choose another, {_UNSIGN}."
 
     policy = (zone_class.spec.parameters or {}).get("dnssec") or {}
@@ -44,6 +45,10 @@ def find_signing_obstacle(current: ZoneInputs, destination: ZoneInputs) -> str |
     if algorithm is not None and not any(f" {algorithm.value} " in key for key in keys):
         return f"{problem} would change its algorithm to {algorithm.name}. Unset dnssec.algorithm until it has moved."
     return None
+
+
+def _manages_keys(provider: ProviderRef) -> bool:
+    return traits_of(provider.name).manages_dnssec_keys
 
 
 def _reports_keys(place: ZoneInputs) -> bool:
@@ -76,8 +81,8 @@ def _find_ds_mismatch(current: ZoneInputs, destination: ZoneInputs) -> Iterator[
         read_cds(old.status.zone_data),
         read_cds(new.status.zone_data),
     )
-    is_unsigned = not keys and (keys is not None or old.spec.provider.name == HOSTED)
-    gets_ds = current.zone.spec.delegation is not None or new.spec.provider.name == HOSTED
+    is_unsigned = not keys and (keys is not None or _manages_keys(old.spec.provider))
+    gets_ds = current.zone.spec.delegation is not None or _manages_keys(new.spec.provider)
     if is_unsigned and gets_ds and new_ds:
         yield (
             "The destination asks for a DS record, which would make the unsigned answers of the current place invalid. "
@@ -93,11 +98,11 @@ def _find_ds_mismatch(current: ZoneInputs, destination: ZoneInputs) -> Iterator[
 def _explain_key_transfer(current: ZoneInputs, destination: ZoneInputs) -> str:
     old, new = current.units[0].spec, destination.units[0].spec
     zone = old.zone.ref
-    if old.provider.name == new.provider.name == HOSTED:
+    if _manages_keys(old.provider) and _manages_keys(new.provider):
         return f"They are copied automatically. If this lasts, see `dns-api dnssec status {zone.key}`."
-    if old.provider.name == HOSTED:
+    if _manages_keys(old.provider):
         return f"Run `dns-api dnssec export {zone.key} --dir keys`, and have that server sign with exactly these."
-    if new.provider.name == HOSTED:
+    if _manages_keys(new.provider):
         group = f" --server-group {new.zone.group}" if new.zone.group else ""
         return f"Run `dns-api dnssec import --namespace {zone.namespace}{group} K*.key` with the files of all of them."
     return "Copy the key files to that server, and have it sign with exactly these."

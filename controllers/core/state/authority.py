@@ -30,6 +30,7 @@ from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import MOVE_TO
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
+from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
@@ -37,7 +38,6 @@ from controllers.core.state.grant import evaluate_grants, evaluate_zone_grant, i
 from controllers.core.state.name_servers import name_server_names
 from controllers.core.state.relatives import Relatives, claimed_names
 from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import APEX, ancestors, is_at_or_below
 from zonemodel.records import RecordType
 
@@ -149,7 +149,7 @@ class ZoneDirectory:
     def _find_replaced(self, zone: Zone) -> tuple[FullRef, ...]:
         """Return the hosted Zone that has a new Zone's domain and servers, followed by those that it replaced."""
         zone_class = self.zone_class(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
-        if zone_class is None or zone.spec.provider.name != HOSTED:
+        if zone_class is None or not traits_of(zone.spec.provider.name).has_server_groups:
             return ()
         for holder in self._holders(zone.spec.domain_name):
             if holder.spec.zone.find_class_mismatch(zone_class) is None:

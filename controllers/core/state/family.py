@@ -10,16 +10,16 @@ from typing import Any
 from controllers.api.condition import ConditionType, Reason, find_condition, is_condition_true
 from controllers.api.delegation import read_cds
 from controllers.api.derived import CHILD_DS, INCLUDED, derivation_of, is_generated_delegation, source_of
-from controllers.api.group import CONFIRM_CHANGE, EXTERNAL, KEEP_RECORDS, MOVE_TO
+from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, MOVE_TO
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
+from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, items_of
 from controllers.core.state.inputs import DOMAIN_INDEX, ZONE_INDEX, CoreInformers
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import ancestors
 from zonemodel.records import RecordType
 
@@ -90,8 +90,8 @@ class Parent:
         return zone.secondary is not None or bool(zone.catalog)
 
     @property
-    def is_external(self) -> bool:
-        return self.unit.spec.provider.name == EXTERNAL
+    def is_written_by_hand(self) -> bool:
+        return traits_of(self.unit.spec.provider.name).is_written_by_hand
 
     @property
     def retains_records(self) -> bool:
@@ -285,9 +285,9 @@ def find_lasting_delegation(informers: CoreInformers, zone: Zone) -> str:
 
 
 def _is_served_after_deletion(zone: Zone) -> bool:
-    annotations, provider = zone.meta.annotations, zone.spec.provider.name
-    is_kept_at_provider = provider != HOSTED and annotations.get(KEEP_RECORDS) == zone.meta.uid
-    return is_kept_at_provider or provider == EXTERNAL or MOVE_TO in annotations
+    annotations, traits = zone.meta.annotations, traits_of(zone.spec.provider.name)
+    is_kept_at_provider = traits.keeps_zone_after_deletion and annotations.get(KEEP_RECORDS) == zone.meta.uid
+    return is_kept_at_provider or traits.is_written_by_hand or MOVE_TO in annotations
 
 
 def _find_unremovable_ns(parent: Parent) -> UnitRecordSet | None:

@@ -26,6 +26,7 @@ from controllers.api.condition import (
 )
 from controllers.api.derived import gives_way
 from controllers.api.record_set import RecordSet
+from controllers.api.traits import traits_of
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit
 from kube.objects import ObjectKey
@@ -175,7 +176,7 @@ class Relatives:
         # While the provider retries a refused item, its result shows no refusal. So only records are proof.
         has_records = result is not None and result.has_records
         is_parent = unit.spec.zone.domain_name in ancestors(self.zone.spec.domain_name)
-        if has_records or not is_parent or unit.spec.provider.name == HOSTED:
+        if has_records or not is_parent or traits_of(unit.spec.provider.name).has_only_declared_records:
             return
         # Someone else's delegation explains a refusal, and hides whatever records the parent has.
         if not self._has_foreign_delegation:

@@ -10,11 +10,11 @@ from typing import Final
 from controllers.api.pattern import Pattern, PatternError
 from controllers.api.record_withdrawal import is_canonical_address
 from controllers.api.reverse import MAX_FORWARD_ZONES
+from controllers.api.traits import traits_of
 from controllers.api.translation import PORTABLE_TTLS_S
 from controllers.api.ttl import AUTOMATIC_TTL
 from controllers.api.zone_sources import (
     ANY,
-    CLOUDFLARE,
     MAX_LIST_ITEMS,
     MAX_SELECTORS,
     PRIVATE,
@@ -89,7 +89,8 @@ def validate_provider_defaults(spec: Field) -> Iterator[FieldError]:
             expected = f"no value, because {providers[0]} does not support this default"
             yield defaults.child(name).error(expected, FieldErrorType.FORBIDDEN)
     ttl_s = defaults.child("ttl").integer or AUTOMATIC_TTL
-    if set(providers) == {CLOUDFLARE} and ttl_s != AUTOMATIC_TTL and ttl_s not in PORTABLE_TTLS_S:
+    all_have_automatic_ttl = all(traits_of(each).has_automatic_ttl for each in providers)
+    if all_have_automatic_ttl and ttl_s != AUTOMATIC_TTL and ttl_s not in PORTABLE_TTLS_S:
         allowed = f"{AUTOMATIC_TTL} for automatic, or {PORTABLE_TTLS_S[0]} to {PORTABLE_TTLS_S[-1]} at Cloudflare"
         yield defaults.child("ttl").error(allowed)
 

@@ -35,9 +35,10 @@ from controllers.api.ownership import OwnershipStatus
 from controllers.api.proxy import has_no_proxy, is_tunnel
 from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus, is_active
 from controllers.api.record_withdrawal import RecordWithdrawalStatus
+from controllers.api.traits import traits_of
 from controllers.api.ttl import read_ttl_adjustment
 from controllers.api.zone import BlockedChange, ProviderData, Removal, Zone, ZoneStatus
-from controllers.api.zone_sources import CLOUDFLARE, SourceHistory
+from controllers.api.zone_sources import SourceHistory
 from controllers.api.zone_unit import PrivateProviderData, UnitRecordSet, UnitRecordSetStatus, ZoneUnit
 from controllers.core.state.parts import item_matches_claim
 from controllers.core.state.places import find_failure, served_by
@@ -277,7 +278,7 @@ def _is_unproxied_tunnel(claim: RecordSet, provider: ProviderRef) -> bool:
     spec = claim.spec
     if spec.cname is None or not is_tunnel(spec.cname.target):
         return False
-    if provider.name == CLOUDFLARE:
+    if traits_of(provider.name).has_proxy:
         return not (spec.options or {}).get("proxied")
     return has_no_proxy(provider.name)
 

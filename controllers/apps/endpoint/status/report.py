@@ -42,6 +42,7 @@ from controllers.api.endpoint import (
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
+from controllers.api.traits import traits_of
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import PRIVATE_NETWORKS, is_in_networks
 from controllers.apps.endpoint.conversion_client import EndpointFailure
@@ -49,7 +50,7 @@ from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, plan_without_zone, report_unused_targets
 from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.selection import Verdict
-from controllers.apps.endpoint.status.reach import PUBLIC_PROVIDERS, is_private_zone
+from controllers.apps.endpoint.status.reach import is_private_zone
 from controllers.apps.endpoint.status.state import (
     explain,
     find_answering,
@@ -271,7 +272,7 @@ def _placement_statuses(source: EndpointRecordSet, inputs: HostnameInputs) -> tu
 
 
 def _warn_of_private_addresses(zone: Zone, verdict: Verdict, inputs: HostnameInputs) -> str | None:
-    if zone.spec.provider.name not in PUBLIC_PROVIDERS or is_private_zone(zone, inputs):
+    if not traits_of(zone.spec.provider.name).is_public or is_private_zone(zone, inputs):
         return None
     addresses = [each.value for each in verdict.targets if each.type is TargetType.IP_ADDRESS]
     private = list(filter(_is_private, addresses))

@@ -33,9 +33,9 @@ from controllers.api.endpoint import (
     Publication,
 )
 from controllers.api.equal_requests import is_answered_by, weighted_members
-from controllers.api.group import EXTERNAL
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.record_set import RecordSet, is_active
+from controllers.api.traits import traits_of
 from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, HostnameInputs, allowed_zones, has_conflict, record_key
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, is_programmed
 from controllers.apps.endpoint.selection import Claim, Verdict, candidate_zones, explain_left_out
@@ -332,7 +332,7 @@ def _with_ownership_cause(state: Publication, cause: Cause | None) -> Publicatio
 
 def _waits_for_operator(existing: RecordSet, inputs: HostnameInputs) -> bool:
     zone = inputs.zone_for(existing)
-    return zone is not None and zone.spec.provider.name == EXTERNAL
+    return zone is not None and traits_of(zone.spec.provider.name).is_written_by_hand
 
 
 def _explain_condition(state: HostnameState, condition: Condition) -> Publication:

@@ -229,7 +229,7 @@ async def test_progress_of_a_write(
     results = (UnitRecordSetStatus.model_validate(stored),)
     put(gateway.context.zone_units, replace(unit, status=unit.status.model_copy(update={"record_sets": results})))
     view = gateway.view()
-    for view.is_hosted, expected in ((True, hosted), (False, cloud)):
+    for view.confirms_serving, expected in ((True, hosted), (False, cloud)):
         if expected is None:
             with pytest.raises(RejectedError, match="ProviderConflict"):
                 find_progress(view, [WWW])
@@ -243,7 +243,7 @@ async def test_progress_of_a_deletion_and_of_a_rejected_record_set(gateway: Gate
     assert find_progress(gateway.view(), [WWW]) == Progress.STORED
     put(gateway.context.zone_units, unit_of(dynamic(), deletion_requested=True))
     view = gateway.view()
-    for view.is_hosted, expected in ((True, Progress.COMPOSED), (False, Progress.CONFIRMED)):
+    for view.confirms_serving, expected in ((True, Progress.COMPOSED), (False, Progress.CONFIRMED)):
         assert find_progress(view, [WWW]) == expected
 
     status = RecordSetStatus.model_validate({"conditions": [build.condition("Accepted", "False", "RecordSetConflict")]})

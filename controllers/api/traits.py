@@ -1,0 +1,153 @@
+"""What each provider does, for the code outside `controllers/providers/` that must treat providers differently.
+
+Ask `traits_of(name)` instead of comparing a provider's name. A new provider then adds one row to `TRAITS`, and no
+caller changes. Commands read this module, so it imports neither a provider nor a provider's SDK.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum, StrEnum, auto
+from types import MappingProxyType
+from typing import Final
+
+from controllers.api.group import EXTERNAL, GROUP
+from zonemodel.hosted_zone import GROUP as HOSTED
+
+
+class SettingScope(StrEnum):
+    """The providers at which a setting of a source steers traffic, by their name or by a feature that they have."""
+
+    ROUTE53 = "Route53"
+    CLOUDFLARE = "Cloudflare"
+    WEBHOOK = "Webhook"
+    ALIASES = "Aliases"
+    WEIGHTS = "Weights"
+    ROUTING_POLICIES = "RoutingPolicies"
+
+
+class Aliases(Enum):
+    """The form of `options.alias` that a provider's RecordSets have."""
+
+    UNKNOWN = auto()
+    NONE = auto()
+    BY_NAME = auto()
+    """The alias needs only `dnsName`, so the alias of another provider can be translated into it."""
+    BY_RESOURCE = auto()
+    """The alias has `dnsName`, and also identifies its target at the provider, as by a hosted zone ID."""
+
+
+_ALL_FEATURES: Final = frozenset({SettingScope.ALIASES, SettingScope.WEIGHTS, SettingScope.ROUTING_POLICIES})
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProviderTraits:
+    """The behavior of one provider. The defaults are what we assume of a provider that we do not know.
+
+    Attributes:
+        creates_zones: Whether the provider can create a zone, or None if that is unknown.
+        keeps_zone_after_deletion: Whether the name servers can go on serving a zone after its ZoneUnits are deleted.
+        has_server_groups: Whether a ZoneClass selects a server group, which serves all zones of that group.
+        is_public: Whether anyone can query a zone, unless its ZoneClass is private.
+        may_shadow_delegation: Whether a server that has a parent zone can also have a child zone that the provider
+            cannot remove. That server answers from the child, wherever the parent delegates it.
+        serves_transfers: Whether secondaries may transfer the zones, so that record sets must keep to their limits.
+        manages_dnssec_keys: Whether dns-api has the keys of a signed zone. A zone that reports no keys is unsigned.
+        has_only_declared_records: Whether a primary zone has no records beside those that its objects declare.
+        is_written_by_hand: Whether the provider only observes a zone, and an operator makes each change.
+        reports_owned_records: Whether a RecordSet's result shows that the provider has records for that RecordSet.
+        confirms_serving: Whether the Programmed condition says when the name servers serve a change.
+        has_automatic_ttl: Whether `options.ttl: Auto` lets the provider choose the TTL.
+        has_proxy: Whether `options.proxied` puts a proxy in front of a name, or None if that is unknown.
+        aliases: The form of the provider's aliases.
+        accepts_translated_weights: Whether the weighted routing of another provider's RecordSet means the same here.
+        setting_scopes: The annotations of sources that the provider acts on.
+    """
+
+    creates_zones: bool | None = None
+    keeps_zone_after_deletion: bool = True
+    has_server_groups: bool = False
+    is_public: bool = False
+    may_shadow_delegation: bool = False
+    serves_transfers: bool = False
+    manages_dnssec_keys: bool = False
+    has_only_declared_records: bool = False
+    is_written_by_hand: bool = False
+    reports_owned_records: bool = True
+    confirms_serving: bool = False
+    has_automatic_ttl: bool = False
+    has_proxy: bool | None = None
+    aliases: Aliases = Aliases.UNKNOWN
+    accepts_translated_weights: bool = False
+    setting_scopes: frozenset[SettingScope] = _ALL_FEATURES
+
+
+TRAITS: Final[Mapping[str, ProviderTraits]] = MappingProxyType(
+    {
+        HOSTED: ProviderTraits(
+            creates_zones=True,
+            keeps_zone_after_deletion=False,
+            has_server_groups=True,
+            serves_transfers=True,
+            manages_dnssec_keys=True,
+            has_only_declared_records=True,
+            reports_owned_records=False,
+            confirms_serving=True,
+            has_proxy=False,
+            aliases=Aliases.BY_NAME,
+            accepts_translated_weights=True,
+            setting_scopes=frozenset({SettingScope.ALIASES, SettingScope.WEIGHTS}),
+        ),
+        f"route53.{GROUP}": ProviderTraits(
+            creates_zones=True,
+            is_public=True,
+            has_proxy=False,
+            aliases=Aliases.BY_RESOURCE,
+            setting_scopes=_ALL_FEATURES | {SettingScope.ROUTE53},
+        ),
+        f"cloudflare.{GROUP}": ProviderTraits(
+            creates_zones=True,
+            is_public=True,
+            has_automatic_ttl=True,
+            has_proxy=True,
+            aliases=Aliases.NONE,
+            setting_scopes=frozenset({SettingScope.CLOUDFLARE}),
+        ),
+        f"rfc2136.{GROUP}": ProviderTraits(
+            creates_zones=False,
+            may_shadow_delegation=True,
+            serves_transfers=True,
+            has_proxy=False,
+            aliases=Aliases.NONE,
+            setting_scopes=frozenset(),
+        ),
+        f"webhook.{GROUP}": ProviderTraits(
+            creates_zones=False,
+            has_proxy=False,
+            aliases=Aliases.NONE,
+            setting_scopes=frozenset({SettingScope.WEBHOOK}),
+        ),
+        EXTERNAL: ProviderTraits(
+            creates_zones=False,
+            is_written_by_hand=True,
+            reports_owned_records=False,
+            has_proxy=False,
+            aliases=Aliases.NONE,
+            setting_scopes=frozenset(),
+        ),
+    }
+)
+"""The built-in providers, by the name of their Provider."""
+
+_THIRD_PARTY: Final = ProviderTraits()
+_UNLISTED_BUILT_IN: Final = ProviderTraits(has_proxy=False, aliases=Aliases.NONE)
+"""A provider in this project's API group has a proxy or aliases only if its row in `TRAITS` says so."""
+
+
+def traits_of(provider: str) -> ProviderTraits:
+    """Return the traits of the Provider with this full name, such as `hosted.dns.appthrust.io`. Any name is allowed."""
+    if provider in TRAITS:
+        return TRAITS[provider]
+    is_in_our_group = provider.partition(".")[2] == GROUP
+    return _UNLISTED_BUILT_IN if is_in_our_group else _THIRD_PARTY
