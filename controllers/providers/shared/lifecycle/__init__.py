@@ -17,9 +17,10 @@ One reconcile runs through these modules:
 | `registry_import` | At the first connection, read external-dns's `registry`. |
 | `propagation` | Poll the pending changes. |
 | `selection` | Choose the names to read. |
-| `record_set` | List the records, then use the next six modules. |
+| `record_set` | List the records, then use the next seven modules. |
 | `holders` | Say whose each record is, and which requests may have it. |
 | `plan` | Compute each RecordSet's change. |
+| `rules` | Rewrite the plans with the next three modules, in a fixed order. |
 | `ownership` | Check the changes against the zone's ownership records, and keep those up to date. |
 | `gate` | Refuse a tenant's new records at hostnames that someone else holds. |
 | `backoff` | Hold back changes that were recently rejected. |

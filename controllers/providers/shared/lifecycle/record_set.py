@@ -2,6 +2,7 @@
 
 A RecordSet is Programmed only when a listing shows its records, never because a request succeeded. A change that is
 still propagating delays that, and the end of a deletion, but no other change. See ADR 0032.
+`rules.py` lists the rules that rewrite the plans, in order.
 """
 
 from __future__ import annotations
@@ -26,24 +27,23 @@ from controllers.providers.shared.lifecycle.batch import Submission, plans_of, s
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
 from controllers.providers.shared.lifecycle.events import ADOPTED, ORPHAN_NOT_DELETED, RETAINED, ZoneEvents
 from controllers.providers.shared.lifecycle.events import DELETED as DELETED_EVENT
-from controllers.providers.shared.lifecycle.gate import (
-    block_hiding_cuts,
-    block_intruders,
-    block_registry_entry,
-    defer_next_holders,
-    detach_refused,
-    is_new_cut,
-)
+from controllers.providers.shared.lifecycle.gate import is_new_cut
 from controllers.providers.shared.lifecycle.holders import Holders
 from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone
-from controllers.providers.shared.lifecycle.ownership.orphans import plan_leftovers
 from controllers.providers.shared.lifecycle.ownership.tracker import OwnershipTracker, Tracking
 from controllers.providers.shared.lifecycle.peers import share_ttl
 from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, States, add_ids
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend
 from controllers.providers.shared.lifecycle.registry import Heir
 from controllers.providers.shared.lifecycle.registry_cleanup import RegistryCleanup
-from controllers.providers.shared.lifecycle.registry_import import ImportPhase, RegistryImporter
+from controllers.providers.shared.lifecycle.registry_import import RegistryImporter
+from controllers.providers.shared.lifecycle.rules import (
+    REVIEW_RULES,
+    SENDING_RULES,
+    ReviewInputs,
+    SendingInputs,
+    apply_rules,
+)
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
 from controllers.runtime.metrics import DRIFT_REPAIRS
@@ -98,7 +98,8 @@ async def plan_and_review(
     codec = planner.provider.codec
     writable = await time_slice.collect(share_ttl(codec, item, listing, saved[item.key].ids) for item in holders.items)
     items = codec.abilities.resolve_targets(writable, planner.zone.id, listing)
-    # These plans say how much of the snapshot to read. They are final unless it has a say in them.
+    # Plan once without ownership data, to find out which ownership entries to read. Plan again only if those entries
+    # can change the result.
     plans = await time_slice.collect(replace(planner, holders=holders).plan(items, saved))
     if tracker is not None and (review := await tracker.read(plans, saved, holders.heirs)):
         holders = replace(holders, claims=review.claims)
@@ -106,12 +107,7 @@ async def plan_and_review(
             plans = await time_slice.collect(replace(planner, holders=holders).plan(items, saved))
         if kept_ids := review.find_kept_ids(plans):
             plans = await time_slice.collect(replace(planner, holders=holders, kept_ids=kept_ids).plan(items, saved))
-    if tracker is not None:
-        plans = await time_slice.collect(holders.mark_unrecovered(tracker.check(plan)) for plan in plans)
-    plans = await time_slice.collect(block_intruders(block_hiding_cuts(plans, saved, listing), saved, holders))
-    confirmed = tracker.review_orphans(plans, holders) if tracker is not None else []
-    deletions = {plan.key: plan for plan in (*plan_leftovers(holders, plans), *confirmed)}
-    return planner.block_unsafe([*plans, *deletions.values()])
+    return await apply_rules(REVIEW_RULES, plans, ReviewInputs(planner, holders, saved, tracker), time_slice)
 
 
 @dataclass(frozen=True, slots=True)
@@ -316,16 +312,15 @@ class RecordSetSyncer:
     async def _plan(self, planner: Planner, holders: Holders, tracker: OwnershipTracker | None) -> list[Plan]:
         """Plan all items, block what must not be sent, and publish the ownership entries that must come first."""
         plans = await plan_and_review(planner, holders, self.store.record_sets, tracker)
-        if self.store.registry_import.phase is ImportPhase.DONE:
-            plans = list(map(block_registry_entry, plans))
-        plans = self.backoff.hold_back(plans, planner.listing, self.store.is_propagating)
-        plans = defer_next_holders(plans, self.store.is_propagating)
-        plans = planner.couple_replacements(detach_refused(plans, holders.zone_namespace))
-        if self.retains_records:
-            # Only its replacement can remove a retained record, and that may have been refused.
-            plans = [plan.keep_records() if _deletes_alone(plan) else plan for plan in plans]
+        inputs = SendingInputs(planner, holders.zone_namespace, self.store, self.backoff)
+        plans = await apply_rules(SENDING_RULES, plans, inputs, TimeSlice())
         if tracker is None:
             return plans
+        # A failure to publish blocks plans, and must then also block the other side of their replacements.
+        return planner.couple_replacements(await self._publish_entries(plans, tracker))
+
+    async def _publish_entries(self, plans: Sequence[Plan], tracker: OwnershipTracker) -> list[Plan]:
+        """Publish the ownership entries that must precede the changes, and block the plans whose entries are missing."""
         # An edit waits for these entries, so write only those of the creations that this sync can send.
         selected = {plan.key for plan in plans_of(select_batches(plans, self.zone.limits, self.backoff.history_of))}
         # If the service takes one change at a time, new entries would forever keep out the records of the last ones.
@@ -336,8 +331,7 @@ class RecordSetSyncer:
         has_lost_change = any(plan.key in selected and plan.change is None for plan in published)
         if later and has_lost_change and tracker.transient_error is None:
             published = await tracker.publish(plans)  # Entries that cannot be written must not fill every batch.
-        # A failure to publish blocks plans, and must then also block the other side of their replacements.
-        return planner.couple_replacements(published)
+        return published
 
     def _emit_plan_events(self, plans: Sequence[Plan]) -> None:
         propagation = self.backend.abilities.propagation
@@ -478,10 +472,6 @@ def _needs_next_sync(plan: Plan, submission: Submission) -> bool:
 
 def _only_creates(plan: Plan) -> bool:
     return plan.change is not None and not (plan.owned or plan.adopts or plan.is_atomic or plan.item.deleting)
-
-
-def _deletes_alone(plan: Plan) -> bool:
-    return plan.item.deleting and plan.change is not None and not plan.is_atomic and not plan.is_orphan
 
 
 def _change_of(plan: Plan) -> Change:
