@@ -109,7 +109,6 @@ class LeaderElector:
         self._clock = clock
         self._observed: _ObservedLease | None = None
         self._log = _log.bind(lease=f"{namespace}/{name}", identity=identity)
-        self._leading = False
         self._leader_gauge = metrics.LEADER_STATUS.labels(name)
         self._leader_gauge.set(0)
         self._needs_release = False
@@ -117,10 +116,6 @@ class LeaderElector:
         self._renewed_at = -math.inf
         self._valid_until = -math.inf
         """A deadline on the `system.boot_time` clock."""
-
-    @property
-    def leading(self) -> bool:
-        return self._leading
 
     @property
     def leader(self) -> str:
@@ -153,7 +148,6 @@ class LeaderElector:
         term = _LeaderTerm(self._is_lease_valid)
         leader_task = asyncio.ensure_future(_run_fenced(on_started, term))
         renewal = asyncio.ensure_future(self._renew_until_lost(term))
-        self._leading = True
         self._leader_gauge.set(1)
         try:
             await asyncio.wait({leader_task, renewal}, return_when=asyncio.FIRST_COMPLETED)
@@ -165,7 +159,6 @@ class LeaderElector:
             leader_task.result()
             return True
         finally:
-            self._leading = False
             self._leader_gauge.set(0)
             try:
                 await self._cancel_tasks(leader_task, renewal)

@@ -69,13 +69,6 @@ async def clean_up(backend: Backend, state: ZoneState, owner: OwnerID, layout: L
     return CleanupResult(manifests, pages)
 
 
-async def remove_page(backend: Backend, owner: OwnerID, digest: Digest, layout: Layout) -> int:
-    """Delete a page, keeping other TXT values at its name. Return the number deleted. Raises BackendError."""
-    texts = await _find_page(backend, owner, digest, layout)
-    await delete_all_and_verify(backend, texts)
-    return len(texts)
-
-
 async def _find_page(backend: Backend, owner: OwnerID, digest: Digest, layout: Layout) -> list[TxtRecord]:
     name = page_name(backend.zone, owner, digest, layout)
     return [TxtRecord(name, value) for value in await backend.read_txt(name) if compute_digest(value) == digest]

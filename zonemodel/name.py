@@ -140,11 +140,6 @@ def is_within(name: WireName, apex: WireName) -> bool:
     return start == end
 
 
-def from_labels(labels: list[bytes]) -> WireName:
-    """Encode labels, leftmost first, as a wire-format name."""
-    return WireName(b"".join(bytes((len(label),)) + label for label in labels) + b"\0")
-
-
 def validate_host_name(text: str) -> str | None:
     """Return an error message if `text` is not a canonical host name (RFC 1123 section 2.1)."""
     return _validate_spelling(text) or _validate_labels(text, _LDH, "[a-z0-9-]")

@@ -37,13 +37,8 @@ LOOKUP_DEADLINE_S: Final = 15.0
 RecordsByZone = dict[ObjectKey, list[AuditedRecord]]
 
 
-async def audit_zones(reader: Reader) -> list[AuditFinding]:
-    """Return the findings that the user can see and that are not dismissed. Raises KubeError or LowMemoryError."""
-    return [each for each in await list_findings(reader) if not each.is_dismissed]
-
-
 async def audit_names(reader: Reader, names: Collection[str]) -> list[AuditFinding]:
-    """Like `audit_zones`, for the records at `names`."""
+    """Like `list_findings`, but only for the records at `names`, and without the dismissed findings."""
     near = Neighborhood(reader)
     try:
         await near.follow(names)
@@ -60,7 +55,7 @@ async def audit_names(reader: Reader, names: Collection[str]) -> list[AuditFindi
 
 
 async def list_findings(reader: Reader) -> list[AuditFinding]:
-    """Like `audit_zones`, but include the dismissed findings."""
+    """Return the findings that the user can see, including dismissed ones. Raises KubeError or LowMemoryError."""
     return await run_audit(reader, await read_all_zones(reader))
 
 

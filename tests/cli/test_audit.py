@@ -32,7 +32,7 @@ from kube.errors import Forbidden
 from kube.objects import ObjectKey, ResourceRef
 from operations.change.audit import find_change_warnings
 from operations.change.records import Change
-from operations.diagnose.audit import audit_zones
+from operations.diagnose.audit import list_findings
 from operations.read.reader import Reader
 from operations.read.store import Record
 from tests.cli.command import Cli
@@ -69,7 +69,7 @@ def sleep(duration_s: float) -> None:
 def findings(up: Up, namespace: str) -> list[AuditFinding]:
     async def read() -> list[AuditFinding]:
         async with connect(up.kubeconfig) as client:
-            return await audit_zones(Reader(client, namespace))
+            return [each for each in await list_findings(Reader(client, namespace)) if not each.is_dismissed]
 
     return [each for each in system.run(read()) if each.record.owner.namespace == namespace]
 
@@ -250,7 +250,7 @@ def test_guest_gets_no_false_alarm_for_records_that_it_cannot_read(
     async def read_as_guest() -> list[AuditFinding]:
         is_guest.set(True)
         async with connect(up.kubeconfig) as client:
-            return await audit_zones(Reader(client, "guest"))
+            return await list_findings(Reader(client, "guest"))
 
     is_guest = ContextVar[bool]("is_guest")
     for name in ("get", "list", "list_pages"):

@@ -17,7 +17,7 @@ from pathlib import Path
 from controllers.audit.findings import AuditFinding
 from kube import system
 from kube.config import connect
-from operations.diagnose.audit import audit_zones
+from operations.diagnose.audit import list_findings
 from operations.read.reader import Reader
 from tests.cli.command import Cli
 from tests.interop.check_dnssec import answers, run
@@ -210,6 +210,6 @@ class TestInNamespace:
 def find_all(product: Product) -> list[AuditFinding]:
     async def read() -> list[AuditFinding]:
         async with connect(product.kubeconfig) as client:
-            return await audit_zones(Reader(client, "default"))
+            return [each for each in await list_findings(Reader(client, "default")) if not each.is_dismissed]
 
     return system.run(read())

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from aiohttp import web
+from prometheus_client import REGISTRY
 from structlog.testing import capture_logs
 
 from kube import system
@@ -27,6 +28,10 @@ MICRO_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z")
 def local_clock() -> datetime:
     """Return a fixed time in a non-UTC time zone."""
     return datetime(2024, 5, 1, 23, 30, tzinfo=timezone(timedelta(hours=9)))
+
+
+def leader_status() -> float | None:
+    return REGISTRY.get_sample_value("dns_api_leader_election_master_status", {"name": "manager"})
 
 
 class Candidate:
@@ -90,7 +95,7 @@ def spec(api: FakeApi) -> dict[str, Any]:
 async def test_single_candidate_acquires_and_renews_the_lease(api: FakeApi, start_candidate: CandidateFactory) -> None:
     a = start_candidate("a", clock=local_clock)
     await eventually(lambda: a.active)
-    assert a.elector.leading
+    assert leader_status() == 1
     assert a.elector.leader == "a"
     assert spec(api) == {
         "holderIdentity": "a",
@@ -215,7 +220,7 @@ async def test_leader_that_cannot_renew_stops_before_the_next_starts(
     await eventually(lambda: not a.active)
     assert 7 < a.stopped_at - before <= 10.01
     assert not b.active
-    assert not a.elector.leading
+    assert leader_status() == 0
     await eventually(lambda: b.active)
     assert asyncio.get_running_loop().time() - before <= 18
     undo()
@@ -288,7 +293,7 @@ async def test_lease_is_released_when_the_callback_returns(api: FakeApi, start_c
     a.finish.set()
     await a.task
     assert spec(api)["holderIdentity"] == ""
-    assert not a.elector.leading
+    assert leader_status() == 0
 
 
 async def test_callback_error_releases_the_lease_and_propagates(

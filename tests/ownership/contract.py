@@ -7,20 +7,26 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from ownership.backends.protocol import Backend
+from ownership.backends.protocol import Backend, TxtRecord, delete_all_and_verify
 from ownership.codec.snapshot import next_snapshot
 from ownership.entry import Entry, build_entry, sorted_entries
 from ownership.errors import ConflictError, HistoryChangedError
 from ownership.legacy import migrate, parse_markers, restore
 from ownership.member import Member, MemberType
 from ownership.naming import Layout, OwnerID, owner_state_name, page_name, shared_state_name
-from ownership.publish import Publisher, remove_page
+from ownership.publish import Publisher
 from ownership.state import read_state
 from ownership.view import read_ownership
 from tests.ownership import golden
 from zonemodel.name import Fqdn
 
 PROD, TEST = OwnerID("prod"), OwnerID("test")
+
+
+async def lose_page(backend: Backend, owner: OwnerID, digest: str) -> None:
+    """Delete a page behind its owner's back."""
+    name = page_name(backend.zone, owner, digest)
+    await delete_all_and_verify(backend, [TxtRecord(name, value) for value in await backend.read_txt(name)])
 
 
 def sample_entries(backend: Backend, owner: OwnerID, count: int) -> tuple[Entry, ...]:
@@ -123,7 +129,7 @@ class BackendContract:
         entries = sample_entries(backend, PROD, 3)
         snapshot = (await Publisher(backend, PROD).add(entries)).snapshot
         assert snapshot is not None
-        await remove_page(backend, PROD, snapshot.pages[0].digest, Layout.STANDARD)
+        await lose_page(backend, PROD, snapshot.pages[0].digest)
         damaged = await read_state(backend, (PROD,))
         await Publisher(backend, PROD).update(entries, (), damaged.for_repair(PROD))
         state = await read_state(backend, (PROD,))

@@ -8,10 +8,11 @@ import pytest
 
 from ownership.entry import Entry, build_entry
 from ownership.member import Member, MemberType
-from ownership.naming import Layout, OwnerID
-from ownership.publish import Publisher, remove_page
+from ownership.naming import OwnerID
+from ownership.publish import Publisher
 from ownership.view import ZoneOwnership, read_ownership
 from tests.ownership import golden
+from tests.ownership.contract import lose_page
 from tests.ownership.fake_zone import ZONE, FakeBackend, FakeZone, run
 from tests.ownership.golden import marker
 from zonemodel.name import Fqdn
@@ -87,7 +88,7 @@ def test_readable_pages_of_a_damaged_snapshot_still_count() -> None:
     snapshot = run(Publisher(backend, OTHER).publish(entries)).snapshot
     assert snapshot is not None
     lost, *readable = snapshot.pages
-    run(remove_page(backend, OTHER, lost.digest, Layout.STANDARD))
+    run(lose_page(backend, OTHER, lost.digest))
 
     found = view(backend.content)
 

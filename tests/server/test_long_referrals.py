@@ -29,7 +29,8 @@ from server.zone.version import Zone
 from tests.server.client import framed, read_framed
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from tests.server.zone_strategy import AAAA, APEX, APEX_LABELS, CNAME, MX, NS, TXT, A, apex_ns, soa
-from zonemodel.name import WireName, from_labels
+from tests.support.wire_names import from_labels
+from zonemodel.name import WireName
 from zonemodel.rdtype import ANY
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import format_zone_file

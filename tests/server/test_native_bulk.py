@@ -20,9 +20,10 @@ from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.conftest import ZONES
 from tests.support.requirements import require_native
+from tests.support.wire_names import from_labels
 from zonemodel.hosted_zone import SOA, NameServer, Transfer
 from zonemodel.model import encode_canonical
-from zonemodel.name import Fqdn, from_labels, to_wire
+from zonemodel.name import Fqdn, to_wire
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text, read_zone_file
 

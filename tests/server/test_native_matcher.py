@@ -32,7 +32,8 @@ from tests.server.conftest import ZONES
 from tests.server.test_fuzz import queries
 from tests.server.test_long_referrals import zones_near_limit
 from tests.support.requirements import require_native
-from zonemodel.name import WireName, from_labels
+from tests.support.wire_names import from_labels
+from zonemodel.name import WireName
 from zonemodel.rdtype import ANY, COUNTED_TYPES, NSEC, NSEC3, NSEC3PARAM, RRSIG
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import read_zone_file

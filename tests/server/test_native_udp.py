@@ -24,7 +24,7 @@ from tests.server.process import ROOT
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from tests.server.zone_strategy import APEX, APEX_LABELS, apex_ns, soa
 from tests.support.requirements import require_native
-from zonemodel.name import from_labels
+from tests.support.wire_names import from_labels
 from zonemodel.rrset import RRset, ZoneData
 
 # ruff: noqa: E402

@@ -6,7 +6,8 @@ from hypothesis import strategies as st
 
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.validation import InvalidZoneError, validate_zone
-from zonemodel.name import WireName, from_labels
+from tests.support.wire_names import from_labels
+from zonemodel.name import WireName
 from zonemodel.rrset import RRset, ZoneData
 
 APEX_LABELS = [b"z", b"test"]

@@ -4,12 +4,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.support.wire_names import from_labels
 from zonemodel.name import (
     APEX,
     Fqdn,
     OwnerName,
     WireName,
-    from_labels,
     is_within,
     label_text,
     owner_fqdn,

@@ -11,7 +11,8 @@ from hypothesis import strategies as st
 
 from tests.effort import effort
 from tests.support.data import ZONE_NAMES, find_zone_file
-from zonemodel.name import WireName, from_labels, to_wire
+from tests.support.wire_names import from_labels
+from zonemodel.name import WireName, to_wire
 from zonemodel.records import RecordBodies, encode_bodies
 from zonemodel.records.mx import MXBody, MXRecord
 from zonemodel.records.txt import encode_text
