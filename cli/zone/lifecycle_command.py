@@ -31,7 +31,6 @@ from operations.diagnose.health import Health, read_health
 from operations.output.errors import CommandError
 from operations.output.notices import warn
 from operations.output.ordering import zone_order
-from operations.read.apex import is_hosted
 from operations.read.classless import is_classless_zone, reverse_zones
 from operations.read.moves import describe_move, is_moving
 from operations.read.objects import StoredZone, parse_each
@@ -359,7 +358,7 @@ def _ask_to_delete(plan: Plan) -> str:
     (deletion,) = plan.proposal.steps_of(Deletion)
     if not deletion.needs_confirmation:
         return ""
-    can_keep = not deletion.keeps_records and not is_hosted(deletion.zone)
+    can_keep = not deletion.keeps_records and deletion.can_keep_zone
     hint = "To leave the records at the provider, use --keep-records.\n" if can_keep else ""
     return f"{hint}Delete {_describe_deleted(deletion)}?"
 

@@ -14,6 +14,7 @@ from typing import Final
 
 from controllers.api.group import GROUP, ZONES
 from controllers.api.server_group import PRIVATE_GROUP, group_in
+from controllers.api.traits import traits_of
 from kube.errors import Forbidden
 from kube.text import format_list
 from operations.change.concern import Concern, Severity
@@ -93,7 +94,7 @@ async def retained_records(evidence: Evidence) -> AsyncIterator[Concern]:
         if removals and retains_records(await read_standby_class(evidence.reader.client, effect.zone)):
             problem = f"the zone is moving, and the other provider keeps serving {_list_changes(removals)}"
             yield Concern(f"{problem}, because the record deletion policy there is Retain")
-        if is_hosted(effect.zone) or not removals:
+        if traits_of(effect.zone.spec.provider.name).has_only_declared_records or not removals:
             continue
         deleted = [each for each in removals if each.new is None]
         ownership = effect.zone.status.ownership

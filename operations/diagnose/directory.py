@@ -6,7 +6,8 @@ import shlex
 from collections.abc import Collection, Iterable, Sequence
 
 from controllers.api.server_group import group_in, is_private
-from operations.read.apex import is_hosted
+from controllers.api.traits import traits_of
+from operations.read.location import traits_by_short_name
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
 from operations.read.reader import is_partial
@@ -31,8 +32,8 @@ class ZoneRecords:
 
     @property
     def is_complete(self) -> bool:
-        """Whether these are all records. At other providers, a zone can have records without a RecordSet."""
-        return is_hosted(self.zone) and self.zone.is_readable
+        """Whether these are all records. At most providers, a zone can have records without a RecordSet."""
+        return traits_of(self.zone.spec.provider.name).has_only_declared_records and self.zone.is_readable
 
     @property
     def has_all_delegations(self) -> bool:
@@ -42,7 +43,7 @@ class ZoneRecords:
     @property
     def is_editable(self) -> bool:
         """Whether the `record` commands change what the zone serves."""
-        return not is_generated(self.zone) and self.zone.spec.provider.name.partition(".")[0] != "external"
+        return not is_generated(self.zone) and not traits_by_short_name(self.zone).is_written_by_hand
 
     def declared(self, name: str) -> list[Record]:
         """Return the RecordSets with exactly this name, including rejected and disabled ones."""

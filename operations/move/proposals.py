@@ -13,6 +13,7 @@ from typing import Final
 from controllers.api.delegation import read_dnskeys
 from controllers.api.move import Move, MovePhase, MoveStep
 from controllers.api.switches import provider_switch
+from controllers.api.traits import traits_of
 from controllers.api.zone import count_switched, pending_move
 from controllers.core.state.grant import evaluate_zone_grant
 from kube.client import Client
@@ -34,7 +35,7 @@ from operations.move.report import report_move, require_move
 from operations.move.steps import CreateClass, DeclareMove
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
-from operations.read.apex import is_hosted, published_by_key
+from operations.read.apex import published_by_key
 from operations.read.glue import glue_of
 from operations.read.manifests import Manifest, ManifestFormat, dump_manifests
 from operations.read.moves import describe_move, is_moving
@@ -111,9 +112,10 @@ def _require_own_name_servers(new: Side, records: Sequence[Record]) -> None:
 
 async def _require_valid_signatures(outside: Outside, old: Side, new: Side) -> None:
     """Refuse a signed zone whose provider does not report its keys. The controller checks all others."""
-    reports_keys = is_hosted(old.zone) or read_dnskeys(old.zone.provider_data) is not None
+    old_traits, new_traits = traits_of(old.zone.spec.provider.name), traits_of(new.zone.spec.provider.name)
+    reports_keys = old_traits.manages_dnssec_keys or read_dnskeys(old.zone.provider_data) is not None
     # A hosted class that signs compares its keys with the parent's DS records itself.
-    checks_parent = is_hosted(new.zone) and new.parameters.get("dnssec", {}).get("enabled")
+    checks_parent = new_traits.manages_dnssec_keys and new.parameters.get("dnssec", {}).get("enabled")
     if reports_keys or checks_parent or has_same_identity(old, new):
         return
     if await outside.is_validated():
@@ -141,7 +143,8 @@ async def _compare_contents(outside: Outside, old: Side, destination: Destinatio
     new, warnings = destination.side, list[str]()
     if has_same_identity(old, new):
         return warnings
-    unimported = [] if is_hosted(old.zone) else await outside.find_undeclared(old)
+    is_declared = traits_of(old.zone.spec.provider.name).has_only_declared_records
+    unimported = [] if is_declared else await outside.find_undeclared(old)
     if unimported is None:
         warnings.append(f"records at {old.location} that were never imported do not move; see `dns-api zone import`")
     elif unimported:

@@ -12,6 +12,7 @@ from typing import Final
 from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, PROVIDERS, RECORD_SETS, ZONES
 from controllers.api.provider import parse_provider
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
+from controllers.api.traits import traits_of
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_class import ZoneClass
 from kube.client import Client
@@ -24,10 +25,9 @@ from operations.change.proposal import Effect, Fate, Proposal, Step, Wait, Write
 from operations.change.records import Change, apply_changes
 from operations.change.waiting import as_wait
 from operations.output.errors import CommandError
-from operations.read.apex import is_hosted
 from operations.read.conditions import DeletionGoal, find_condition
 from operations.read.glue import read_zone_class, retains_records
-from operations.read.location import describe_location, provider_of
+from operations.read.location import describe_location, traits_by_short_name
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, is_partial
@@ -84,7 +84,7 @@ class Deletion(Step):
     @property
     def own_records(self) -> list[Record]:
         """The RecordSets to delete. The manager deletes the derived and generated ones."""
-        if self.keeps_records and is_hosted(self.zone):
+        if self.keeps_records and not self.can_keep_zone:
             return []  # No other server has the records, so these objects are all that can be kept.
         return [each for each in self.records if not self._is_left_to_others(each)]
 
@@ -107,7 +107,12 @@ class Deletion(Step):
 
     @property
     def _is_still_served(self) -> bool:
-        return not is_hosted(self.zone) and (self.keeps_records or provider_of(self.zone) == "external")
+        return self.can_keep_zone and (self.keeps_records or traits_by_short_name(self.zone).is_written_by_hand)
+
+    @property
+    def can_keep_zone(self) -> bool:
+        """Whether the provider can go on serving the zone without the Zone."""
+        return traits_of(self.zone.spec.provider.name).keeps_zone_after_deletion
 
     @property
     def needs_confirmation(self) -> bool:
@@ -176,7 +181,7 @@ async def propose_deletion(
     deletion = Deletion(zone, records, bool(views), keep_records, erasure, withdrawals)
 
     effect = await describe_effect(client, zone, zone_class, keep_records=keep_records)
-    if keep_records and is_hosted(zone):
+    if keep_records and not deletion.can_keep_zone:
         effect += " The record sets stay saved, but the zone's settings, grants and history return only from a backup."
     for label, owner in deletion.owners:
         owner.require_editable(label, force)
@@ -239,8 +244,9 @@ def is_name_taken(zone: StoredZone) -> bool:
     """Return whether a Zone has no zone at its provider, because one with its domain exists there already."""
     programmed = find_condition(zone.manifest, "Programmed") or {}
     has_zone = bool(zone.status.name_servers or zone.spec.adoption)
-    creates_zones = provider_of(zone) in ("route53", "cloudflare")
-    return creates_zones and not has_zone and programmed.get("reason") == "ProviderConflict"
+    traits = traits_by_short_name(zone)
+    creates_remote_zones = bool(traits.creates_zones) and traits.keeps_zone_after_deletion
+    return creates_remote_zones and not has_zone and programmed.get("reason") == "ProviderConflict"
 
 
 async def describe_effect(client: Client, zone: StoredZone, zone_class: ZoneClass | None, *, keep_records: bool) -> str:
@@ -251,7 +257,7 @@ async def describe_effect(client: Client, zone: StoredZone, zone_class: ZoneClas
     if keep_records:
         await _require_keep_records(client, zone)
     location = await describe_location(client, zone, zone_class)
-    if is_hosted(zone):
+    if not traits_of(zone.spec.provider.name).keeps_zone_after_deletion:
         return f"The zone will no longer be answered by {location}."
     if is_name_taken(zone):
         return f"Nothing changes at {location}, because the Zone has not adopted the zone that exists there."
@@ -265,7 +271,7 @@ async def describe_effect(client: Client, zone: StoredZone, zone_class: ZoneClas
 
 
 def _find_erasure(zone: StoredZone, zone_class: ZoneClass | None, *, keep_records: bool) -> Erasure:
-    is_only_observed = provider_of(zone) == "external"
+    is_only_observed = traits_by_short_name(zone).is_written_by_hand
     if keep_records or is_only_observed or retains_records(zone_class):
         return Erasure.NOTHING
     parameters = (zone_class.spec.parameters if zone_class else None) or {}

@@ -11,6 +11,7 @@ from controllers.api.group import GROUP, NAMESPACES, SECRETS, VERSION, ZONE_CLAS
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.server_group import SERVER_GROUP_FIELD, group_in, group_of_class
 from controllers.api.switches import provider_switch
+from controllers.api.traits import traits_of
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.core.state.grant import evaluate_zone_grant
@@ -53,8 +54,6 @@ from zonemodel.hosted_zone import group_selector
 from zonemodel.name import Fqdn, is_at_or_below
 from zonemodel.reverse import is_reverse_domain
 
-_FOR_EXISTING_ZONES: Final = frozenset(f"{name}.{GROUP}" for name in ("external", "rfc2136", "webhook"))
-"""Providers that cannot create a zone, so they are never the default."""
 _CATALOG_SERVERS: Final = [{"name": "invalid"}]
 """A catalog is not meant to be resolved (RFC 9432 section 4)."""
 
@@ -241,9 +240,8 @@ def _build(
         zone["spec"]["catalog"] = True
     if request.adopted_id:
         zone["spec"]["adoption"] = {_require_adoption_key(provider): request.adopted_id}
-    starts_empty = not (
-        request.adopted_id or request.primaries or request.catalog or provider.name in _FOR_EXISTING_ZONES
-    )
+    needs_existing_zone = traits_of(provider.name).creates_zones is False
+    starts_empty = not (request.adopted_id or request.primaries or request.catalog or needs_existing_zone)
     if request.derives_pointers and starts_empty and is_reverse_domain(request.domain):
         zone["spec"]["reverse"] = {}
     return [*classes, zone]
@@ -402,8 +400,8 @@ def _is_eligible(zone_class: ZoneClass, request: ZoneRequest, namespace_labels: 
         return False
     if group_of_class(zone_class) != request.server_group:
         return False
-    if request.provider is None and zone_class.spec.provider.name in _FOR_EXISTING_ZONES:
-        return False
+    if request.provider is None and traits_of(zone_class.spec.provider.name).creates_zones is False:
+        return False  # A provider that cannot create a zone is never the default.
     if DEDICATED_ANNOTATION in zone_class.meta.annotations and not is_dedicated(zone_class, request.domain):
         return False
     (zone,) = _build(request, zone_class.key, zone_class.spec.provider)

@@ -18,7 +18,7 @@ from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
 from operations.read.conditions import WaitState, find_condition, is_current
 from operations.read.glue import read_zone_class, retains_records
-from operations.read.location import provider_of
+from operations.read.location import traits_by_short_name
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
@@ -61,7 +61,7 @@ async def _has_parent(client: Client, zone: StoredZone, new_classes: Sequence[Ma
     in_view = [each for each in enclosing if not group or not each.is_readable or server_group_of(each) == group]
     nearest = max((each.domain for each in in_view), key=len, default=None)
     for parent in (each for each in in_view if each.domain == nearest):
-        is_written = not is_generated(parent) and provider_of(parent) != "external"
+        is_written = not is_generated(parent) and not traits_by_short_name(parent).is_written_by_hand
         if is_written and not retains_records(await read_zone_class(client, parent)):
             return True
     return False

@@ -18,7 +18,7 @@ from operations.diagnose.observation import NEGATIVE, Answers, Chain, Lookup, da
 from operations.diagnose.runbook import explain_status
 from operations.diagnose.zone_servers import is_example_name
 from operations.read.apex import is_hosted
-from operations.read.location import provider_of
+from operations.read.location import traits_by_short_name
 from operations.read.store import LIVE, Record, is_for_source, is_unpublished, short_name
 
 MAX_LISTED: Final = 4
@@ -187,6 +187,6 @@ def _advise_drift(zone: ZoneRecords) -> str:
     listing = f"`dns-api verify {short_name(zone.key)} --differences` lists all differences"
     if is_hosted(zone.zone):
         return f"have that server load the current zone; {listing}"
-    if provider_of(zone.zone) == "external":
+    if traits_by_short_name(zone.zone).is_written_by_hand:
         return f"change the record on that server; {listing}"
     return f"it was changed at the provider, so undo that there or wait for the next repair of drift; {listing}"
