@@ -126,6 +126,7 @@ def build_app_context(
         count_withdrawals=lambda zone: len(withdrawals.for_zone(zone)),
         evaluate_grant=evaluate_grants,
         is_denied=core.directory.is_denied,
+        children_in_other_views=core.directory.children_in_other_views,
         record_sets_of=partial(core.record_sets.by_index, ZONE_INDEX),
         zone_units=core.zone_units,
         units_of=partial(core.zone_units.by_index, ZONE_INDEX),

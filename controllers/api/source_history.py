@@ -30,16 +30,22 @@ NO_SETTINGS: Final = SourceSettings()
 _NO_HISTORY: Final = SourceHistory()
 
 
-def current_settings(zone: Zone, zones_of_domain: Iterable[Zone]) -> SourceSettings:
-    """Return the settings that decide which sources a Zone publishes now."""
+def current_settings(zone: Zone, zones_of_domain: Iterable[Zone], children: Iterable[Zone] = ()) -> SourceSettings:
+    """Return the settings that decide which sources a Zone publishes now.
+
+    `children` are the child Zones in other views. Without them, the result is only good for its `selecting` part.
+    """
     sources = zone.spec.sources or ALL_SOURCES
     selected_elsewhere: list[SourceSelector] = []
     if not sources.has_selectors:
         for other in sorted(zones_of_domain, key=lambda each: each.key):
             selected_elsewhere += specific_selectors(other)
+    child_zones = tuple(sorted({each.spec.domain_name for each in children})) or None
     if sources == ALL_SOURCES and not selected_elsewhere:
-        return NO_SETTINGS
-    return SourceSettings(sources=sources, selected_elsewhere=tuple(selected_elsewhere) or None)
+        return NO_SETTINGS if child_zones is None else SourceSettings(child_zones=child_zones)
+    return SourceSettings(
+        sources=sources, selected_elsewhere=tuple(selected_elsewhere) or None, child_zones=child_zones
+    )
 
 
 def specific_selectors(zone: Zone) -> Iterator[SourceSelector]:
@@ -70,7 +76,7 @@ def find_settings(zone: Zone, digest: str) -> SourceSettings | None:
 def removal_hash(zone: Zone, current: SourceSettings) -> str:
     """Return the value of the annotation that confirms the removal of every name that the `current` settings leave out.
 
-    It is known before the edit, so that both can be in one commit. It does not depend on the names, so no tenant can
+    It is known before the edit, so that both can be in one commit. It does not depend on the names, so no source can
     invalidate it. It changes once it is used, so an annotation that stays behind does not confirm a repetition of the edit.
     """
     used = (zone.status.source_history or _NO_HISTORY).confirmations or 0
@@ -88,8 +94,9 @@ def is_removal_confirmed(zone: Zone, current: SourceSettings) -> bool:
 def next_history(zone: Zone, current: SourceSettings, is_in_use: Callable[[str], bool]) -> SourceHistory | None:
     """Return a Zone's `status.sourceHistory`. `is_in_use` returns whether any of its RecordSets has a digest."""
     stored = zone.status.source_history or _NO_HISTORY
-    settings = [] if current == NO_SETTINGS else [current]
-    settings += (each for each in stored.settings or () if each.digest != current.digest and is_in_use(each.digest))
+    selecting = current.selecting
+    settings = [] if selecting == NO_SETTINGS else [selecting]
+    settings += (each for each in stored.settings or () if each.digest != selecting.digest and is_in_use(each.digest))
 
     confirmed = current.digest if is_removal_confirmed(zone, current) else None
     confirmations = stored.confirmations

@@ -1,4 +1,4 @@
-"""The advice for a Zone without selectors whose sources another view has taken.
+"""The advice for a Zone whose sources another view has taken, with a selector or with a child Zone.
 
 Suppose that a private view selects the classes `internal` and `nginx`, and that Helm keeps it after a rollback. The
 public Zone then has no edit left to undo. Deleting the private Zone, or selecting everything, would publish the
@@ -11,7 +11,7 @@ selector offered: it may have been rolled back because it listed an internal cla
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 
 from controllers.api.source_history import NO_SETTINGS, find_settings, specific_selectors
@@ -51,6 +51,16 @@ def advise_selector(zone: Zone, views: Iterable[Zone], selected_by: Collection[s
     if any(each is not None and _without_selectors(each.sources) != _without_selectors(sources) for each in earlier):
         return f"{advice} Other fields of its spec.sources have changed too, and may leave out names."
     return advice
+
+
+def advise_on_children(zone: Zone, children: Sequence[Zone]) -> str:
+    """Return sentences with the cause and the fix for the names that child Zones in other views have frozen."""
+    names = format_list([f"Zone {each.key}" for each in children], MAX_LISTED_ZONES)
+    cause = f"These names now belong to {names} in another view, which the clients of Zone {zone.key} cannot reach."
+    if any(each.meta.namespace != zone.meta.namespace for each in children):
+        # `coverChildZones` has no effect on another tenant's Zone.
+        return f"{cause} To keep the names, add a Zone for that domain to this view. Otherwise, confirm their deletion."
+    return f"{cause} To keep the names, set spec.sources.coverChildZones in Zone {zone.key}. Otherwise, confirm their deletion."
 
 
 def _has_taken_sources(view: Zone, earlier: SourceSettings) -> bool:

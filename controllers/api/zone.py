@@ -10,7 +10,7 @@ from typing import Annotated, Any, Final
 
 from pydantic import ConfigDict, Field, PrivateAttr
 
-from controllers.api.condition import Conditions
+from controllers.api.condition import Condition, Conditions, ConditionStatus, ConditionType, find_condition
 from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser, selector_matches
 from controllers.api.move import Move, MoveStatus, MoveStep, Place, place_name
@@ -537,6 +537,19 @@ def has_duplicate_owner(zone: Zone | None) -> bool:
     """Return whether a Zone reports a second cluster with its owner ID, so that deletions leave their records."""
     ownership = zone.status.ownership if zone is not None else None
     return ownership is not None and ownership.has_duplicate_owner
+
+
+def is_usable(zone: Zone) -> bool:
+    """Return whether a Zone is neither terminating nor rejected. One with no Accepted condition yet is usable."""
+    return not zone.deleting and find_zone_rejection(zone) is None
+
+
+def find_zone_rejection(zone: Zone) -> Condition | None:
+    """Return the Zone's Accepted=False condition if it applies to the current generation."""
+    found = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
+    if found is None or found.observed_generation != zone.meta.generation:
+        return None
+    return found if found.status is ConditionStatus.FALSE else None
 
 
 def covers_child(parent: Zone | None, child: Zone | None) -> bool:

@@ -253,7 +253,7 @@ ALL_SOURCES: Final = ZoneSources()
 
 
 class SourceSettings(Model):
-    """Everything in the Zones of a domain that decides what one of them publishes for a source."""
+    """Everything in the Zones at and below a domain that decides what one of them publishes for a source."""
 
     sources: Annotated[ZoneSources | None, Field(description="The Zone's spec.sources.")] = None
     selected_elsewhere: Annotated[
@@ -262,11 +262,28 @@ class SourceSettings(Model):
             description="The selectors of the domain's other Zones, if this one has none.", json_schema_extra=_ATOMIC
         ),
     ] = None
+    child_zones: Annotated[
+        tuple[str, ...] | None,
+        Field(
+            description="The domains below this Zone that have only Zones of other views.", json_schema_extra=_ATOMIC
+        ),
+    ] = None
 
     @cached_property
     def digest(self) -> str:
         """The value by which RecordSets refer to these settings. A new field must default to None to keep it stable."""
         return hashlib.sha256(encode_canonical(self.dump())).hexdigest()[:DIGEST_CHARS]
+
+    @property
+    def selecting(self) -> SourceSettings:
+        """The settings without `child_zones`, which is the form that RecordSets and the Zone's history refer to.
+
+        A child Zone only ever takes names away. Recording it would rewrite every generated RecordSet of the parent
+        whenever a tenant creates or deletes such a Zone.
+        """
+        if self.child_zones is None:
+            return self
+        return SourceSettings(sources=self.sources, selected_elsewhere=self.selected_elsewhere)
 
     @property
     def selectors(self) -> tuple[SourceSelector, ...]:

@@ -102,6 +102,21 @@ def find_link(parent: Servers, child: Servers, child_view: str | None = None) ->
     return Link.DELEGABLE if is_visible else Link.NONE
 
 
+def is_in_other_view(parent: Servers, child: Servers, child_view: str | None = None) -> bool:
+    """Return whether the clients of a parent certainly cannot get to a child. `child_view` is as for `find_link`.
+
+    Two private cloud zones may be in the same VPCs, so they count as one view although neither delegates.
+    """
+    if parent.group is None or child.group is None or parent.group == child.group:
+        return False
+    return find_link(parent, child, child_view) is Link.NONE
+
+
+def view_of_delegation(child: Zone) -> str | None:
+    """Return the `child_view` of a Zone for `find_link`."""
+    return child.spec.delegation.server_group if child.spec.delegation is not None else None
+
+
 def nearest_above(
     domain: str, zones_at: Callable[[str], Iterable[T]], group_of: Callable[[T], str | None]
 ) -> Iterator[T]:

@@ -15,6 +15,8 @@ from typing import Final
 from controllers.api.group import GROUP, ZONES
 from controllers.api.server_group import PRIVATE_GROUP, group_in
 from controllers.api.traits import traits_of
+from controllers.api.zone import covers_child
+from controllers.api.zone_tree import Servers, is_in_other_view, view_of_delegation
 from kube.errors import Forbidden
 from kube.text import format_list
 from operations.change.concern import Concern, Severity
@@ -221,22 +223,45 @@ def _follows_source(record: Record, child: StoredZone) -> bool:
 
 
 async def sources_of_other_views(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report the hostnames that another view of the parent domain loses, because sources use the closest Zones."""
+    """Report the hostnames that another view of the parent domain stops following, because sources use the closest Zones."""
     for child in evidence.having(Fate.CREATED):
         domain = child.zone.domain
         zones = await evidence.read_zones(with_domain(with_ancestors([domain])))
         parents = find_parents(child, zones)
         for view in zones:
-            is_own_view = parents == [view] or view.class_key == child.zone.class_key
-            if is_own_view or view.domain == domain or view.key.namespace != child.zone.key.namespace:
+            if view.domain == domain or not view.is_readable or covers_child(view, child.zone):
                 continue
-            if view.spec.sources is not None and view.spec.sources.cover_child_zones:
+            is_frozen = _would_freeze(view, child, zones, evidence)
+            is_own_view = parents == [view] or view.class_key == child.zone.class_key
+            can_cover = view.key.namespace == child.zone.key.namespace
+            if not is_frozen and (is_own_view or not can_cover):
                 continue
             below = find_answered_below(await evidence.read_records(view), domain)
-            if lost := [each for each in below if is_for_source(each.manifest)]:
-                problem = f"the new zone {domain} takes {format_list(lost, _MAX_LISTED)} out of Zone {view.key.name}"
-                fix = "to prevent that, first turn on the option cover-child-zones in that Zone's sources"
-                yield Concern(f"{problem}; {fix}", Severity.OUTAGE)
+            if affected := [each for each in below if is_for_source(each.manifest)]:
+                text = _describe_taken(view, domain, format_list(affected, _MAX_LISTED), is_frozen=is_frozen)
+                fix = "; to prevent that, turn on the option cover-child-zones in that Zone's sources"
+                yield Concern(text + fix if can_cover else text, Severity.OUTAGE)
+
+
+def _would_freeze(parent: StoredZone, child: Effect, zones: Sequence[StoredZone], evidence: Evidence) -> bool:
+    """Return whether all Zones of a new zone's domain will be in other views than `parent`."""
+    domain = child.zone.domain
+    groups = [(each, group_in(each.provider_data)) for each in zones if each.domain == domain]
+    groups += [(each.zone, each.server_group) for each in evidence.having(Fate.CREATED) if each.zone.domain == domain]
+    servers = Servers.of_zone(parent, group_in(parent.provider_data))
+    return all(
+        is_in_other_view(servers, Servers.of_zone(zone, group), view_of_delegation(zone)) for zone, group in groups
+    )
+
+
+def _describe_taken(view: StoredZone, domain: str, records: str, *, is_frozen: bool) -> str:
+    name = short_name(view.key)
+    if not is_frozen:
+        return f"the new zone {domain} takes {records} out of Zone {view.key.name} once it is delegated"
+    return (
+        f"the new zone {domain} is in another view, so {records} in Zone {name} will be frozen: the records keep "
+        "their present values until that Zone's owner deletes them with `dns-api zone confirm`"
+    )
 
 
 async def wildcards_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:

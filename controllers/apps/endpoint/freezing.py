@@ -1,4 +1,4 @@
-"""The generated RecordSets that stay, because only an edit of a Zone has left their names out.
+"""The generated RecordSets that stay, because only an edit of a Zone, or a new Zone, has left their names out.
 
 Kubernetes cannot cancel a deletion, so this is decided before a RecordSet is deleted. Undoing the edit then needs no
 write to DNS.
@@ -14,11 +14,11 @@ from controllers.api.endpoint import CONVERTED_TYPES, HostnameSpec, TargetType
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION, SELECTED_BY_ANNOTATION
 from controllers.api.record_set import RecordSet
 from controllers.api.source_history import find_settings, is_removal_confirmed, selected_by
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, is_usable
 from controllers.api.zone_sources import SourceSettings, ZoneSources
 from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.plan import Plans, is_replaced
-from controllers.apps.endpoint.selection import PUBLISHED, Placement, deciding_zones, is_usable, place
+from controllers.apps.endpoint.selection import PUBLISHED, Placement, deciding_zones, place
 from kube.objects import ObjectKey
 from zonemodel.records import RecordType
 
@@ -64,10 +64,13 @@ def find_frozen(existing: RecordSet, plans: Plans, inputs: HostnameInputs) -> Fr
     zone = inputs.zone_for(existing)
     if not inputs.sources or zone is None or not is_usable(zone):
         return None
-    current = inputs.settings_of(zone)
-    if selected_by(existing) == current.digest or is_removal_confirmed(zone, current):
+    has_same_settings = selected_by(existing) == inputs.settings_of(zone).digest
+    if has_same_settings and inputs.find_child_in_other_view(zone) is None:
+        return None  # No Zone has changed, so the source has.
+    current = inputs.removing_settings_of(zone)
+    if is_removal_confirmed(zone, current):
         return None
-    earlier = find_settings(zone, selected_by(existing))
+    earlier = current.selecting if has_same_settings else find_settings(zone, selected_by(existing))
     if not _is_removed(existing, zone, earlier, plans, inputs):
         return None
 
@@ -92,6 +95,8 @@ def _is_removed(
     for plan in plans:
         if plan.zone is not None and plan.zone.key == zone.key:
             return plan.resolved and not any(_displaces(each.spec.type, existing.spec.type) for each in plan.desired)
+    if inputs.find_child_in_other_view(zone) is not None:
+        return True  # The child does not answer this Zone's clients, so it is no successor.
     is_deciding = any(each.zone.key == zone.key for each in inputs.placements())
     if is_deciding or not is_replaced(existing, zone, plans, inputs):
         return inputs.is_unwanted(existing)

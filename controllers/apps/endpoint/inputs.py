@@ -28,10 +28,10 @@ from controllers.api.record_set import RecordSet, accepted_reason
 from controllers.api.server_group import group_of_class
 from controllers.api.source_history import current_settings
 from controllers.api.ttl import default_ttl_s
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, is_usable
 from controllers.api.zone_sources import SourceSettings
 from controllers.api.zone_tree import Servers
-from controllers.apps.endpoint.selection import Claim, Placement, deciding_zones, domain_suffixes, is_usable, place
+from controllers.apps.endpoint.selection import Claim, Placement, deciding_zones, domain_suffixes, leave_to_child, place
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, read_skipped_hostnames
 from kube.informer import Informer
@@ -104,6 +104,7 @@ class HostnameInputs:
     placed: dict[ObjectKey, Placement] = field(default_factory=dict)
     seen_zones: dict[ObjectKey, Zone | None] = field(default_factory=dict)
     seen_domains: dict[str, list[Zone]] = field(default_factory=dict)
+    seen_children: dict[ObjectKey, Sequence[Zone]] = field(default_factory=dict)
     seen_published: dict[ObjectKey, bool] = field(default_factory=dict)
 
     @property
@@ -159,15 +160,36 @@ class HostnameInputs:
     def placement(self, zone: Zone) -> Placement:
         """Return what a Zone publishes for the hostname. The result stays the same for the whole reconcile."""
         if zone.key not in self.placed:
-            self.placed[zone.key] = place(zone, self.zones_for_domain(zone.spec.domain_name), self.claims())
+            if (child := self.find_child_in_other_view(zone)) is not None:
+                self.placed[zone.key] = leave_to_child(zone, child, self.claims())
+            else:
+                self.placed[zone.key] = place(zone, self.zones_for_domain(zone.spec.domain_name), self.claims())
         return self.placed[zone.key]
+
+    def find_child_in_other_view(self, zone: Zone) -> Zone | None:
+        """Return the Zone that has taken the hostname from `zone`, if the clients of `zone` cannot get to it."""
+        deciding = deciding_zones(self.hostname, self.zones_for_domain)
+        if any(each.key == zone.key for each in deciding):
+            return None
+        children = {each.key for each in self._children_in_other_views(zone)}
+        return next((each for each in deciding if each.key in children), None)
+
+    def _children_in_other_views(self, zone: Zone) -> Sequence[Zone]:
+        if zone.key not in self.seen_children:
+            self.seen_children[zone.key] = self.context.children_in_other_views(zone)
+        return self.seen_children[zone.key]
 
     def claims(self) -> list[Claim]:
         return [Claim.of(each, self.hostname) for each in self.sources]
 
     def settings_of(self, zone: Zone) -> SourceSettings:
-        """Return the settings that a Zone's placements follow from."""
+        """Return the settings by which a Zone selects sources."""
         return current_settings(zone, self.zones_for_domain(zone.spec.domain_name))
+
+    def removing_settings_of(self, zone: Zone) -> SourceSettings:
+        """Return all settings that can take names from a Zone. This scans the Zones below it."""
+        views = self.zones_for_domain(zone.spec.domain_name)
+        return current_settings(zone, views, self._children_in_other_views(zone))
 
     def weighted_namespaces(self) -> set[str]:
         """Return the namespaces that request weighted members for the hostname."""

@@ -51,7 +51,8 @@ from controllers.api.source_history import NO_SETTINGS, selected_by
 from controllers.api.traits import traits_of
 from controllers.api.translation import restate
 from controllers.api.ttl import AUTOMATIC_TTL, DEFAULT_TTL_S
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, find_zone_rejection, is_usable
+from controllers.api.zone_tree import Link, find_link, view_of_delegation
 from controllers.api.zone_unit import items_of
 from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
 from controllers.apps.endpoint.defaults import defaults_of, fill_options
@@ -64,17 +65,9 @@ from controllers.apps.endpoint.inputs import (
     owner_key,
     record_key,
 )
-from controllers.apps.endpoint.selection import (
-    MAX_ZONES_PER_DOMAIN,
-    PUBLISHED,
-    Placement,
-    candidate_zones,
-    find_zone_rejection,
-    is_usable,
-)
+from controllers.apps.endpoint.selection import MAX_ZONES_PER_DOMAIN, PUBLISHED, Placement, candidate_zones
 from controllers.apps.shared.names import hashed_name
 from kube.objects import ObjectKey, ResourceRef
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import Fqdn, ancestors, relative_to, validate_absolute_name
 from zonemodel.records import RecordType
 
@@ -571,12 +564,26 @@ def awaits_delegation(new: Zone | None, old: Zone | None, inputs: HostnameInputs
     """Return whether `new` is a child zone whose names are still answered from its parent `old`."""
     if new is None or old is None or old.spec.domain_name not in ancestors(new.spec.domain_name):
         return False
+    # If the domain has an internal and a public Zone, only the public one decides when a public parent is done.
+    of_domain = filter(is_usable, inputs.zones_for_domain(new.spec.domain_name))
+    reachable = [each for each in of_domain if _link_to(each, old, inputs) is not Link.NONE]
+    if any(each.key == new.key for each in reachable):
+        return _lacks_delegation(new, old, inputs)
+    return not reachable or any(_lacks_delegation(each, old, inputs) for each in reachable)
+
+
+def _link_to(child: Zone, parent: Zone, inputs: HostnameInputs) -> Link:
+    return find_link(inputs.servers_of(parent), inputs.servers_of(child), view_of_delegation(child))
+
+
+def _lacks_delegation(new: Zone, old: Zone, inputs: HostnameInputs) -> bool:
+    """Return whether the parent `old` needs a delegation to lead to its child `new`, and does not have one yet."""
     if is_condition_true(new.status.conditions, AdvisoryType.DELEGATED):
         return False
     if new.spec.delegation is not None:
         return True
-    if new.spec.provider.name == old.spec.provider.name == HOSTED:
-        return False  # A name server that has both zones answers from the child without a delegation.
+    if _link_to(new, old, inputs) is Link.SAME_SERVERS:
+        return False
     # If the parent cannot have an NS RecordSet, its delegation would never be seen.
     version = inputs.provider_version(old.spec.provider)
     return version is None or version.record_set.supports(RecordType.NS)

@@ -11,7 +11,6 @@ from dataclasses import dataclass, field, replace
 from itertools import chain, islice
 from typing import Final
 
-from controllers.api.condition import Condition, ConditionStatus, ConditionType, find_condition
 from controllers.api.endpoint import (
     MAX_TARGETS,
     EndpointRecordSet,
@@ -26,7 +25,7 @@ from controllers.api.endpoint import (
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.pattern import PatternError
 from controllers.api.proxy import has_no_proxy, needs_proxy
-from controllers.api.zone import Zone, covers_child
+from controllers.api.zone import Zone, covers_child, is_usable
 from controllers.api.zone_sources import (
     ALL_SOURCES,
     MATCH_ALL,
@@ -101,19 +100,6 @@ def deciding_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zon
     return found[:MAX_ZONES_PER_DOMAIN]
 
 
-def is_usable(zone: Zone) -> bool:
-    """Return whether a Zone is neither terminating nor rejected. One with no Accepted condition yet is usable."""
-    return not zone.deleting and find_zone_rejection(zone) is None
-
-
-def find_zone_rejection(zone: Zone) -> Condition | None:
-    """Return the Zone's Accepted=False condition if it applies to the current generation."""
-    found = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
-    if found is None or found.observed_generation != zone.meta.generation:
-        return None
-    return found if found.status is ConditionStatus.FALSE else None
-
-
 @dataclass(frozen=True, slots=True)
 class Claim:
     """What one endpoint requests for a hostname. `origins` is empty if its source has not described itself yet."""
@@ -170,6 +156,7 @@ class Verdict:
     message: str
     targets: tuple[EndpointTarget, ...] = ()
     is_selected_elsewhere: bool = False
+    is_in_child_zone: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -221,6 +208,13 @@ def _place_targets(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence
     if hold is not None:
         return Placement(zone, verdicts, hold=hold)
     return Placement(zone, verdicts, apply_defaults(merge_sources(preferred), zone) if preferred else None)
+
+
+def leave_to_child(zone: Zone, child: Zone, claims: Sequence[Claim]) -> Placement:
+    """Return the placement in a Zone whose child in another view has the hostname."""
+    message = f"The hostname belongs to Zone {child.key}, which is in another view."
+    verdict = Verdict(PlacementReason.NOT_SELECTED, message, is_in_child_zone=True)
+    return Placement(zone, {each.endpoint: verdict for each in claims})
 
 
 def explain_left_out(claim: Claim, zones_for_domain: Callable[[str], Sequence[Zone]]) -> str | None:

@@ -10,6 +10,7 @@ from controllers.api.condition import AdvisoryType, ConditionType, find_conditio
 from controllers.api.endpoint import EndpointProviderCapability, EndpointRecordSet
 from controllers.api.endpoint_group import (
     ADOPTION_ANNOTATION,
+    FROZEN_BY_ANNOTATION,
     HOSTNAME_ANNOTATION,
     MANAGED_BY_LABEL,
     RETIREMENT_ANNOTATION,
@@ -22,6 +23,7 @@ from controllers.api.zone import Zone, other_place
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.apps.endpoint.inputs import (
+    DOMAIN_INDEX,
     NAMESPACE_INDEX,
     OWNER_INDEX,
     REQUEST_INDEX,
@@ -41,6 +43,7 @@ from controllers.apps.shared.context import AppContext
 from controllers.runtime.controller import old_and_new
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.name import ancestors
 
 ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION, CONFIRM_CHANGE)
 
@@ -92,6 +95,7 @@ class AffectedHostnames:
         for domain in changed_domains(change):
             yield from self._in_domain(domain)
             yield from hostname_keys(self.context.record_sets_of(change.key), self.context)
+            yield from self._frozen_above(domain)
 
     def by_record_set(self, change: Change[RecordSet]) -> Iterator[HostnameKey]:
         if change.old is None and change.new is not None and self._is_first_of_its_source(change.new):
@@ -140,6 +144,14 @@ class AffectedHostnames:
             if hostname in own or source.meta.namespace in namespaces:
                 for key in self.endpoints.keys_by_index(REQUEST_INDEX, hostname):
                     yield HostnameKey(key.namespace, hostname)
+
+    def _frozen_above(self, domain: str) -> Iterator[HostnameKey]:
+        """Yield the frozen hostnames of a domain's parents, because their confirmation depends on all child Zones."""
+        for ancestor in ancestors(domain):
+            for parent in self.context.zones.keys_by_index(DOMAIN_INDEX, ancestor):
+                record_sets = self.context.record_sets_of(parent)
+                frozen = (each for each in record_sets if FROZEN_BY_ANNOTATION in each.meta.annotations)
+                yield from hostname_keys(frozen, self.context)
 
     def _in_domain(self, domain: str) -> Iterator[HostnameKey]:
         for each in self.endpoints.by_index(SUFFIX_INDEX, domain):

@@ -42,7 +42,8 @@ class AppContext:
     """The API client, shared informers and policy checks available to apps.
 
     `count_withdrawals` counts a Zone's RecordWithdrawals. `is_denied` returns whether a Zone is forbidden to use
-    its domain. `record_sets_of` returns a Zone's RecordSets, and `units_of` its ZoneUnits.
+    its domain. `children_in_other_views` returns the Zones that take hostnames from a Zone without serving its clients.
+    `record_sets_of` returns a Zone's RecordSets, and `units_of` its ZoneUnits.
     `scheduler` shares the CPU between the namespaces whose objects the apps plan.
     `local_conversions` are those of the built-in providers that run without their conversion API.
     `disabled_managers` holds the managed-by labels of the EndpointRecordSets that no enabled source updates.
@@ -60,6 +61,7 @@ class AppContext:
     count_withdrawals: Callable[[ObjectKey], int]
     evaluate_grant: GrantEvaluator
     is_denied: Callable[[Zone], bool]
+    children_in_other_views: Callable[[Zone], Sequence[Zone]]
     recorder: EventRecorder
     record_sets_of: Callable[[ObjectKey], Sequence[RecordSet]]
     zone_units: ObjectCache[ZoneUnit]

@@ -9,10 +9,9 @@ from typing import Any, Final, Generic, Protocol, TypeVar
 
 from controllers.api.endpoint import EndpointRecordSet
 from controllers.api.group import CRDS
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, is_usable
 from controllers.apps.endpoint.inputs import SUFFIX_INDEX
 from controllers.apps.endpoint.matching import ANNOTATIONS, LABELS
-from controllers.apps.endpoint.selection import is_usable
 from controllers.apps.endpoint.status.report import find_private_addresses
 from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.context import AttachedApp, SourceContext

@@ -504,9 +504,11 @@ class _IndexedState:
         return self._places.with_standby(inputs, self._all_units.get(key, ()))
 
     def _read_sources(self, zone: Zone) -> SourceInputs:
-        same_domain = (each for each in self._state.zones.values() if each.spec.domain_name == zone.spec.domain_name)
-        views = (each for each in same_domain if each.key != zone.key and not self._directory.is_denied(each))
-        return SourceInputs.read(zone, views, lambda key: self._by_settings.get(key, ()))
+        def zones_at(key: str) -> list[Zone]:
+            return [each for each in self._state.zones.values() if key in domain_keys(each.spec.domain_name)]
+
+        directory = replace(self._directory, zones_at=zones_at)
+        return SourceInputs.read(zone, directory, lambda key: self._by_settings.get(key, ()))
 
 
 def _is_new_or_changed(zone_class: ZoneClass, before: ZoneClass | None) -> bool:

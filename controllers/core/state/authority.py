@@ -30,9 +30,11 @@ from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import MOVE_TO
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
+from controllers.api.server_group import group_of_class
 from controllers.api.traits import traits_of
-from controllers.api.zone import Zone, covers_child
+from controllers.api.zone import Zone, covers_child, is_usable
 from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_tree import Servers, is_in_other_view, trusts, view_of_delegation
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.state.grant import evaluate_grants, evaluate_zone_grant, is_granted_to_anyone
 from controllers.core.state.name_servers import name_server_names
@@ -159,6 +161,41 @@ class ZoneDirectory:
     def is_denied(self, zone: Zone) -> bool:
         """Return whether a Zone cannot acquire its domain, even if its status does not report that yet."""
         return self.unit_of(zone) is None and self.evaluate(zone).result.status is ConditionStatus.FALSE
+
+    def children_in_other_views(self, zone: Zone) -> list[Zone]:
+        """Return the Zones below a Zone that take its sources' hostnames, although its clients cannot get to them.
+
+        Suppose that example.com is public, and that an internal lab.example.com is added. Sources now publish
+        `app.lab` only in the child, so public clients would lose that name. The parent therefore freezes the name.
+        A domain is left out if it also has a Zone that the parent leads to, or if the parent covers its Zones.
+        """
+        servers = self._servers_of(zone)
+        by_domain: dict[str, list[Zone]] = {}
+        for child in filter(is_usable, self.zones_at(f".{zone.spec.domain_name}")):
+            by_domain.setdefault(child.spec.domain_name, []).append(child)
+
+        def is_separate(child: Zone) -> bool:
+            return is_in_other_view(servers, self._servers_of(child), view_of_delegation(child))
+
+        found = []
+        for candidates in by_domain.values():
+            if not any(map(is_separate, candidates)):
+                continue
+            children = [each for each in candidates if not self.is_denied(each)]
+            if all(map(is_separate, children)) and not all(covers_child(zone, each) for each in children):
+                found += (each for each in children if self._is_admitted_below(each, zone))
+        return sorted(found, key=lambda each: each.key)
+
+    def _is_admitted_below(self, child: Zone, parent: Zone) -> bool:
+        unit = self.unit_of(child)
+        recorded = unit.spec.zone.parent_refs if unit is not None else None
+        return trusts(child.meta.namespace, recorded, parent.meta.namespace)
+
+    def _servers_of(self, zone: Zone) -> Servers:
+        if (unit := self.unit_of(zone)) is not None and not unit.spec.has_unknown_group:
+            return Servers.of_unit(unit.spec)
+        zone_class = self.zone_class(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
+        return Servers.of_zone(zone, group_of_class(zone_class) if zone_class is not None else None)
 
     def included_zone(self, zone: Zone | None) -> Zone | None:
         """Return the Zone that a Zone includes, if it exists and has the same domain."""

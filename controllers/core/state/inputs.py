@@ -180,26 +180,30 @@ class SourceInputs:
         frozen: The RecordSets that the current settings leave out, unless their deletion is confirmed.
         confirmation: The hash that confirms their deletion.
         views: The domain's other Zones, if the settings depend on them.
+        children: The child Zones in other views.
     """
 
     history: SourceHistory | None = None
     frozen: Sequence[ObjectKey] = ()
     confirmation: str = ""
     views: Sequence[Zone] = ()
+    children: Sequence[Zone] = ()
 
     @classmethod
     def read(
-        cls, zone: Zone, zones_of_domain: Iterable[Zone], find: Callable[[SettingsKey], Sequence[ObjectKey]]
+        cls, zone: Zone, directory: ZoneDirectory, find: Callable[[SettingsKey], Sequence[ObjectKey]]
     ) -> SourceInputs:
         """`find` returns the RecordSets that have a key of SETTINGS_INDEX."""
         has_selectors = zone.spec.sources is not None and zone.spec.sources.has_selectors
-        views = () if has_selectors else tuple(zones_of_domain)
-        current = current_settings(zone, views)
+        same_domain = () if has_selectors else directory.zones_at(zone.spec.domain_name)
+        views = [each for each in same_domain if each.key != zone.key and not directory.is_denied(each)]
+        children = directory.children_in_other_views(zone)
+        current = current_settings(zone, views, children)
         history = next_history(zone, current, lambda digest: bool(find((zone.key, SELECTED_BY_ANNOTATION, digest))))
         frozen = find((zone.key, FROZEN_BY_ANNOTATION, current.digest))
         if not frozen or is_removal_confirmed(zone, current):
             return cls(history)
-        return cls(history, frozen, removal_hash(zone, current), views)
+        return cls(history, frozen, removal_hash(zone, current), views, children)
 
 
 @dataclass(frozen=True, slots=True)
@@ -406,10 +410,7 @@ def settings_keys_of(claim: RecordSet) -> list[SettingsKey]:
 def read_sources(informers: CoreInformers, zone: Zone | None) -> SourceInputs:
     if zone is None:
         return SourceInputs()
-    same_domain = informers.zones.by_index(DOMAIN_INDEX, zone.spec.domain_name)
-    # This is lazy, because only a Zone without selectors depends on the others.
-    views = (each for each in same_domain if each.key != zone.key and not informers.directory.is_denied(each))
-    return SourceInputs.read(zone, views, partial(informers.record_sets.keys_by_index, SETTINGS_INDEX))
+    return SourceInputs.read(zone, informers.directory, partial(informers.record_sets.keys_by_index, SETTINGS_INDEX))
 
 
 def class_key_of(zone: Zone) -> ObjectKey:

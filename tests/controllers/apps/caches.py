@@ -84,6 +84,7 @@ class Caches:
             count_withdrawals=lambda zone: 0,
             evaluate_grant=evaluate_grants,
             is_denied=lambda zone: False,
+            children_in_other_views=core.directory.children_in_other_views,
             recorder=MagicMock(),
             record_sets_of=lambda key: [each for _, each in core.record_sets.items() if zone_key_of(each) == key],
             zone_units=core.zone_units,

@@ -18,6 +18,7 @@ from controllers.api.endpoint_group import (
     OWNER_NAMESPACE_LABEL,
 )
 from controllers.api.group import GO_ENDPOINT_FINALIZER
+from controllers.api.zone import find_zone_rejection
 from controllers.apps.endpoint import retirement, writer
 from controllers.apps.endpoint.conversion_api import ConversionApi, parse_front_proxy
 from controllers.apps.endpoint.conversion_client import CACHE_TTL_S, EndpointConversionClient, EndpointFailure
@@ -32,7 +33,6 @@ from controllers.apps.endpoint.plan import (
 )
 from controllers.apps.endpoint.resources import MAX_OVERRIDE_TARGETS, validate_endpoint
 from controllers.apps.endpoint.retention import UNREADABLE_RETRY_S, Decision
-from controllers.apps.endpoint.selection import find_zone_rejection
 from controllers.apps.endpoint.status.report import RECORDS_RETAINED_MESSAGE, report_hostname
 from controllers.apps.endpoint.watches import AffectedHostnames
 from controllers.apps.shared.backlog import SourceBacklog
@@ -537,6 +537,8 @@ def test_record_set_in_the_previous_zone_stays_until_the_new_one_is_programmed(c
     old = caches.record_set(spec=IN_OLD_ZONE)
     assert caches.decide().deleted == []
     caches.record_set(caches.plan().desired[0].key.name, status=PROGRAMMED)
+    assert caches.decide().deleted == [], "without their class, the Zones may be in different views"
+    store(caches.context.zone_classes, "class", zone_class())
     assert caches.decide().deleted == [old]
 
 

@@ -25,6 +25,7 @@ from kube.objects import ObjectKey
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, status, store
 from tests.controllers.apps.conftest import target
 from tests.controllers.apps.test_placement import Views
+from tests.support.objects import zone_class
 
 Object = dict[str, Any]
 V4, V6 = "10.0.0.7", "2001:db8::7"
@@ -249,6 +250,8 @@ def test_child_zone_takes_a_name_over_without_confirmation(
     zone = Edited(before, now)
     zone.generated()
     zone.zone("child", None, {"domainName": HOSTNAME, "zoneClassRef": {"name": "other"}})
+    for name in ("class", "other"):
+        store(zone.context.zone_classes, name, zone_class(name))
     (desired,) = zone.plan().desired
     state = status("Programmed", "True" if is_served else "False", "Programmed")
     manifest = desired.manifest()

@@ -11,8 +11,8 @@ import pytest
 from controllers.api.endpoint import CONVERSION_KIND, CONVERSION_PLURAL
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.zone import is_usable
 from controllers.apps.endpoint.retention import Decision
-from controllers.apps.endpoint.selection import is_usable
 from controllers.apps.endpoint.writer import RecordSetWriter
 from controllers.apps.registry import AppsConfig
 from kube.client import Client

@@ -177,6 +177,12 @@ def with_frozen_records(state: Publication | None, zone: ObjectKey, cause: Verdi
     """Return the state of a hostname that has frozen records in a Zone, given its `state` without them."""
     message = f"Zone {zone} now leaves out records, which stay as they were. {cause.message}"
     frozen = explain(HostnameState.FROZEN, EndpointReason.REMOVAL_NOT_CONFIRMED, message)
+    if cause.is_in_child_zone:
+        fix = (
+            f"Ask the owner of Zone {zone} to publish the name again, for example with spec.sources.coverChildZones, "
+            "or to delete its records with `dns-api zone confirm`."
+        )
+        return frozen.model_copy(update={"fix": fix})
     if cause.is_selected_elsewhere:
         return frozen.model_copy(update={"fix": _SELECTOR_FIX})  # A refusal in the other view must not hide this.
     return frozen if state is None else min(frozen, state, key=worst_first)

@@ -1,18 +1,18 @@
-"""The rule for the names of sources that an edit of a Zone has left out. The endpoint controller keeps their RecordSets."""
+"""The rule for the names of sources that an edit or a new Zone has left out. The endpoint controller keeps their RecordSets."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from controllers.api.condition import Reason, condition_false
 from controllers.api.source_history import selected_by
-from controllers.api.view_advice import advise_selector
+from controllers.api.view_advice import advise_on_children, advise_selector
 from controllers.api.zone import BlockCause, BlockedChange
 from controllers.core.zoneunit.draft import Draft, ZoneState
 from controllers.core.zoneunit.hold import ZONE, Hold
 from kube.text import format_list, pluralize
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn
+from zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn
 
 MAX_LISTED_NAMES: Final = 10
 
@@ -27,19 +27,35 @@ def hold_frozen_names(draft: Draft) -> Iterator[Hold]:
     names = sorted({owner_fqdn(OwnerName(each.name), domain) for each in items if not each.deletion_requested})
     if not names:
         return
-    listed = f"{pluralize(len(names), 'name')}: {format_list(names, MAX_LISTED_NAMES)}"
-    digests = {selected_by(each) for each in map(draft.find_claim, sources.frozen) if each is not None}
-    if advice := advise_selector(draft.zone, sources.views, digests):
-        message = (
-            f"{advice} Until then, records are still published but not updated at {listed}. "
-            "Confirm their deletion only to hide these names on purpose."
-        )
-    else:
-        message = (
-            f"An edit of spec.sources leaves out records that are still published, at {listed}. "
-            "To keep them, undo the edit or extend it to their sources. Otherwise, confirm their deletion."
-        )
+    children = [each for each in sources.children if any(is_at_or_below(name, each.spec.domain_name) for name in names)]
+    in_children = [name for name in names if any(is_at_or_below(name, each.spec.domain_name) for each in children)]
+    left_out = sorted(set(names).difference(in_children))
+    causes = []
+    if in_children:
+        advice = advise_on_children(draft.zone, children)
+        causes.append(f"Records are still published but not updated at {_list_names(in_children)}. {advice}")
+    if left_out:
+        causes.append(_explain_left_out(draft, left_out))
+    message = " ".join(causes)
     blocked = BlockedChange(cause=BlockCause.FROZEN_NAMES, confirmation=sources.confirmation, message=message)
     yield Hold(
         ZONE, condition_false(Reason.PROVIDER_CHANGE_PENDING, blocked.with_instructions()), blocked_change=blocked
     )
+
+
+def _explain_left_out(draft: Draft, names: Sequence[str]) -> str:
+    sources = draft.inputs.sources
+    digests = {selected_by(each) for each in map(draft.find_claim, sources.frozen) if each is not None}
+    if advice := advise_selector(draft.zone, sources.views, digests):
+        return (
+            f"{advice} Until then, records are still published but not updated at {_list_names(names)}. "
+            "Confirm their deletion only to hide these names on purpose."
+        )
+    return (
+        f"An edit of spec.sources leaves out records that are still published, at {_list_names(names)}. "
+        "To keep them, undo the edit or extend it to their sources. Otherwise, confirm their deletion."
+    )
+
+
+def _list_names(names: Sequence[str]) -> str:
+    return f"{pluralize(len(names), 'name')}: {format_list(names, MAX_LISTED_NAMES)}"
