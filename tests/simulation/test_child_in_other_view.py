@@ -25,9 +25,10 @@ LIVE, FROZEN = "Live/Programmed", "Frozen/RemovalNotConfirmed"
 
 @dataclass(frozen=True, slots=True)
 class Scene:
-    """The public example.test, in which `shop` publishes `www` and `app.lab`."""
+    """The public example.test, in which the namespace `tenant` publishes `www` and `app.lab`."""
 
     site: Site
+    tenant: str
 
     def child(self, label: str = "lab", namespace: str = PLATFORM) -> View:
         """Return an internal Zone that does not exist yet, and create its class."""
@@ -41,7 +42,7 @@ class Scene:
         return child
 
     def expose(self, label: str, address: str, ingress_class: str = "public") -> None:
-        source = ingress({"namespace": SHOP, "name": label}, f"{label}.{self.site.domain}", address=address)
+        source = ingress({"namespace": self.tenant, "name": label}, f"{label}.{self.site.domain}", address=address)
         source["spec"]["ingressClassName"] = ingress_class
         self.site.cluster.apply(without(source, "status"))
         self.site.cluster.apply(without(source, "spec"), subresource="status")
@@ -70,11 +71,11 @@ class Scene:
 
 
 @contextmanager
-def run_scene(provider: str) -> Iterator[Scene]:
+def run_scene(provider: str, tenant: str = SHOP) -> Iterator[Scene]:
     features = Features(providers=() if provider == HOSTED else (provider,), sources=frozenset({"ingress"}))
     with run_cluster(features) as cluster:
         create_namespaces(cluster)
-        scene = Scene(Site(cluster, "example", provider))
+        scene = Scene(Site(cluster, "example", provider), tenant)
         scene.site.create()
         if provider != HOSTED:
             ownership = {"mode": "Snapshot", "ownerID": "prod"}
@@ -95,13 +96,14 @@ def scene() -> Iterator[Scene]:
 
 @pytest.mark.parametrize("provider", [HOSTED, "route53", "cloudflare"])
 def test_command_status_and_public_zone_agree_until_the_owner_confirms(provider: str) -> None:
-    with run_scene(provider) as scene:
+    with run_scene(provider, PLATFORM) as scene:
         cluster, public, child = scene.site.cluster, scene.site.public, scene.child()
         www = [each["metadata"] for each in cluster.list(RECORD_SETS) if each["spec"]["name"] == "www"]
         created = cluster.cli.run(
             "zone", "create", child.domain, "-n", PLATFORM, "--name=lab", "--zone-class=lab", "--yes"
         )
-        assert (created.code, "app.lab.example.test A in Zone example will be frozen" in created.stderr) == (0, True)
+        assert created.code == 0, created.stderr
+        assert "app.lab.example.test A in Zone platform/example will be frozen" in created.stderr
         scene.expose("app.lab", PRIVATE)
         cluster.processes[cluster.leader].kill()
         scene.settle()

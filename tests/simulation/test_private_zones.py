@@ -86,6 +86,23 @@ def test_private_zone_is_a_view_that_outlives_its_zone(site: Site) -> None:
     assert "10.0.0.7" not in str(aws_of(site).route53.zones[remote.id].records)
 
 
+def test_private_child_freezes_the_names_of_its_public_parent(site: Site) -> None:
+    cluster, view = site.cluster, private_view(site, f"lab.{site.domain}")
+    name, remote = f"app.{view.domain}", foreign_zone(aws_of(site), view.domain, private=True)
+    source = {"namespace": PLATFORM, "name": "app"}
+    create(site, ingress(source, name, address="198.51.100.1"))
+    site.public.wait_for("app.lab", "198.51.100.1")
+    options = ("--name=private", "--zone-class=private", f"--adopt-zone={remote.id}", "-n", PLATFORM, "--yes")
+    assert "will be frozen" in cluster.cli.run("zone", "create", view.domain, *options).stderr
+    create(site, ingress(source, name, address="10.0.0.5"))
+    cluster.world.sleep(6 * SETTLE_S)
+    assert "10.0.0.5" in str(aws_of(site).route53.zones[remote.id].records)
+    assert (site.public.answers("app.lab"), states(site)) == (
+        only("198.51.100.1"),
+        {name: "Frozen/RemovalNotConfirmed"},
+    )
+
+
 def test_no_server_learns_of_a_private_zone(site: Site) -> None:
     cluster, view = site.cluster, private_view(site, f"secret.{site.domain}")
     remote, name = foreign_zone(aws_of(site), view.domain, private=True), f"db.{view.domain}"

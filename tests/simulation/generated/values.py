@@ -76,6 +76,7 @@ def edit(zones: list[Object], dice: Dice) -> list[Object]:
         "misspell": (5.0, _misspell),
         "drop": (3.0, _drop),
         "add an entry": (2.0, _add_entry),
+        "add an internal child": (1.5, _add_internal_child),
         "rename an entry": (1.5, _rename_entry),
         "rename a field": (1.0, _rename_field),
         "add a domain": (1.0, _add_domain),
@@ -142,6 +143,11 @@ def _rename_entry(zones: list[Object], dice: Dice) -> None:
 def _add_entry(zones: list[Object], dice: Dice) -> None:
     selector = dice.pick("classes", ((INTERNAL_CLASS,), (INTERNAL_CLASS, PUBLIC_CLASS)))
     zones.append(lan_entry("added", {"ingressClasses": list(selector)}))
+
+
+def _add_internal_child(zones: list[Object], dice: Dice) -> None:
+    classes = dice.pick("classes", ((INTERNAL_CLASS,), (INTERNAL_CLASS, PUBLIC_CLASS)))
+    zones.append(lan_entry("added-child", {"ingressClasses": list(classes)}) | {"domains": [{"name": CHILD}]})
 
 
 def _add_domain(zones: list[Object], dice: Dice) -> None:
