@@ -18,20 +18,21 @@ Callers look the Zones up themselves, because the core reads ZoneUnits and a com
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import TYPE_CHECKING, TypeVar
 
 from controllers.api.meta import FullRef
-from controllers.api.server_group import PRIVATE_GROUP
+from controllers.api.server_group import PRIVATE_GROUP, group_of_class
+from controllers.api.traits import traits_of
 from controllers.api.zone import Zone
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import ancestors
 
 if TYPE_CHECKING:
+    from controllers.api.zone_class import ZoneClass
     from controllers.api.zone_unit import ZoneUnitSpec
 
 T = TypeVar("T")
@@ -53,7 +54,11 @@ class Servers:
 
     @classmethod
     def build(cls, provider: str, group: str | None, zone_class: ObjectKey) -> Servers:
-        return cls(provider, group, None if provider == HOSTED else zone_class)
+        return cls(provider, group, None if traits_of(provider).has_server_groups else zone_class)
+
+    @classmethod
+    def of_class(cls, zone_class: ZoneClass) -> Servers:
+        return cls.build(zone_class.spec.provider.name, group_of_class(zone_class), zone_class.key)
 
     @classmethod
     def of_unit(cls, spec: ZoneUnitSpec) -> Servers:
@@ -79,6 +84,10 @@ class Servers:
         """Return whether one name server certainly has both zones, and so answers from the closer one."""
         return self.is_hosted and self.group is not None and self == other
 
+    def view(self, requested: str | None) -> str | None:
+        """Return the group of the parents that should delegate. `requested` is `spec.delegation.serverGroup`."""
+        return self.group if requested is None or self.is_private else requested
+
 
 class Link(Enum):
     """How the clients of a parent zone get to a child zone."""
@@ -95,11 +104,32 @@ def find_link(parent: Servers, child: Servers, child_view: str | None = None) ->
     """Return how a parent leads to a child. `child_view` is the child's `spec.delegation.serverGroup`."""
     if parent.are_shared_with(child):
         return Link.SAME_SERVERS
-    if parent.is_private or child.is_private:
-        return Link.NONE
-    view = child.group if child_view is None else child_view
-    is_visible = view is not None and view in (parent.group, DEFAULT_SERVER_GROUP)
-    return Link.DELEGABLE if is_visible else Link.NONE
+    return Link.DELEGABLE if can_delegate(parent, child, child_view) else Link.NONE
+
+
+def can_delegate(parent: Servers, child: Servers, child_view: str | None = None) -> bool:
+    """Return whether a parent may publish the child's name servers. Those of an internal view stay in that view."""
+    return not parent.is_private and is_visible(child.view(child_view), parent.group)
+
+
+def is_visible(group: str | None, client_group: str | None) -> bool:
+    """Return whether the clients of one group can reach the zones of `group`. All clients reach the default group."""
+    return group is not None and group in (client_group, DEFAULT_SERVER_GROUP)
+
+
+def may_refer_to(
+    parent_group: str | None, view: str | None, *, views: Collection[str | None], parent_groups: Collection[str | None]
+) -> bool:
+    """Return whether a parent's NS records, generated or written by hand, can be meant for the child in `view`.
+
+    If shop.example.com has a public and an internal Zone, the internal example.com refers only to the internal one.
+    `views` has the view of each Zone for the child's domain, and `parent_groups` has the group of each parent.
+    """
+    if parent_group == view:
+        return True
+    if parent_group in views:
+        return False
+    return view == DEFAULT_SERVER_GROUP or view not in parent_groups
 
 
 def is_in_other_view(parent: Servers, child: Servers, child_view: str | None = None) -> bool:
@@ -130,6 +160,31 @@ def nearest_above(
         found = [each for each in zones_at(ancestor) if group_of(each) not in nearer_groups]
         yield from found
         nearer_groups.update(map(group_of, found))
+
+
+def select_delegating(
+    parents: Collection[T], servers_of: Callable[[T], Servers], child: Servers, views: Collection[str | None]
+) -> list[T]:
+    """Return the `parents` that delegate to a child if it asks for that. See `may_refer_to` for `views`."""
+    groups = {servers_of(each).group for each in parents}
+    in_view = (each for each in parents if can_delegate(servers_of(each), child))
+    return [
+        each for each in in_view if may_refer_to(servers_of(each).group, child.group, views=views, parent_groups=groups)
+    ]
+
+
+def select_on_path(
+    parents: Collection[T], group_of: Callable[[T], str | None], group: str | None, views: Collection[str | None]
+) -> list[T]:
+    """Return the `parents` through which the child's own clients resolve it. `group` is the child's server group.
+
+    A parent in the child's group answers those clients itself. Without such a parent, the clients depend on the
+    parents of other groups, where the delegation may be written by hand. See `may_refer_to` for `views`.
+    """
+    if group is not None and (own := [each for each in parents if group_of(each) == group]):
+        return own
+    groups = set(map(group_of, parents))
+    return [each for each in parents if may_refer_to(group_of(each), group, views=views, parent_groups=groups)]
 
 
 def trusts(child_namespace: str, recorded_parents: Iterable[FullRef] | None, parent_namespace: str) -> bool:

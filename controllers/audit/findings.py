@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
@@ -55,7 +55,7 @@ class AuditedZone:
     """A Zone.
 
     Attributes:
-        view: Equal for the zones of one provider that the same clients see.
+        view: Equal for the zones of one provider that the same clients see. It is the zone's `Servers`, if known.
         is_hosted: Whether the zones of the view are all that its name servers have.
         is_complete: Whether the zone has no other records than the audited ones and the addresses of `name_servers`.
         are_children_known: Whether all Zones below it are audited too.
@@ -69,7 +69,7 @@ class AuditedZone:
     key: ObjectKey
     domain: str
     records: Sequence[AuditedRecord] = ()
-    view: str = ""
+    view: Hashable = ""
     is_hosted: bool = True
     is_complete: bool = True
     are_children_known: bool = True

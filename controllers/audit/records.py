@@ -15,13 +15,13 @@ from controllers.api.server_group import group_of_zone
 from controllers.api.traits import traits_of
 from controllers.api.transfer_limit import find_transfer_problem
 from controllers.api.zone import Zone
+from controllers.api.zone_tree import Servers
 from controllers.audit.findings import AuditedRecord, AuditedZone
 from kube.objects import ObjectKey
 from zonemodel.audit import CHECKED_TYPES, MAX_CHECKED_VALUES, Problem, Scope, check_record, format_value
 from zonemodel.chain import ZoneContent
 from zonemodel.field import Field
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import APEX, Fqdn, OwnerName, owner_fqdn, to_wire
 from zonemodel.records import RecordBodies, RecordType, encode_bodies
 from zonemodel.records.model import name_text
@@ -44,7 +44,7 @@ def is_audited(zone: Zone) -> bool:
 def read_zone(zone: Zone, server_group: str | None = None) -> AuditedZone:
     """Return a Zone without its records. `server_group` replaces the one in its status."""
     spec, group = zone.spec, group_of_zone(zone) if server_group is None else server_group
-    is_hosted = spec.provider.name == HOSTED
+    view = Servers.of_zone(zone, group)
     is_declared = (
         traits_of(spec.provider.name).has_only_declared_records and spec.secondary is None and not spec.catalog
     )
@@ -54,9 +54,8 @@ def read_zone(zone: Zone, server_group: str | None = None) -> AuditedZone:
     return AuditedZone(
         zone.key,
         spec.domain_name,
-        # Public and private zones at one cloud provider have different classes.
-        view=f"{HOSTED} {group}" if is_hosted else str(spec.zone_class_ref.resolve_key(zone.key.namespace)),
-        is_hosted=is_hosted,
+        view=view,
+        is_hosted=view.is_hosted,
         is_complete=is_declared and bool(servers),
         included=ObjectKey(zone.key.namespace, spec.include.name) if spec.include else None,
         uses_resolver=group == DEFAULT_SERVER_GROUP,

@@ -7,14 +7,16 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone, count_switched, is_following
 from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_tree import Servers, is_visible
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
 from kube.objects import ObjectKey
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import Fqdn, OwnerName, relative_to
 from zonemodel.reverse import is_reverse_domain
@@ -55,27 +57,30 @@ class Origins:
 
     def share_view(self, reverse: ZoneUnitSpec, forward: ZoneUnitSpec) -> bool:
         """Return whether two zones have the same audience, or had it before a move that kept their server group."""
-        if forward.has_unknown_group or reverse.zone.group != forward.zone.group:
+        group = Servers.of_unit(forward).group
+        if group is None or group != Servers.of_unit(reverse).group:
             return False
         own, other = set(self._views_of(reverse)), set(self._views_of(forward))
-        if (own & other) - {None}:
+        if any(each.group is not None for each in own & other):
             return True
-        return None in own | other and self.has_pointers(forward.zone.ref.name)
+        is_unknown = any(each.group is None for each in own | other)
+        return is_unknown and self.has_pointers(forward.zone.ref.name)
 
-    def _views_of(self, spec: ZoneUnitSpec) -> Iterator[tuple[str, object] | None]:
+    def _views_of(self, spec: ZoneUnitSpec) -> Iterator[Servers]:
         """Yield a zone's current and earlier views. That of a hosted class is unknown once the class is deleted."""
-        yield view_of(spec)
+        yield Servers.of_unit(spec)
         zone = self.zone(spec.zone.ref.key)
         if zone is None or not zone.spec.moves:
             return
         for place in zone.spec.places[: count_switched(zone.spec, zone.status)]:
             key = place.zone_class_ref.resolve_key(zone.meta.namespace)
-            if place.provider.name != HOSTED:
-                yield place.provider.name, key
+            servers = Servers.build(place.provider.name, spec.zone.group, key)
+            if not servers.is_hosted:
+                yield servers
             elif (zone_class := self.zone_class(key)) is None:
-                yield None
-            elif group_of_class(zone_class) == spec.zone.group:
-                yield HOSTED, spec.zone.group
+                yield replace(servers, group=None)
+            elif group_of_class(zone_class) == servers.group:
+                yield servers
 
 
 def select_forward_zones(reverse: Zone, main_units: Sequence[ZoneUnit], origins: Origins) -> Selection | None:
@@ -108,20 +113,10 @@ def select_forward_zones(reverse: Zone, main_units: Sequence[ZoneUnit], origins:
     return Selection(tuple(zones), tuple(problems))
 
 
-def view_of(spec: ZoneUnitSpec) -> tuple[str, object] | None:
-    """Return a value that is equal for zones with the same audience, or None if the ZoneUnit does not record it."""
-    if spec.has_unknown_group:
-        return None
-    if spec.provider.name == HOSTED:
-        return HOSTED, spec.zone.group
-    # Two classes of another provider can lead to different servers, or to different views of one server.
-    return spec.provider.name, spec.zone.zone_class_ref.key
-
-
 def _may_be_internal(spec: ZoneUnitSpec, views_per_domain: Mapping[str, int]) -> bool:
     """Return whether a zone can be the internal view of its domain. Nothing says which of several views is public."""
-    is_in_group = spec.zone.server_group is not None or view_of(spec) is None
-    return is_in_group or views_per_domain[spec.zone.domain_name] > 1
+    is_public = is_visible(Servers.of_unit(spec).group, DEFAULT_SERVER_GROUP)
+    return not is_public or views_per_domain[spec.zone.domain_name] > 1
 
 
 def _has_address_records(spec: ZoneUnitSpec) -> bool:

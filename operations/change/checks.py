@@ -16,7 +16,7 @@ from controllers.api.group import GROUP, ZONES
 from controllers.api.server_group import PRIVATE_GROUP, group_in
 from controllers.api.traits import traits_of
 from controllers.api.zone import covers_child
-from controllers.api.zone_tree import Servers, is_in_other_view, view_of_delegation
+from controllers.api.zone_tree import Servers, is_in_other_view, nearest_above, view_of_delegation
 from kube.errors import Forbidden
 from kube.text import format_list
 from operations.change.concern import Concern, Severity
@@ -27,7 +27,7 @@ from operations.change.records import ADDRESSES, Change, split_replacements
 from operations.read.apex import is_hosted
 from operations.read.classless import is_private_reverse_zone
 from operations.read.glue import read_standby_class, read_zone_class, retains_records
-from operations.read.objects import StoredZone, parse_each
+from operations.read.objects import StoredZone, parse_each, servers_of
 from operations.read.reader import Reader
 from operations.read.selection import (
     MAX_REQUESTS,
@@ -173,17 +173,14 @@ async def _read_children(evidence: Evidence, parent: Effect) -> list[StoredZone]
         zones = parse_each(StoredZone.parse, await evidence.reader.list_visible(ZONES, where=where))
     except Forbidden:
         return []
-    group = parent.server_group or group_in(zone.provider_data)
+    servers = Servers.of_zone(zone, parent.server_group or group_in(zone.provider_data))
     below = [each for each in zones if each.domain != zone.domain and is_at_or_below(each.domain, zone.domain)]
-    children = [each for each in below if _is_served_by(each, group)]
-    created = [each.zone for each in evidence.having(Fate.CREATED) if each.server_group == group]
-    return children + [each for each in created if is_hosted(each) and each.domain in domains]
-
-
-def _is_served_by(zone: StoredZone, server_group: str) -> bool:
-    if not is_hosted(zone) or not zone.status.name_servers:
-        return False
-    return group_in(zone.provider_data) == server_group
+    children = [each for each in below if each.status.name_servers and servers.are_shared_with(servers_of(each))]
+    for created in evidence.having(Fate.CREATED):
+        is_neighbor = servers.are_shared_with(Servers.of_zone(created.zone, created.server_group))
+        if is_neighbor and created.zone.domain in domains:
+            children.append(created.zone)
+    return children
 
 
 async def names_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
@@ -275,17 +272,19 @@ async def wildcards_of_parent(evidence: Evidence) -> AsyncIterator[Concern]:
 
 
 def find_parents(child: Effect, zones: Sequence[StoredZone]) -> list[StoredZone]:
-    """Return the Zones that answer for a new zone's names until it exists."""
-    if child.server_group == PRIVATE_GROUP:
-        return []  # It is adopted, so it answers already.
-    domain = child.zone.domain
-    # The view of another team's Zone is unknown, so it may be the same.
-    in_view = [each for each in zones if not each.is_readable or group_in(each.provider_data) == child.server_group]
-    enclosing = [each for each in in_view if is_at_or_below(domain, each.domain) and not is_refused(each)]
-    nearest = max((each.domain for each in enclosing), key=len, default=domain)
-    if nearest == domain:
+    """Return the Zones that answer for a new zone's names, to the clients of its own view, until it exists."""
+
+    def group_of(zone: StoredZone) -> str | None:
+        # Another team's Zone may be in the same view.
+        return servers_of(zone, group_if_unreadable=child.server_group).group
+
+    def in_view_at(domain: str) -> list[StoredZone]:
+        accepted = (each for each in zones if each.domain == domain and not is_refused(each))
+        return [each for each in accepted if group_of(each) == child.server_group]
+
+    if in_view_at(child.zone.domain):
         return []
-    return [each for each in enclosing if each.domain == nearest]
+    return list(nearest_above(child.zone.domain, in_view_at, group_of))
 
 
 async def likely_mistakes(evidence: Evidence) -> AsyncIterator[Concern]:

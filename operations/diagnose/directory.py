@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from controllers.api.server_group import group_in, is_private
 from controllers.api.traits import traits_of
+from controllers.api.zone_tree import is_visible
 from operations.read.location import traits_by_short_name
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
@@ -112,7 +113,7 @@ class Directory:
                 candidate.key.namespace == start.key.namespace,
             )
 
-        candidates = [each for each in self.views_of(domain) if each.server_group in (group, "")]
+        candidates = [each for each in self.views_of(domain) if is_visible(each.server_group, group)]
         return max(candidates, key=likeness, default=None)
 
     def find_private(self, name: str, start: StoredZone | None) -> ZoneRecords | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -29,7 +29,7 @@ class Barrier:
 def find_barriers(zones: Sequence[AuditedZone]) -> dict[ObjectKey, Barrier]:
     """Return what hides each hidden RecordSet (RFC 1034 section 4.2.1)."""
     # A server answers from the closest zone that it has, even without a delegation.
-    children: dict[tuple[str, str], list[str]] = {}
+    children: dict[tuple[Hashable, str], list[str]] = {}
     for zone in zones:
         for above in ancestors(zone.domain) if zone.is_hosted and zone.name_servers else ():
             children.setdefault((zone.view, above), []).append(zone.domain)

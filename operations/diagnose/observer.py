@@ -37,10 +37,9 @@ from operations.diagnose.zone_servers import (
 )
 from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.apex import is_hosted
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, servers_of
 from operations.read.reader import Reader
 from operations.read.store import Record, dnssec_status
-from operations.read.views import server_group_of
 from zonemodel.name import ancestors
 
 MAX_PARENT_SERVERS: Final = 3
@@ -317,7 +316,7 @@ def _implied_referral(parent: Authority, zone: StoredZone | None) -> Referral | 
     """Return what a parent that cannot be asked and has no NS RecordSet must have for a Zone on the same servers."""
     if zone is None or parent.records is None or not parent.records.has_all_delegations:
         return None
-    is_shared = is_hosted(zone) and server_group_of(zone) == server_group_of(parent.records.zone)
+    is_shared = servers_of(zone).are_shared_with(servers_of(parent.records.zone))
     return Referral(is_shared=True) if is_shared else None
 
 

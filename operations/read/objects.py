@@ -10,7 +10,9 @@ from pydantic import ValidationError
 
 from controllers.api.condition import Condition, find_condition
 from controllers.api.meta import ApiObject, NamespacedRef
+from controllers.api.server_group import group_in
 from controllers.api.zone import ZoneSpec, ZoneStatus, active_spec, place_key_of
+from controllers.api.zone_tree import Servers
 from kube.objects import ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
@@ -77,6 +79,11 @@ class StoredZone(ApiObject[ZoneSpec, ZoneStatus]):
 
     def condition(self, condition_type: str) -> Condition | None:
         return find_condition(self.status.conditions, condition_type)
+
+
+def servers_of(zone: StoredZone, *, group_if_unreadable: str | None = None) -> Servers:
+    """Return who serves a Zone, according to its status. The group of another team's Zone is unknown by default."""
+    return Servers.of_zone(zone, group_in(zone.provider_data) if zone.is_readable else group_if_unreadable)
 
 
 def at_active_place(zone: Mapping[str, Any]) -> Manifest:

@@ -25,7 +25,7 @@ from operations.output.errors import CommandError
 from operations.read.apex import is_hosted, read_apex_records
 from operations.read.classless import classless_name
 from operations.read.manifests import Manifest
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, servers_of
 from operations.read.published import is_generated
 from operations.read.reader import Reader
 from operations.read.routing import POLICIES, listed_values, members_of, routing_of
@@ -41,7 +41,6 @@ from operations.read.store import (
     source_in,
 )
 from operations.read.values import InputError
-from operations.read.views import server_group_of
 from operations.zones.settings import EditClass, HeaderChange, plan_zone, propose_settings
 from zonemodel.name import is_at_or_below
 from zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
@@ -238,14 +237,14 @@ class _Planner:
     def _find_reverse_zone(self, source: StoredZone, address: Address) -> StoredZone:
         """Return the closest Zone for an address in the view of `source`, so that private names stay private."""
 
-        def view_of(zone: StoredZone) -> tuple[str, str, str]:
-            return zone.meta.namespace, zone.spec.provider.name, server_group_of(zone)
+        def is_in_view(zone: StoredZone) -> bool:
+            return zone.meta.namespace == source.meta.namespace and servers_of(zone) == servers_of(source)
 
         def contains(zone: StoredZone) -> bool:
             domain = zone.domain
             return bool(classless_name(str(address), domain)) or is_at_or_below(address.reverse_pointer, domain)
 
-        found = [each for each in self._zones.values() if view_of(each) == view_of(source) and contains(each)]
+        found = [each for each in self._zones.values() if is_in_view(each) and contains(each)]
         if not found:
             network = ip_network((address, 24 if address.version == 4 else 64), strict=False)
             fix = f"run `dns-api zone create {network}` and repeat this"

@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from controllers.api.condition import AdvisoryType, Reason
 from controllers.api.delegation import DELEGATION_FINALIZER, read_delegation_ttl_s
 from controllers.api.group import ZONES
-from controllers.api.server_group import PRIVATE_GROUP, is_private
+from controllers.api.server_group import is_private
 from controllers.api.zone import MAX_DELEGATION_TTL_S
+from controllers.api.zone_tree import Servers, nearest_above, select_delegating, view_of_delegation
 from kube.client import Client
 from kube.errors import Forbidden
 from operations.change.proposal import Proposal
@@ -20,17 +22,14 @@ from operations.read.conditions import WaitState, find_condition, is_current
 from operations.read.glue import read_zone_class, retains_records
 from operations.read.location import traits_by_short_name
 from operations.read.manifests import Manifest
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, servers_of
 from operations.read.published import is_generated
 from operations.read.reader import Reader
-from operations.read.selection import with_domain
 from operations.read.setting import DEFAULT, parse_seconds
-from operations.read.store import describe_delegation
+from operations.read.store import describe_delegation, is_refused
 from operations.read.values import InputError
-from operations.read.views import server_group_of
 from operations.read.waiting import wait_for
 from operations.zones.lifecycle import read_future_group
-from zonemodel.name import ancestors
 
 TTL_FIELD: Final = "delegation-ttl"
 
@@ -45,26 +44,33 @@ async def with_delegation(client: Client, manifests: Sequence[Manifest], wanted:
 
 
 async def _has_parent(client: Client, zone: StoredZone, new_classes: Sequence[Manifest]) -> bool:
-    """Return whether the nearest parent in the zone's view is one that dns-api writes to.
+    """Return whether a parent that would delegate to the zone is one that dns-api writes to.
 
     Its grants need no check. Without one, only a hand-written delegation gets the Zone accepted, and that stays.
     """
-    enclosing: list[StoredZone] = []
+    zones: list[StoredZone] = []
     with suppress(Forbidden):
-        enclosing = await Reader(client, zone.meta.namespace).list_zones(with_domain(ancestors(zone.domain)))
-    if not enclosing:
+        zones = await Reader(client, zone.meta.namespace).list_zones_above([zone.domain])
+    if all(each.domain == zone.domain for each in zones):
         return False
-    group = await read_future_group(client, zone, new_classes)
-    if group == PRIVATE_GROUP:
-        return False
-    enclosing = [each for each in enclosing if not is_private(each.provider_data)]
-    in_view = [each for each in enclosing if not group or not each.is_readable or server_group_of(each) == group]
-    nearest = max((each.domain for each in in_view), key=len, default=None)
-    for parent in (each for each in in_view if each.domain == nearest):
+    for parent in find_delegating_parents(zone, await read_future_group(client, zone, new_classes), zones):
         is_written = not is_generated(parent) and not traits_by_short_name(parent).is_written_by_hand
         if is_written and not retains_records(await read_zone_class(client, parent)):
             return True
     return False
+
+
+def find_delegating_parents(new: StoredZone, group: str, zones: Sequence[StoredZone]) -> list[StoredZone]:
+    """Return those of `zones` in which the manager would delegate to a new Zone of a server group."""
+    servers = partial(servers_of, group_if_unreadable=group)  # Another team's Zone may be in the same view.
+
+    def accepted_at(domain: str) -> list[StoredZone]:
+        return [each for each in zones if each.domain == domain and not is_refused(each)]
+
+    parents = list(nearest_above(new.domain, accepted_at, lambda each: servers(each).group))
+    siblings = (each for each in accepted_at(new.domain) if each.meta.namespace == new.meta.namespace)
+    views = {servers(each).view(view_of_delegation(each)) for each in siblings}
+    return select_delegating(parents, servers, Servers.of_zone(new, group), views)
 
 
 async def propose_delegation(

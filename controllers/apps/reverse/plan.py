@@ -21,12 +21,13 @@ from controllers.api.reverse import PTR_ANNOTATION, PtrChoice
 from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import ZoneUnit, find_missing_part, is_torn_down
 from controllers.apps.reverse.index import AddressIndex
 from controllers.apps.shared.budget import DerivedBudget, NamespaceLookup
 from controllers.apps.shared.names import hashed_name
 from controllers.generated.derived import DerivedPlan, DerivedRecord, plan_derived
-from controllers.generated.forward_zones import Origins, select_forward_zones, view_of
+from controllers.generated.forward_zones import Origins, select_forward_zones
 from kube.objects import ObjectKey
 from kube.text import format_list
 from zonemodel.name import owner_fqdn
@@ -186,7 +187,7 @@ class ReversePlanner:
         main = next((unit for unit in own_units if not unit.spec.part), None)
         if main is None or self._is_unknown(zone.key):
             return None
-        inputs = (zone.meta.uid, zone.meta.generation, view_of(main.spec))
+        inputs = (zone.meta.uid, zone.meta.generation, Servers.of_unit(main.spec))
         if self.index is None or inputs != self._inputs or self._budget.is_outdated():
             self._inputs, self.index = inputs, self._start_index(zone)
 

@@ -19,8 +19,8 @@ from dns.rdatatype import RdataType
 from structlog.typing import FilteringBoundLogger
 
 from controllers.api.server_group import group_of_zone
-from controllers.api.traits import traits_of
 from controllers.api.update_key import UpdateKey, tsig_name
+from controllers.api.zone_tree import Servers
 from controllers.apps.update.controller import Update, UpdateReconciler
 from controllers.apps.update.dyndns import AddressRequest, Code, HostResult, plan_addresses
 from controllers.apps.update.keys import Credentials, KeyStore
@@ -268,13 +268,14 @@ class UpdateGateway:
     def _is_in_group(self, key: ObjectKey, group: str | None) -> bool:
         """Return whether a group's servers may show and change a zone. Only hosted zones belong to a group."""
         zone = self._context.zones.get(key)
-        if group is None or zone is None or not traits_of(zone.spec.provider.name).has_server_groups:
-            return True
-        standby = (unit.spec for unit in find_standby_units(self._context, zone))
-        if any(traits_of(each.provider.name).has_server_groups and each.zone.group == group for each in standby):
+        if group is None or zone is None:
             return True
         # Until the provider has reported on a zone, its group is unknown.
-        return zone.status.provider is not None and group_of_zone(zone) == group
+        active = Servers.of_zone(zone, group_of_zone(zone) if zone.status.provider is not None else None)
+        if not active.is_hosted:
+            return True
+        standby = (Servers.of_unit(unit.spec) for unit in find_standby_units(self._context, zone))
+        return any(each.is_hosted and each.group == group for each in (active, *standby))
 
     def _find_zone(self, request: Request, group: str | None) -> ZoneView:
         """Return the closest zone that has a usable key. The existence of other zones is not disclosed."""

@@ -19,15 +19,15 @@ from controllers.api.condition import AdvisoryType, ConditionType, Reason, is_co
 from controllers.api.delegation import read_dnskeys
 from controllers.api.derived import CHILD_DS, DELEGATION, WILDCARD, derivation_of
 from controllers.api.group import CONFIRM_CHANGE
-from controllers.api.server_group import group_of_class
+from controllers.api.traits import traits_of
 from controllers.api.zone import BlockCause, BlockedChange, Zone
+from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import Awaited, UnitRecordSet, ZoneUnit, items_of, results_of
 from controllers.core.declaration.owner import find_hidden
 from controllers.core.state.family import Child, Family, Lookups, Parent, read_family
 from controllers.core.state.name_servers import name_server_names
 from kube.objects import ObjectKey
 from kube.text import format_list
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn
 from zonemodel.records import RecordType
 
@@ -66,7 +66,7 @@ def evaluate_takeover(lookups: Lookups, zone: Zone | None) -> Takeover:
 
 def _is_unserved(lookups: Lookups, zone: Zone) -> bool:
     """Return whether a Zone is hosted, and its name servers have yet to answer from any Zone of its domain."""
-    if zone.spec.provider.name != HOSTED:
+    if not traits_of(zone.spec.provider.name).has_server_groups:
         return False
     units = [each for each in lookups.units_at(zone.spec.domain_name) if each.spec.part == 0]
     own = next((each for each in units if each.spec.zone.ref.key == zone.key), None)
@@ -75,7 +75,8 @@ def _is_unserved(lookups: Lookups, zone: Zone) -> bool:
         return not was_published
     if was_published and own.spec.zone.awaits is None:
         return False  # A ZoneUnit that is being rebuilt has no status.
-    return not any(_is_served(each) for each in units if _share_servers(each, own))
+    servers = Servers.of_unit(own.spec)
+    return not any(_is_served(each) for each in units if servers.are_shared_with(Servers.of_unit(each.spec)))
 
 
 def _is_served(unit: ZoneUnit) -> bool:
@@ -91,11 +92,6 @@ def _has_provider_data(unit: ZoneUnit, field: str) -> bool:
 
 def _is_signed(unit: ZoneUnit) -> bool:
     return _has_provider_data(unit, "dnssec") or bool(read_dnskeys(unit.status.zone_data))
-
-
-def _share_servers(first: ZoneUnit, second: ZoneUnit) -> bool:
-    are_hosted = first.spec.provider.name == second.spec.provider.name == HOSTED
-    return are_hosted and first.spec.zone.group == second.spec.zone.group
 
 
 def _keeps_answering(parent_type: RecordType, child_types: Collection[RecordType]) -> bool:
@@ -180,16 +176,14 @@ class Handover:
 
     def _is_neighbor(self, parent: Parent) -> bool:
         """Return whether the child's name servers have the parent, at either of its places if it is moving."""
-        main = self._child.units[0]
-        if _share_servers(parent.unit, main):
+        servers = self._child.servers
+        if servers.are_shared_with(parent.servers):
             return True
         move = parent.zone.status.move if parent.zone is not None else None
         if move is None or move.standby is None:
             return False
         other = self._lookups.zone_class(move.standby.zone_class_ref.key)
-        if other is None or not other.spec.provider.name == main.spec.provider.name == HOSTED:
-            return False
-        return group_of_class(other) == main.spec.zone.group
+        return other is not None and servers.are_shared_with(Servers.of_class(other))
 
     def _answers(self, parent: Parent) -> bool:
         """Return whether queries for the child's names are still answered from a parent."""

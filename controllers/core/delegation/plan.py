@@ -102,7 +102,7 @@ def plan_delegations(
 
     for child in family.children:
         if _asks(child) and child.key not in plan.results:
-            plan.report(child, _PRIVATE if child.is_private else _NO_PARENT)
+            plan.report(child, _PRIVATE if child.servers.is_private else _NO_PARENT)
     return plan
 
 
@@ -238,7 +238,10 @@ class _ParentPlanner:
     def _keeps_referral(self, incumbent: Child, candidates: Sequence[Child]) -> bool:
         """Return whether the current referral stays while no candidate is ready for a new one."""
         # A deletion can wait for long and can be cancelled, so a terminating Zone keeps its delegation until it leaves.
-        is_staying = any(child is incumbent for child in self._children) and incumbent.is_in_view_of(self._parent)
+        is_child = any(child is incumbent for child in self._children)
+        # If a server group is unknown, the Zone may still be in the parent's view.
+        is_unknown = None in (incumbent.view, self._parent.servers.group)
+        is_staying = is_child and (is_unknown or incumbent.is_in_view_of(self._parent))
         is_wanted = is_staying and incumbent.zone.spec.delegation is not None
         # A Zone in conflict may be waiting for the incumbent to go, so the incumbent must not wait for it.
         has_successor = any(child.programmed_reason != Reason.PROVIDER_CONFLICT for child in candidates)

@@ -8,10 +8,10 @@ from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.delegation import read_dnskeys
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
+from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import items_of
 from controllers.core.state.family import Child, Lookups, Parent, read_family
 from controllers.core.state.inputs import ZoneInputs
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import is_at_or_below
 
 
@@ -22,17 +22,17 @@ def find_missing_cuts(
 
     A standby is never held back as a new child is (ADR 0024), so such a move does not start.
     """
-    old_group, new_group = _hosted_group(current), _hosted_group(destination)
+    old, new = _servers_of(current), _servers_of(destination)
     domain = current.units[0].spec.zone.domain_name
     related = [zone for zone in zones if is_at_or_below(zone.spec.domain_name, domain)]
     for parent, child in _find_undelegated(lookups, related):
-        staying = parent.unit if child.key == current.key else child.units[0]
-        if current.key not in (parent.key, child.key) or staying.spec.provider.name != HOSTED:
+        staying = parent.servers if child.key == current.key else child.servers
+        if current.key not in (parent.key, child.key):
             continue
         fix = "Turn its delegation on, or add NS records for it to that Zone."
-        if staying.spec.zone.group == old_group and not is_revoked_tenant(child.zone, current.key.namespace):
+        if staying.are_shared_with(old) and not is_revoked_tenant(child.zone, current.key.namespace):
             yield f"Zone {child.key} resolves only because it shares the name servers of Zone {parent.key}. {fix}"
-        elif staying.spec.zone.group == new_group and _would_be_contradicted(lookups, parent):
+        elif staying.are_shared_with(new) and _would_be_contradicted(lookups, parent):
             yield f"Zone {child.key} would take over names of Zone {parent.key}, which does not delegate it. {fix}"
 
 
@@ -42,13 +42,11 @@ def is_revoked_tenant(child: Zone, owner: str) -> bool:
     return child.meta.namespace != owner and accepted is not None and accepted.reason == Reason.DENIED_BY_POLICY
 
 
-def _hosted_group(place: ZoneInputs) -> str | None:
+def _servers_of(place: ZoneInputs) -> Servers:
     assert place.zone is not None, "only a Zone has places"
-    if place.zone.spec.provider.name != HOSTED:
-        return None
     if place.units:
-        return place.units[0].spec.zone.group
-    return group_of_class(place.zone_class) if place.zone_class is not None else None
+        return Servers.of_unit(place.units[0].spec)
+    return Servers.of_zone(place.zone, group_of_class(place.zone_class) if place.zone_class is not None else None)
 
 
 def _find_undelegated(lookups: Lookups, zones: Iterable[Zone]) -> Iterator[tuple[Parent, Child]]:

@@ -12,6 +12,7 @@ from controllers.api.move import Move
 from controllers.api.server_group import PRIVATE_GROUP, group_of_class
 from controllers.api.zone import BlockCause, Zone, ZoneStatus
 from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import ZoneUnit, find_missing_part
 from controllers.core.move.copies import AWAITING_CONVERSION, Copies, evaluate_place
 from controllers.core.move.neighbors import find_missing_cuts
@@ -25,7 +26,6 @@ from controllers.core.state.inputs import ZoneInputs, class_key_of, contracts_of
 from controllers.core.state.name_servers import name_server_names
 from controllers.core.state.parts import MergedZoneUnit
 from zonemodel.field import Field
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import Fqdn, OwnerName, ancestors, owner_fqdn
 
 _LONGEST_SUFFIX: Final = ".place-100.part-9999"
@@ -36,7 +36,7 @@ def is_same_servers(current: ZoneInputs, destination: ZoneInputs) -> bool:
     old, new, unit = current.zone_class, destination.zone_class, current.units[0].spec
     if new is None or unit.provider.name != new.spec.provider.name or unit.zone.find_class_mismatch(new) is not None:
         return False
-    if unit.provider.name == HOSTED:
+    if Servers.of_unit(unit).are_shared_with(Servers.of_class(new)):
         return True
     if old is None:
         return False
@@ -160,11 +160,12 @@ def find_conflicts(active: MergedZoneUnit) -> Iterator[str]:
 def find_occupants(destination: ZoneInputs, same_domain: Iterable[ZoneUnit]) -> Iterator[str]:
     """Yield the other Zones that the destination's server group serves for the domain."""
     zone_class = destination.zone_class
-    if zone_class is None or zone_class.spec.provider.name != HOSTED:
+    if zone_class is None or not Servers.of_class(zone_class).is_hosted:
         return
     for unit in same_domain:
-        other = unit.spec.zone
-        is_same_group = unit.spec.provider.name == HOSTED and other.group == group_of_class(zone_class)
+        other, servers = unit.spec.zone, Servers.of_unit(unit.spec)
+        # A zone whose group is unknown keeps its published snapshot, which may be in the destination's group.
+        is_same_group = servers.group is None or servers.are_shared_with(Servers.of_class(zone_class))
         if unit.spec.part == 0 and is_same_group and other.ref.key != destination.key:
             yield f"Zone {other.ref.key} already serves the domain in that server group. Choose another group."
 

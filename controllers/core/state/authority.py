@@ -126,13 +126,12 @@ class ZoneDirectory:
 
     def _find_relatives(self, zone: Zone, refs: Sequence[FullRef], children: Mapping[str, str]) -> Relatives | None:
         # Another tenant can create an enclosing Zone later, which must not affect who holds this Zone's names.
-        trusted = {zone.meta.namespace, *(ref.namespace for ref in refs)}
         above = (unit for domain in ancestors(zone.spec.domain_name) for unit in self.units_at(domain))
-        parents = [unit for unit in above if unit.meta.namespace in trusted]
+        parents = [unit for unit in above if trusts(zone.meta.namespace, refs, unit.meta.namespace)]
         parents = [unit for unit in parents if not covers_child(self.zone(_zone_key(unit)), zone)]
         if not parents and not children:
             return None
-        return Relatives(zone, parents, children, self.units_at, self.zone, self.record_set)
+        return Relatives(zone, self._servers_of(zone), parents, children, self.units_at, self.zone, self.record_set)
 
     def _with_predecessor(self, result: AuthorityResult, zone: Zone, unit: ZoneUnit | None) -> AuthorityResult:
         """Add what a Zone inherits from the one that its name servers served when it was admitted."""
@@ -414,8 +413,7 @@ class ZoneDirectory:
         """Return whether the holder of a domain was admitted below a Zone of this Zone's namespace, or is in it."""
         owners = {zone.meta.namespace, (moved_from or zone.meta).namespace}
         for child in self._holders(child_domain):
-            recorded = (ref.namespace for ref in child.spec.zone.parent_refs or ())
-            if child.meta.namespace in owners or not owners.isdisjoint(recorded):
+            if any(trusts(child.meta.namespace, child.spec.zone.parent_refs, owner) for owner in owners):
                 return True
         return False
 

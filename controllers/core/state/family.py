@@ -16,10 +16,10 @@ from controllers.api.record_set import RecordSet
 from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, covers_child
 from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_tree import Servers, can_delegate, may_refer_to, nearest_above, trusts, view_of_delegation
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, items_of
 from controllers.core.state.inputs import DOMAIN_INDEX, ZONE_INDEX, CoreInformers
 from kube.objects import ObjectKey
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.name import ancestors
 from zonemodel.records import RecordType
 
@@ -74,8 +74,8 @@ class Parent:
         return self.unit.spec.zone.ref.key
 
     @property
-    def group(self) -> str:
-        return self.unit.spec.zone.group
+    def servers(self) -> Servers:
+        return Servers.of_unit(self.unit.spec)
 
     @property
     def manual_servers(self) -> frozenset[str]:
@@ -116,16 +116,13 @@ class Child:
         return self.zone.key
 
     @property
-    def is_private(self) -> bool:
-        return self.units[0].spec.zone.is_private
+    def servers(self) -> Servers:
+        return Servers.of_unit(self.units[0].spec)
 
     @property
-    def view(self) -> str:
-        """The server group of the parents that should delegate to it."""
-        delegation = self.zone.spec.delegation
-        if delegation is not None and delegation.server_group is not None and not self.is_private:
-            return delegation.server_group
-        return self.units[0].spec.zone.group
+    def view(self) -> str | None:
+        """The server group of the parents that should delegate to it, or None if that is unknown."""
+        return self.servers.view(view_of_delegation(self.zone))
 
     @property
     def name_servers(self) -> frozenset[str]:
@@ -162,17 +159,11 @@ class Child:
         return unit.spec.zone.controller_name, unit.spec.zone.group, account
 
     def trusts(self, parent: Parent) -> bool:
-        """Return whether a Zone is in the child's namespace, or in the namespace of one of the child's recorded parents.
-
-        Suppose that `shop` runs shop.example.com, and `blog` later creates a Zone for example.com. Records of `blog`
-        must not be able to block the deletion of the child.
-        """
-        recorded = (ref.namespace for ref in self.units[0].spec.zone.parent_refs or ())
-        return parent.key.namespace in (self.key.namespace, *recorded)
+        return trusts(self.key.namespace, self.units[0].spec.zone.parent_refs, parent.key.namespace)
 
     def is_in_view_of(self, parent: Parent) -> bool:
-        """Return whether a parent may learn of this Zone. The name servers of an internal view stay in that view."""
-        return self.view in (parent.group, DEFAULT_SERVER_GROUP) and not covers_child(parent.zone, self.zone)
+        """Return whether a parent may learn of this Zone."""
+        return can_delegate(parent.servers, self.servers, self.view) and not covers_child(parent.zone, self.zone)
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,16 +175,10 @@ class Family:
     lookups: Lookups
 
     def children_of(self, parent: Parent) -> list[Child]:
-        """Return the Zones to which a parent's delegation can refer.
-
-        If shop.example.com has a public and an internal Zone, the internal example.com delegates only to the internal
-        one.
-        """
-        same_view = [child for child in self.children if child.view == parent.group]
-        if same_view:
-            return same_view
-        views_with_parent = {each.group for each in self.parents} - {DEFAULT_SERVER_GROUP}
-        return [child for child in self.children if child.view not in views_with_parent]
+        """Return the Zones to which a parent's delegation can refer."""
+        group, views = parent.servers.group, {each.view for each in self.children}
+        groups = {each.servers.group for each in self.parents}
+        return [each for each in self.children if may_refer_to(group, each.view, views=views, parent_groups=groups)]
 
 
 def current_data(unit: ZoneUnit) -> dict[str, Any] | None:
@@ -224,16 +209,18 @@ def _read_child(lookups: Lookups, zone: Zone) -> Child | None:
 
 
 def _read_parents(lookups: Lookups, domain: str) -> Iterator[Parent]:
-    nearer_groups: set[str] = set()
+    def main_units_at(name: str) -> list[ZoneUnit]:
+        return sorted((unit for unit in lookups.units_at(name) if unit.spec.part == 0), key=lambda unit: unit.key)
+
+    nearest = {unit.key for unit in nearest_above(domain, main_units_at, lambda unit: Servers.of_unit(unit.spec).group)}
     for ancestor in ancestors(domain):
-        # The resolver of a VPC picks the closest private zone by itself, so such a zone gets no delegations.
-        units = [unit for unit in lookups.units_at(ancestor) if unit.spec.part == 0 and not unit.spec.zone.is_private]
-        for unit in sorted(units, key=lambda each: each.key):
+        for unit in main_units_at(ancestor):
+            if unit.spec.zone.is_private:
+                continue
             parent = _read_parent(lookups, unit, domain.removesuffix(f".{ancestor}"))
             # A delegation stays where it is until a new Zone in between is delegated itself.
-            if parent is not None and (parent.group not in nearer_groups or parent.generated_ns is not None):
+            if parent is not None and (unit.key in nearest or parent.generated_ns is not None):
                 yield parent
-        nearer_groups.update(unit.spec.zone.group for unit in units)
 
 
 def _read_parent(lookups: Lookups, unit: ZoneUnit, name: str) -> Parent | None:

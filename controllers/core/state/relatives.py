@@ -28,9 +28,9 @@ from controllers.api.derived import gives_way
 from controllers.api.record_set import RecordSet
 from controllers.api.traits import traits_of
 from controllers.api.zone import Zone
+from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit
 from kube.objects import ObjectKey
-from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.hostname import hostnames_of
 from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, is_at_or_below, owner_fqdn, relative_to
 from zonemodel.records import RecordType
@@ -58,6 +58,7 @@ class Relatives:
     """
 
     zone: Zone
+    servers: Servers
     parents: Sequence[ZoneUnit]
     children: Collection[str]
     units_at: Callable[[str], Sequence[ZoneUnit]]
@@ -105,7 +106,7 @@ class Relatives:
         is_requested = any(holders.get(name, set()) - {item.tenant} for name in names)
         for unit in self._units_of_child(cut):
             child = self.zone_of(unit.spec.zone.ref.key)
-            if child is None or child.deleting or not self._answers_for(child):
+            if child is None or child.deleting or not self._answers_for(unit):
                 continue
             if is_requested or _is_delegation_waiting(child):
                 message = (
@@ -131,13 +132,14 @@ class Relatives:
         cut = self._find_child(name)
         if cut is None:
             return False
-        children = [self.zone_of(unit.spec.zone.ref.key) for unit in self._units_of_child(cut)]
-        return all(child is not None and self._answers_for(child) for child in children)
+        return all(map(self._answers_for, self._units_of_child(cut)))
 
-    def _answers_for(self, child: Zone) -> bool:
-        # A name server that has both zones answers from the child without a delegation.
-        are_hosted = child.spec.provider.name == self.zone.spec.provider.name == HOSTED
-        return _is_undelegated(child) and not are_hosted
+    def _answers_for(self, unit: ZoneUnit) -> bool:
+        """Return whether this zone answers for the names of the child that has a ZoneUnit."""
+        child = self.zone_of(unit.spec.zone.ref.key)
+        if child is None or self.servers.are_shared_with(Servers.of_unit(unit.spec)):
+            return False
+        return _is_undelegated(child)
 
     def _find_child(self, name: str) -> str | None:
         return next((each for each in (name, *ancestors(name)) if each in self.children), None)

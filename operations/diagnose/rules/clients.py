@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
+from controllers.api.zone_tree import Servers
 from controllers.probe.address import Address
 from controllers.probe.answer import Answer, AnswerKind
 from controllers.providers.external.comparison import format_values
@@ -13,8 +14,8 @@ from operations.diagnose.finding import Finding, Status
 from operations.diagnose.observation import ClientAnswers, Lookup
 from operations.diagnose.rules.answers import has_fixed_values, summarize
 from operations.read.apex import is_hosted
+from operations.read.objects import servers_of
 from operations.read.store import is_for_source
-from operations.read.views import server_group_of
 from zonemodel.chain import ADDRESS_TYPES
 from zonemodel.name import is_at_or_below
 
@@ -77,9 +78,9 @@ def _stops_early(answer: Answer, start: Lookup) -> bool:
     return answer.outcome is AnswerKind.ALIAS and not answer.values and answer.chain[0] == start.target
 
 
-def _is_followed(source: ZoneRecords | None, target: ZoneRecords | None, group: str) -> bool:
-    """Return whether a server of `group` that follows CNAMEs continues from one zone in the other."""
-    if source is None or target is None or not is_hosted(target.zone) or server_group_of(target.zone) != group:
+def _is_followed(source: ZoneRecords | None, target: ZoneRecords | None, servers: Servers) -> bool:
+    """Return whether one of `servers` that follows CNAMEs continues from one zone in the other."""
+    if source is None or target is None or not servers.are_shared_with(servers_of(target.zone)):
         return False
     is_subdomain = is_at_or_below(target.domain, source.domain)
     return is_subdomain or target.key.namespace == source.key.namespace
@@ -90,8 +91,8 @@ def _advise_forwarder(chain: Sequence[Lookup]) -> str:
     first, zones = chain[0], [each.zone for each in chain]
     if first.zone is None or not is_hosted(first.zone.zone):
         return "use a recursive resolver for this zone, or replace the CNAME with addresses"
-    group = server_group_of(first.zone.zone)
-    if all(_is_followed(source, target, group) for source, target in pairwise(zones)):
+    servers = servers_of(first.zone.zone)
+    if all(_is_followed(source, target, servers) for source, target in pairwise(zones)):
         return "start the zone's name servers with --follow-cnames (in the chart, followCnames: true)"
     record = first.find("CNAME")
     if record is None or not set(chain[-1].data) & set(ADDRESS_TYPES):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from controllers.api.zone_tree import is_visible
 from controllers.probe.address import DNS_PORT, Address
 from controllers.probe.answer import is_within
 from kube.text import format_list
@@ -119,7 +120,7 @@ def _is_separate_view(seen: ZoneObservation, parent: Authority) -> bool:
     parent_group = server_group_of(parent.records.zone) if parent.records else ""
     if seen.zone.spec.delegation is not None and parent.records is not None and group == parent_group:
         return False
-    is_in_own_group = group not in ("", parent_group)
+    is_in_own_group = not is_visible(group, parent_group)
     leads_to_view = any(seen.delegated_names.intersection(published_names(each)) for each in seen.views)
     has_private_servers = parent.is_public and not seen.own.is_public
     return is_in_own_group or leads_to_view or has_private_servers or _cannot_be_registered(seen, parent)

@@ -2,23 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Final
-
 from controllers.api.condition import AdvisoryType, ConditionStatus, find_condition, find_refusal
-from controllers.api.server_group import PRIVATE_GROUP, group_of_class
+from controllers.api.traits import traits_of
 from controllers.api.zone import Zone
+from controllers.api.zone_tree import nearest_above, select_on_path
 from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, HostnameInputs
-from controllers.apps.endpoint.selection import usable_zones
-from zonemodel.hosted_zone import GROUP as HOSTED
+from controllers.apps.endpoint.selection import is_usable
 from zonemodel.records import RecordType
-
-PUBLIC_PROVIDERS: Final = frozenset({"route53.dns.appthrust.io", "cloudflare.dns.appthrust.io"})
-"""The providers whose zones anyone can query, unless private. They answer from a child only through a delegation."""
-
-
-def is_private_zone(zone: Zone, inputs: HostnameInputs) -> bool:
-    zone_class = inputs.context.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
-    return group_of_class(zone_class) == PRIVATE_GROUP
 
 
 def find_undelegated(zone: Zone, inputs: HostnameInputs) -> Zone | None:
@@ -26,13 +16,9 @@ def find_undelegated(zone: Zone, inputs: HostnameInputs) -> Zone | None:
     delegated = find_condition(zone.status.conditions, AdvisoryType.DELEGATED)
     if delegated is None:
         return None  # No parent is known, or its records are not.
-    if is_private_zone(zone, inputs):
+    if inputs.servers_of(zone).is_private:
         return None  # Its VPCs reach it directly.
-
-    def delegating_zones(domain: str) -> list[Zone]:
-        return [each for each in inputs.zones_for_domain(domain) if not is_private_zone(each, inputs)]
-
-    parents = usable_zones(zone.spec.domain_name.partition(".")[2], delegating_zones)
+    parents = find_parents(zone, inputs)
     if not parents:
         return None
     if delegated.status is not ConditionStatus.TRUE:
@@ -43,9 +29,25 @@ def find_undelegated(zone: Zone, inputs: HostnameInputs) -> Zone | None:
     return above[0] if all(above) else None
 
 
+def find_parents(zone: Zone, inputs: HostnameInputs) -> list[Zone]:
+    """Return the usable Zones through which the clients of `zone` resolve it."""
+
+    def usable_at(domain: str) -> list[Zone]:
+        return sorted(filter(is_usable, inputs.zones_for_domain(domain)), key=lambda each: each.key)
+
+    def group_of(each: Zone) -> str | None:
+        return inputs.servers_of(each).group
+
+    domain = zone.spec.domain_name
+    enclosing = list(nearest_above(domain, usable_at, group_of))
+    parents = select_on_path(enclosing, group_of, group_of(zone), set(map(group_of, usable_at(domain))))
+    # A secondary zone is only a copy, so its primary decides if that is a Zone too.
+    return [each for each in parents if each.spec.read_only_reason is None] or parents
+
+
 def _may_lead_to(parent: Zone, child: Zone, inputs: HostnameInputs) -> bool:
     """Return whether resolvers may get from a parent to a child that is not known to be delegated."""
-    if _share_servers(child, parent, inputs):
+    if _may_share_servers(child, parent, inputs):
         return True
     # If the provider refuses our NS records, someone else maintains the delegation.
     cut = child.spec.domain_name.removesuffix(f".{parent.spec.domain_name}")
@@ -53,13 +55,15 @@ def _may_lead_to(parent: Zone, child: Zone, inputs: HostnameInputs) -> bool:
     return any(each.spec.type is RecordType.NS and find_refusal(each.status.conditions) for each in at_cut)
 
 
-def _share_servers(child: Zone, parent: Zone, inputs: HostnameInputs) -> bool:
-    """Return whether the parent's name servers have the child too, so that they answer from it without a delegation."""
-    provider = child.spec.provider.name
-    if provider != parent.spec.provider.name or provider in PUBLIC_PROVIDERS:
+def _may_share_servers(child: Zone, parent: Zone, inputs: HostnameInputs) -> bool:
+    """Return whether the parent's name servers probably have the child too.
+
+    This accepts more than `are_shared_with`, because the status must not call a working hostname unreachable. For
+    example, one BIND server answers from both zones without a delegation.
+    """
+    own, other = inputs.servers_of(child), inputs.servers_of(parent)
+    if own.is_hosted:
+        return own.are_shared_with(other)
+    if own.provider != other.provider or traits_of(own.provider).is_public:
         return False
-    keys = [each.spec.zone_class_ref.resolve_key(each.meta.namespace) for each in (child, parent)]
-    if provider == HOSTED:
-        classes = filter(None, map(inputs.context.zone_classes.get, keys))
-        return len({group_of_class(each) for each in classes}) == 1
-    return keys[0] == keys[1] or not set(child.status.name_servers).isdisjoint(parent.status.name_servers)
+    return own == other or not set(child.status.name_servers).isdisjoint(parent.status.name_servers)

@@ -50,7 +50,6 @@ from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, plan_without_zone, report_unused_targets
 from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.selection import Verdict
-from controllers.apps.endpoint.status.reach import is_private_zone
 from controllers.apps.endpoint.status.state import (
     explain,
     find_answering,
@@ -272,7 +271,7 @@ def _placement_statuses(source: EndpointRecordSet, inputs: HostnameInputs) -> tu
 
 
 def _warn_of_private_addresses(zone: Zone, verdict: Verdict, inputs: HostnameInputs) -> str | None:
-    if not traits_of(zone.spec.provider.name).is_public or is_private_zone(zone, inputs):
+    if not traits_of(zone.spec.provider.name).is_public or inputs.servers_of(zone).is_private:
         return None
     addresses = [each.value for each in verdict.targets if each.type is TargetType.IP_ADDRESS]
     private = list(filter(_is_private, addresses))

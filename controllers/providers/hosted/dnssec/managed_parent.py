@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 
+from controllers.api.zone_tree import Servers, nearest_above, select_on_path, trusts
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, select_active
 from controllers.providers.shared.context import DOMAIN_INDEX, ZONE_INDEX
 from kube.informer import Change, Informer
@@ -23,53 +24,44 @@ class ManagedParent:
 
     def is_trusted_by(self, child: ZoneUnit) -> bool:
         """Return whether this Zone can be taken for the real parent. Another tenant can create an enclosing Zone later."""
-        if self.unit.meta.namespace == child.meta.namespace:
-            return True
-        return self.unit.spec.zone.ref in (child.spec.zone.parent_refs or ())
+        return trusts(child.meta.namespace, child.spec.zone.parent_refs, self.unit.meta.namespace)
 
 
 def find_managed_parent(units: Informer[ZoneUnit], child: ZoneUnit) -> ManagedParent | None:
-    """Return the closest Zone that encloses `child`. Of several with the same domain, prefer one that delegates."""
-    domain, group = child.spec.zone.domain_name, child.spec.zone.group
-    # If the child has a Zone in a parent's server group, that parent's delegation and DS records are for that Zone.
-    other_groups = _groups_of_other_views(units, child)
-    enclosing = _closest_enclosing_units(units, domain)
-    same_group = [each for each in enclosing if each.spec.zone.group == group]
-    candidates = []
-    for unit in same_group or [each for each in enclosing if each.spec.zone.group not in other_groups]:
-        name = domain.removesuffix(f".{unit.spec.zone.domain_name}")
-        items = [item for part in units.by_index(ZONE_INDEX, unit.key) for item in _delegation_items(part)]
-        names_between = ancestors(name)
-        if (
-            unit.spec.zone.secondary is not None
-        ):  # Its RecordSets are not published; the DS record is up to its primary.
-            continue
-        if any(item.name in names_between for item in items):  # The real parent is a zone that we do not manage.
-            continue
-        by_type = {item.type: item for item in items if item.name == name}
-        candidates.append(ManagedParent(unit, by_type.get(RecordType.NS), by_type.get(RecordType.DS)))
-    return max(candidates, key=_preference, default=None)
+    """Return the Zone through which the clients of `child` resolve it. Of several, prefer one that delegates."""
 
+    def active_at(name: str) -> list[ZoneUnit]:
+        return select_active(units.by_index(DOMAIN_INDEX, name))
 
-def _groups_of_other_views(units: Informer[ZoneUnit], child: ZoneUnit) -> set[str]:
-    """The other place of a Zone that is moving is no view."""
     own = child.spec.zone
-    zones = [each.spec.zone for each in select_active(units.by_index(DOMAIN_INDEX, own.domain_name))]
-    return {each.group for each in zones if each.ref != own.ref} - {own.group}
+    # The other place of a Zone that is moving is no view.
+    views = {_group_of(each) for each in active_at(own.domain_name) if each.spec.zone.ref != own.ref}
+    enclosing = nearest_above(own.domain_name, active_at, _group_of)
+    parents = [parent for unit in enclosing if (parent := _read_parent(units, unit, own.domain_name))]
+    on_path = select_on_path(parents, lambda each: _group_of(each.unit), _group_of(child), views)
+    # The RecordSets of a secondary zone are not published, so the DS record is up to its primary.
+    written = (each for each in on_path if each.unit.spec.zone.secondary is None)
+    return max(written, key=_preference, default=None)
 
 
-def _closest_enclosing_units(units: Informer[ZoneUnit], domain: str) -> Collection[ZoneUnit]:
-    for ancestor in ancestors(domain):
-        active = select_active(units.by_index(DOMAIN_INDEX, ancestor))
-        found = [each for each in active if not each.spec.zone.is_private]  # No chain of trust leads through those.
-        if found:
-            return found
-    return ()
+def _group_of(unit: ZoneUnit) -> str | None:
+    return Servers.of_unit(unit.spec).group
 
 
-def _preference(parent: ManagedParent) -> tuple[int, ObjectKey]:
+def _read_parent(units: Informer[ZoneUnit], unit: ZoneUnit, domain: str) -> ManagedParent | None:
+    """Return None if the Zone delegates a name above the child, whose real parent is then not managed here."""
+    name = domain.removesuffix(f".{unit.spec.zone.domain_name}")
+    items = [item for part in units.by_index(ZONE_INDEX, unit.key) for item in _delegation_items(part)]
+    names_between = ancestors(name)
+    if any(item.name in names_between for item in items):
+        return None
+    by_type = {item.type: item for item in items if item.name == name}
+    return ManagedParent(unit, by_type.get(RecordType.NS), by_type.get(RecordType.DS))
+
+
+def _preference(parent: ManagedParent) -> tuple[int, int, ObjectKey]:
     record_sets = [item for item in (parent.ns, parent.ds) if item is not None]
-    return len(record_sets), parent.unit.key
+    return len(record_sets), len(parent.unit.spec.zone.domain_name), parent.unit.key
 
 
 def changed_delegations(change: Change[ZoneUnit]) -> Iterator[str]:

@@ -21,6 +21,7 @@ import structlog
 from controllers.api.condition import Reason, condition_false
 from controllers.api.delegation import CDS_FIELD, DELETE_DS, DNSKEYS_FIELD
 from controllers.api.group import SECRETS
+from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.dnssec.clock import (
     ClockJump,
@@ -486,8 +487,9 @@ class KeyManager:
         domain, record_keys = inputs.domain, inputs.record_keys
         if record_keys is None:
             return None
+        servers = Servers(self._context.binding.provider.name, inputs.group, zone_class=None)
         for unit in self._context.informers.zone_units.by_index(ANCESTOR_INDEX, domain):
-            if unit.spec.provider != self._context.binding.provider or unit.spec.zone.group != inputs.group:
+            if not servers.are_shared_with(Servers.of_unit(unit.spec)):
                 continue
             child = unit.spec.zone.domain_name
             name = child.removesuffix(f".{domain}")

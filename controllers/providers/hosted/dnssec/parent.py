@@ -12,6 +12,7 @@ import dns.message
 import dns.name
 import dns.rcode
 
+from controllers.api.zone_tree import Servers
 from controllers.api.zone_unit import ZoneUnit
 from controllers.probe.address import Address
 from controllers.probe.answer import Question
@@ -150,7 +151,6 @@ class ParentMonitor:
         if check is None or unit is None:
             return None
         request, domain = check.request, unit.spec.zone.domain_name
-        group = unit.spec.zone.group
         parent = find_managed_parent(self._units, unit)
         note = ""
         if parent is not None:
@@ -158,9 +158,7 @@ class ParentMonitor:
         if parent is not None and not parent.is_trusted_by(unit):
             parent = None
 
-        # The endpoints in the request are those of the zone's own server group.
-        parent_in_group = parent if parent is not None and parent.unit.spec.zone.group == group else None
-        found = await self.observe(domain, request, _hosted_name_servers(parent_in_group, unit))
+        found = await self.observe(domain, request, _hosted_name_servers(parent, unit))
         check.failures = check.failures + 1 if isinstance(found, Incomplete) else 0
         check.is_done = True
         check.saw_ds = found.has_records
@@ -226,8 +224,8 @@ class ParentMonitor:
 
 
 def _hosted_name_servers(parent: ManagedParent | None, child: ZoneUnit) -> Collection[str]:
-    """Return the name servers of a parent that the same servers host as the child."""
-    if parent is None or parent.unit.spec.provider != child.spec.provider:
+    """Return the name servers of a parent that the same servers host as the child, and so has its endpoints."""
+    if parent is None or not Servers.of_unit(parent.unit.spec).are_shared_with(Servers.of_unit(child.spec)):
         return ()
     status = parent.unit.status.zone
     return (status.name_servers or ()) if status else ()

@@ -26,7 +26,7 @@ from controllers.providers.hosted.parameters import DnssecPolicy
 from controllers.providers.shared.context import ANCESTOR_INDEX, DOMAIN_INDEX
 from kube.errors import KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
-from tests.controllers.providers.hosted.builders import DOMAIN, KEY, header, unit
+from tests.controllers.providers.hosted.builders import CONTROLLER, DOMAIN, KEY, header, unit
 
 START_S = 1_800_000_000
 ZONE_TTL_S, DNSKEY_TTL_S, DS_TTL_S = 1000, 100, 500
@@ -47,7 +47,8 @@ def zone_unit(domain: str, *items: dict[str, Any], namespace: str = KEY.namespac
     """Build the ZoneUnit of a Zone that is named after its domain, unless `name` is given."""
     name = spec.pop("name", domain)
     ref = {"namespace": namespace, "name": name}
-    zone = {"ref": ref, "observedGeneration": 1, "domainName": domain, "zoneClassRef": ref, **spec.pop("zone", {})}
+    zone = {"ref": ref, "observedGeneration": 1, "domainName": domain, "zoneClassRef": ref}
+    zone |= {"controllerName": CONTROLLER, **spec.pop("zone", {})}
     return unit(*items, name=name, namespace=namespace, status=spec.pop("status", {}), spec={"zone": zone, **spec})
 
 
