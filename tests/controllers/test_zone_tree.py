@@ -214,7 +214,7 @@ def test_unknown_group_is_not_the_default_group() -> None:
     assert unknown == replace(known.servers, group=None)
     assert find_link(known.servers, unknown) is find_link(unknown, unknown) is Link.NONE
 
-    groups = {DOMAINS["middle"]: [None], DOMAINS["top"]: [""]}
+    groups: dict[str, list[str | None]] = {DOMAINS["middle"]: [None], DOMAINS["top"]: [""]}
     assert list(nearest_above(DOMAINS["bottom"], lambda name: groups.get(name, []), lambda each: each)) == [None, ""]
 
 

@@ -176,7 +176,7 @@ class ZoneDirectory:
         def is_separate(child: Zone) -> bool:
             return is_in_other_view(servers, self._servers_of(child), view_of_delegation(child))
 
-        found = []
+        found: list[Zone] = []
         for candidates in by_domain.values():
             if not any(map(is_separate, candidates)):
                 continue

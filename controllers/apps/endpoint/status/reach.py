@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from controllers.api.condition import AdvisoryType, ConditionStatus, find_condition, find_refusal
 from controllers.api.traits import traits_of
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, is_usable
 from controllers.api.zone_tree import nearest_above, select_on_path
 from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, HostnameInputs
-from controllers.apps.endpoint.selection import is_usable
 from zonemodel.records import RecordType
 
 

@@ -26,7 +26,8 @@ from controllers.providers.hosted.parameters import DnssecPolicy
 from controllers.providers.shared.context import ANCESTOR_INDEX, DOMAIN_INDEX
 from kube.errors import KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
-from tests.controllers.providers.hosted.builders import CONTROLLER, DOMAIN, KEY, header, unit
+from tests.controllers.providers.hosted.builders import DOMAIN, KEY, header, unit
+from tests.support.objects import CONTROLLER
 
 START_S = 1_800_000_000
 ZONE_TTL_S, DNSKEY_TTL_S, DS_TTL_S = 1000, 100, 500
