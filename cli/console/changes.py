@@ -38,7 +38,7 @@ from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
 from operations.read.routing import RoutingEdit
-from operations.read.store import Record, has_frozen_names, is_overridable, record_namespace, relative_name
+from operations.read.store import ObjectStatus, Record, has_frozen_names, record_namespace, relative_name
 from operations.read.values import (
     ALIAS,
     EXAMPLES,
@@ -200,7 +200,7 @@ async def _read_selected(request: Request, records: Sequence[Record]) -> Record 
     with suppress(NotFound):
         if cached := next((each for each in records if str(each.key) == request.field("key")), None):
             live = replace(cached, manifest=await request.cluster.client.get(RECORD_SETS, **cached.key._asdict()))
-            if live.status != "Deleting" and zone_ref_key(live.manifest) == zone_ref_key(cached.manifest):
+            if live.status is not ObjectStatus.DELETING and live.zone_key == cached.zone_key:
                 return live
     return None
 
@@ -247,7 +247,7 @@ async def edit_record(request: Request) -> Page | Redirect:
 
 def _find_overridden(request: Request, records: Sequence[Record]) -> Record | None:
     """Return the derived record that the user wants to replace with one of the zone's own."""
-    derived = (each for each in records if is_overridable(each.manifest))
+    derived = (each for each in records if each.is_overridable)
     return next((each for each in derived if str(each.key) == request.field("override")), None)
 
 
@@ -327,7 +327,11 @@ async def edit_selection(request: Request) -> Page | Redirect:
         selected = search_records(records, request.field("q"), request.field("type"))
     else:
         selected = [each for each in records if f"select:{each.key}" in request.form]
-    editable = [each for each in selected if each.status != "Deleting" and not (each.owner and each.owner.is_source)]
+    editable = [
+        each
+        for each in selected
+        if each.status is not ObjectStatus.DELETING and not (each.owner and each.owner.is_source)
+    ]
     if not editable:
         return Redirect(zone_path(zone), "Select at least one record that you can edit.")
     glue, changes = await read_glue(request.cluster.client, zone), list[Change]()

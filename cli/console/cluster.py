@@ -11,6 +11,7 @@ from urllib.parse import quote
 
 from cli.connection import Connection
 from cli.console.traffic import Traffic
+from controllers.api.condition import STALLED, Reason
 from controllers.api.endpoint import EndpointReason, HostnameState
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
@@ -23,21 +24,28 @@ from operations.diagnose.finding import Finding, Status
 from operations.diagnose.health import Health, read_health
 from operations.diagnose.runbook import explain_reason, load_runbook
 from operations.read.apex import ApexRecord, read_apex_records
-from operations.read.conditions import find_condition
 from operations.read.hostnames import RequestedHostname, list_endpoints, requested_hostnames
 from operations.read.identity import Identity, read_identity
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, parse_conditions
 from operations.read.orphans import tracked_places
 from operations.read.reader import Reader
 from operations.read.selection import ListRequest, in_zones
-from operations.read.store import DISABLED, LIVE, NEEDS_CONFIRMATION, Record, list_records, summarize_status
+from operations.read.store import ObjectStatus, Record, list_records, summarize_status
 from operations.read.switches import describe_denied_checks
 from operations.zones.secondary import secondary_status
 from standalone.tokens import Role
 from zonemodel.name import is_at_or_below
 
-IN_PROGRESS: Final = frozenset({"Pending", "Deleting", "Reconciling", "ProviderChangePending"})
+IN_PROGRESS: Final = frozenset(
+    {ObjectStatus.PENDING, ObjectStatus.DELETING, Reason.RECONCILING, Reason.PROVIDER_CHANGE_PENDING}
+)
+_WITHOUT_FAILURE: Final = IN_PROGRESS | {
+    ObjectStatus.LIVE,
+    ObjectStatus.SHARED,
+    ObjectStatus.DISABLED,
+    ObjectStatus.NEEDS_CONFIRMATION,
+}
 MAX_WATCHES_PER_KIND: Final = 4
 """Each watch holds a connection. Someone who visits more zones gets one watch for all of them."""
 _WATCHED: Final = (RECORD_SETS, ZONE_UNITS, ENDPOINT_RECORD_SETS)
@@ -218,9 +226,9 @@ def find_problems(zone: StoredZone, records: Sequence[Record], health: Health) -
             finding = _explain_status(str(record), record.manifest)
         if finding is not None:
             problems.append(Problem(record.fqdn, finding, f"{path}?q={quote(record.fqdn)}"))
-    if unchecked := next((each for each in records if describe_denied_checks(each.manifest)), None):
+    if unchecked := next((each for each in records if describe_denied_checks(each.conditions)), None):
         finding = Finding(
-            Status.WARNING, describe_denied_checks(unchecked.manifest), subject=str(unchecked), cause="Not checked"
+            Status.WARNING, describe_denied_checks(unchecked.conditions), subject=str(unchecked), cause="Not checked"
         )
         problems.append(Problem(unchecked.fqdn, finding, f"{path}?q={quote(unchecked.fqdn)}"))
     return problems
@@ -267,9 +275,9 @@ def _explain_hostname(requested: RequestedHostname) -> Problem:
 
 def _explain_status(subject: str, obj: Manifest) -> Finding | None:
     reason = summarize_status(obj)
-    if reason == "Deleting":
-        reason = (find_condition(obj, "Stalled") or {}).get("reason", reason)
-    if reason in (LIVE, "Shared", DISABLED, NEEDS_CONFIRMATION) or reason in IN_PROGRESS:
+    if reason == ObjectStatus.DELETING and (stalled := parse_conditions(obj).find(STALLED)):
+        reason = stalled.reason
+    if reason in _WITHOUT_FAILURE:
         return None
     message, fix = explain_reason(obj, reason)
     return Finding(Status.PROBLEM, message, fix=fix, subject=subject, cause=reason)

@@ -23,7 +23,6 @@ from operations.imports.gather import gather, missing_settings
 from operations.output.errors import CommandError
 from operations.output.ordering import name_order, zone_order
 from operations.read.apex import ApexRecord
-from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone, parse_each
 from operations.read.published import is_generated
 from operations.read.registrar import build_delegation
@@ -68,7 +67,7 @@ async def zones(request: Request) -> Page | Redirect:
     cluster.note_zones(found)
     members: dict[tuple[str, str], list[Record]] = defaultdict(list)
     for record in await cluster.records(*found):
-        members[zone_ref_key(record.manifest)].append(record)
+        members[record.zone_key].append(record)
     health = await cluster.health(found)
     rows = [(zone, len(members[zone.key]), find_problems(zone, members[zone.key], health)) for zone in found]
     rows.sort(key=lambda row: (not row[2], zone_order(row[0].domain)))

@@ -9,7 +9,6 @@ from cli.console.server import Page, Redirect, Request
 from operations.diagnose.health import Health
 from operations.output.ordering import zone_order
 from operations.read.apex import ApexRecord
-from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone
 from operations.read.search import parse_network
 from operations.read.store import Record
@@ -25,7 +24,7 @@ async def search(request: Request) -> Page | Redirect:
     zones = await cluster.list_zones() if query else []
     records = await cluster.records(*zones) if zones else []
     for zone in sorted(zones, key=lambda each: zone_order(each.domain)):
-        own = [each for each in records if zone_ref_key(each.manifest) == zone.key]
+        own = [each for each in records if each.zone_key == zone.key]
         rows += ((zone, each) for each in search_records(await cluster.apex_records(zone, own), query, ""))
         rows += ((zone, each) for each in search_records(own, query, ""))
     shown = {"page": paginate(request, rows), "is_network": parse_network(query) is not None}

@@ -29,12 +29,12 @@ from kube.text import pluralize
 from kube.untrusted import DocumentError, decode_form
 from operations.diagnose.doctor.storage import find_storage_problem
 from operations.output.errors import CommandError, format_api_error
-from operations.read.conditions import find_condition
 from operations.read.moves import is_moving
+from operations.read.objects import parse_conditions
 from operations.read.published import is_generated
 from operations.read.reader import is_partial
 from operations.read.setting import SOA_SETTINGS
-from operations.read.store import is_overridable, summarize_status
+from operations.read.store import summarize_status
 from operations.read.views import server_group_of
 from operations.zones.secondary import secondary_status
 from standalone.tokens import name_of_token
@@ -105,9 +105,8 @@ def _load_templates() -> jinja2.Environment:
         is_generated,
         is_moving,
         secondary_status,
-        find_condition,
+        parse_conditions,
         is_partial,
-        is_overridable,
         server_group_of,
         summarize_status,
         zone_path,

@@ -30,7 +30,7 @@ from operations.output.escaping import escape_line
 from operations.output.ordering import name_order
 from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.glue import glue_of, read_zone_class
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import CachingReader, Reader
 from operations.read.routing import NO_EDIT, RoutingEdit, routing_of
@@ -41,8 +41,6 @@ from operations.read.store import (
     get_zone,
     infer_zone,
     infer_zones,
-    is_overridable,
-    is_rejected,
     list_records,
     record_namespace,
     relative_name,
@@ -265,7 +263,7 @@ def _dismiss(record: RecordArguments, texts: Sequence[str], flags: WriteFlags) -
         name, kind = relative_name(record.name, zone), None if is_alias(record.kind) else parse_type(record.kind)
         listed = await list_records(client, [zone], connection.namespace)
         named = [each for each in listed if each.name == name and (each.type is kind if kind else each.alias)]
-        targets = [each for each in named if flags.includes(each.manifest) and not is_rejected(each.manifest)]
+        targets = [each for each in named if flags.includes(each.manifest) and not each.is_rejected]
         if not targets:
             raise InputError("name", f"there is no such record at {name}", cli_fix="see `dns-api record list`")
         restored, stored = () if causes else DISMISSIBLE, []
@@ -305,7 +303,7 @@ async def _read_editor(reader: Reader, zone: StoredZone, flags: WriteFlags, *, f
 
 def _describe_state(change: Change, plan: Plan, flags: WriteFlags) -> str:
     """Say what has become of the record that the user named."""
-    is_override = change.old is None and change.glue is not None and is_overridable(change.glue.manifest)
+    is_override = change.old is None and change.glue is not None and change.glue.is_overridable
     if not plan.sections and not is_override:
         return "is unchanged"
     if flags.dry_run:
@@ -408,7 +406,7 @@ async def _list_apex_records(
 ) -> list[ApexRecord]:
     members: dict[tuple[str, str], list[Record]] = defaultdict(list)
     for each in records:
-        members[zone_ref_key(each.manifest)].append(each)
+        members[each.zone_key].append(each)
 
     async def read(zone: StoredZone) -> list[ApexRecord]:
         return await read_apex_records(client, zone, members[zone.key])

@@ -55,9 +55,13 @@ class Derivation:
     hint: str = "change that Zone instead"
     gives_way: bool = False
 
+    def find_source(self, annotations: Mapping[str, str]) -> str | None:
+        """Return the name of the Zone that the RecordSet with these annotations comes from, if it records one."""
+        return annotations.get(self.source_annotation) if self.source_annotation else None
+
     def describe_origin(self, namespace: str, annotations: Mapping[str, str]) -> str:
         """Return where the RecordSet with this namespace and these annotations comes from."""
-        return self.origin.format(zone=f"{namespace}/{annotations.get(self.source_annotation or '', '')}")
+        return self.origin.format(zone=f"{namespace}/{self.find_source(annotations) or ''}")
 
 
 INCLUDED: Final = Derivation(
@@ -139,22 +143,25 @@ def gives_way(claim: RecordSet | None) -> bool:
     return derivation is not None and derivation.gives_way
 
 
+def has_endpoint_label(labels: Mapping[str, str]) -> bool:
+    """Return whether a RecordSet is labeled as generated for a source, such as an Ingress."""
+    return labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
+
+
 def has_source_beside_it(namespace: str, labels: Mapping[str, str]) -> bool:
     """Return whether a RecordSet was generated for a source, such as an Ingress, in its own namespace.
 
     A hand-written RecordSet cannot pass for one. Admission refuses to add these labels later, and the endpoint
     controller deletes a RecordSet that is created with them and has no source.
     """
-    is_managed = labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER and bool(labels.get(OWNER_NAME_LABEL))
+    is_managed = has_endpoint_label(labels) and bool(labels.get(OWNER_NAME_LABEL))
     return is_managed and labels.get(OWNER_NAMESPACE_LABEL) == namespace
 
 
 def source_of(claim: RecordSet) -> str | None:
     """Return the name of the Zone that a derived record comes from, if it records one."""
     derivation = derivation_of(claim)
-    if derivation is None or derivation.source_annotation is None:
-        return None
-    return claim.meta.annotations.get(derivation.source_annotation)
+    return derivation.find_source(claim.meta.annotations) if derivation else None
 
 
 def included_from(claim: RecordSet | None) -> str | None:

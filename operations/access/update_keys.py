@@ -32,7 +32,7 @@ from operations.read.installation import find_up_address
 from operations.read.manifests import Manifest
 from operations.read.objects import parse_each, parse_required
 from operations.read.reader import Reader, fetch_zone
-from operations.read.store import Record, get_zone, is_gap_filler, list_records, require_writable
+from operations.read.store import ObjectStatus, Record, get_zone, list_records, require_writable
 from operations.read.switches import find_key_warnings, read_switches
 from operations.read.values import REVERSE_SUFFIXES, InputError, parse_name
 from operations.read.views import server_group_of
@@ -232,7 +232,9 @@ async def list_covered_records(client: Client, key: UpdateKey) -> list[Record]:
         records = await list_records(client, [zone], namespace)
     except (Forbidden, NotFound):
         return []
-    return [each for each in records if key.spec.allows(each.name, each.type) and each.status != "Deleting"]
+    return [
+        each for each in records if key.spec.allows(each.name, each.type) and each.status is not ObjectStatus.DELETING
+    ]
 
 
 def is_dynamic(record: Record, key: UpdateKey) -> bool:
@@ -256,7 +258,7 @@ async def describe_locked_records(client: Client, key: UpdateKey) -> list[str]:
 
 
 def _find_lock(record: Record, key: UpdateKey) -> str | None:
-    if is_dynamic(record, key) or is_gap_filler(record.manifest):
+    if is_dynamic(record, key) or record.is_gap_filler:
         return None
     if record.owner is not None and record.owner.is_source:
         return f"it is managed by {record.owner.name}"

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from controllers.api.condition import ConditionType
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from kube.objects import ObjectKey
@@ -23,8 +24,8 @@ from operations.backup.items import (
     with_items,
     zone_of_unit,
 )
-from operations.read.conditions import find_condition
-from operations.read.store import derivation_in
+from operations.read.objects import parse_conditions
+from operations.read.store import StoredRecordSet
 from zonemodel.hostname import hostnames_of
 from zonemodel.name import APEX, is_at_or_below
 
@@ -48,9 +49,9 @@ def _established_keys(unit: Object) -> set[ObjectKey]:
     """Return the RecordSets for which the provider has published records. The others are refused or still waiting."""
     established = set()
     for key, result in results_of(unit).items():
-        programmed = find_condition({"status": result}, "Programmed") or {}
+        is_programmed = parse_conditions({"status": result}).is_true(ConditionType.PROGRAMMED)
         # With provider state, an item has records of its own even if its latest change has failed.
-        if result.get("provider") or programmed.get("status") == "True":
+        if result.get("provider") or is_programmed:
             established.add(key)
     return established
 
@@ -106,7 +107,7 @@ def _returns(item: Object, record_set: Object | None, present: _PresentZone) -> 
     name = tenant_of(item), item["name"]
     if is_being_deleted(item) or name in present.published:
         return False
-    if record_set is None or derivation_in(record_set) is None:
+    if record_set is None or StoredRecordSet(record_set).derivation is None:
         return name in present.requested
     # While the zone exists, it has items for the derived records that are current.
     if present.owners is not None and owner_of(item) not in present.owners:

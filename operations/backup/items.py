@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Mapping
 
-from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import ZONE_UNITS
 from kube.objects import ObjectKey
 from operations.backup.archive import Object, Objects
-from operations.read.store import derivation_in
+from operations.read.store import StoredRecordSet
 
 
 def zone_of_unit(unit: Object) -> ObjectKey:
@@ -56,8 +55,8 @@ def is_being_deleted(item: Object) -> bool:
 
 def is_generated(record_set: Object) -> bool:
     """Return whether a controller writes a RecordSet, for a source or for another zone."""
-    labels = record_set["metadata"].get("labels", {})
-    return labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER or derivation_in(record_set) is not None
+    stored = StoredRecordSet(record_set)
+    return stored.is_for_source or stored.derivation is not None
 
 
 def without(obj: Object, *fields: str) -> Object:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
 from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
@@ -24,10 +24,10 @@ from operations.diagnose.audit import (
 )
 from operations.diagnose.references import Neighborhood
 from operations.read.glue import header_of
-from operations.read.manifests import Manifest, in_list_order, zone_ref_key
-from operations.read.objects import StoredZone, parse_each, parse_meta
+from operations.read.manifests import Manifest, in_list_order
+from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
-from operations.read.store import is_for_child_zone
+from operations.read.store import StoredRecordSet
 from zonemodel.name import Fqdn
 
 MAX_WARNINGS: Final = 10
@@ -134,16 +134,16 @@ def compare_change(
     deleted_domains = {zones[key].domain for key in deleted_zones if key in zones}
     before: RecordsByZone = {key: [] for key in zones}
     after: RecordsByZone = {key: [] for key in zones_after}
-    for obj in listed:
-        if (record := read_record(obj, zones)) is not None:
-            zone = ObjectKey(*zone_ref_key(obj))
+    for stored in map(StoredRecordSet, listed):
+        if (record := read_record(stored, zones)) is not None:
+            zone = stored.zone_key
             before[zone].append(record)
-            goes_with_zone = zone in deleted_zones or (record.name in deleted_domains and is_for_child_zone(obj))
+            goes_with_zone = zone in deleted_zones or (record.name in deleted_domains and stored.is_for_child_zone)
             if record.owner not in written and not goes_with_zone:
                 after[zone].append(record)
-    for obj in filter(None, written.values()):
-        if (record := read_record(obj, zones_after)) is not None:
-            after[ObjectKey(*zone_ref_key(obj))].append(record)
+    for stored in map(StoredRecordSet, filter(None, written.values())):
+        if (record := read_record(stored, zones_after)) is not None:
+            after[stored.zone_key].append(record)
     _restore_overridden(zones.values(), before, after, deleted_zones)
 
     old = [replace(zone, records=before[key]) for key, zone in zones.items()]
@@ -151,9 +151,9 @@ def compare_change(
     return audit_change(old, new, deleted_zones)
 
 
-def _read_declared_record(obj: Mapping[str, Any], zones: Mapping[ObjectKey, AuditedZone]) -> AuditedRecord | None:
-    record = read_audited_record(obj, zones)
-    if record is None or record.managed_by or not parse_meta(obj).is_applied:
+def _read_declared_record(stored: StoredRecordSet, zones: Mapping[ObjectKey, AuditedZone]) -> AuditedRecord | None:
+    record = read_audited_record(stored, zones)
+    if record is None or record.managed_by or not stored.meta.is_applied:
         return record
     return replace(record, managed_by="its manifest")
 

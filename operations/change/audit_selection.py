@@ -13,7 +13,7 @@ from controllers.audit.findings import AuditedZone
 from kube.objects import ObjectKey
 from operations.diagnose.references import Entry, read_entries
 from operations.read.manifests import Manifest
-from operations.read.store import is_unpublished
+from operations.read.store import StoredRecordSet
 from zonemodel.name import Fqdn, ancestors, is_at_or_below
 
 _MAX_WILDCARDS: Final = 32
@@ -44,7 +44,7 @@ def select_related(
 
 
 def _is_published(entry: Entry) -> bool:
-    return not is_unpublished(entry.manifest) and "deletionTimestamp" not in entry.manifest["metadata"]
+    return not StoredRecordSet(entry.manifest).is_unpublished and "deletionTimestamp" not in entry.manifest["metadata"]
 
 
 def _find_affected(

@@ -35,16 +35,7 @@ from operations.read.selection import (
     below_domains,
     with_domain,
 )
-from operations.read.store import (
-    Owner,
-    Record,
-    derivation_in,
-    is_for_source,
-    is_refused,
-    is_unpublished,
-    list_records,
-    short_name,
-)
+from operations.read.store import ObjectStatus, Owner, Record, is_refused, list_records, short_name
 from operations.read.switches import find_health_warnings
 from zonemodel.name import is_at_or_below, relative_to, with_ancestors
 from zonemodel.records import RecordType
@@ -85,7 +76,7 @@ class Evidence:
         with suppress(Forbidden):
             listed = await self.reader.list_record_sets([zone.key])
             records = await list_records(self.reader.client, [zone], self.reader.namespace, listed)
-            return [each for each in records if each.status != "Deleting" and not is_unpublished(each.manifest)]
+            return [each for each in records if each.status is not ObjectStatus.DELETING and not each.is_unpublished]
         return []
 
 
@@ -209,7 +200,7 @@ def _follows_source(record: Record, child: StoredZone) -> bool:
     from controllers.api.grants import covers  # Loads RE2, which an edit does not need.
 
     name = relative_to(record.fqdn, child.domain)
-    if name is None or not is_for_source(record.manifest):
+    if name is None or not record.is_for_source:
         return False
     if record.key.namespace == child.key.namespace:
         return True
@@ -234,7 +225,7 @@ async def sources_of_other_views(evidence: Evidence) -> AsyncIterator[Concern]:
             if not is_frozen and (is_own_view or not can_cover):
                 continue
             below = find_answered_below(await evidence.read_records(view), domain)
-            if affected := [each for each in below if is_for_source(each.manifest)]:
+            if affected := [each for each in below if each.is_for_source]:
                 text = _describe_taken(view, domain, format_list(affected, _MAX_LISTED), is_frozen=is_frozen)
                 fix = "; to prevent that, turn on the option cover-child-zones in that Zone's sources"
                 yield Concern(text + fix if can_cover else text, Severity.OUTAGE)
@@ -324,7 +315,7 @@ async def unchecked_health(evidence: Evidence) -> AsyncIterator[Concern]:
 async def managed_records(evidence: Evidence) -> AsyncIterator[Concern]:
     """Report the records that a source, a GitOps tool or an update key may write again."""
     for old in (each.old for each in evidence.changes):
-        if old and old.owner and derivation_in(old.manifest) is None:
+        if old and old.owner and old.derivation is None:
             yield Concern(describe_override(str(old), old.owner))
 
 

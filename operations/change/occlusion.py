@@ -7,7 +7,7 @@ from typing import Final
 
 from operations.change.records import Change
 from operations.read.objects import StoredZone
-from operations.read.store import Record, is_for_child_zone, is_gap_filler, is_unpublished
+from operations.read.store import Record
 from zonemodel.chain import ZoneContent
 from zonemodel.name import APEX, WireName, is_at_or_below, to_wire
 from zonemodel.records import RecordType
@@ -63,7 +63,7 @@ class ZoneAfterChanges:
     def __init__(self, records: Sequence[Record], changes: Sequence[Change]) -> None:
         self._written = [each.new for each in changes if each.new and not each.new.disabled]
         replaced = {each.record.key for each in changes}
-        self._kept = [each for each in records if each.key not in replaced and not is_unpublished(each.manifest)]
+        self._kept = [each for each in records if each.key not in replaced and not each.is_unpublished]
         after = [*self._kept, *self._written]
         self._before, self._after = _index(records), _index(after)
 
@@ -115,11 +115,11 @@ def find_wildcard_above(records: Sequence[Record], parent: str, domain: str) -> 
 
 
 def _follows_zone(record: Record) -> bool:
-    return is_for_child_zone(record.manifest) or is_gap_filler(record.manifest)
+    return record.is_for_child_zone or record.is_gap_filler
 
 
 def _index(records: Sequence[Record]) -> OcclusionIndex | None:
-    hiding = [each for each in records if each.type in _HIDING_TYPES and not is_unpublished(each.manifest)]
+    hiding = [each for each in records if each.type in _HIDING_TYPES and not each.is_unpublished]
     rrsets = tuple(RRset(to_wire(each.fqdn), each.type.code, 0, each.rdatas) for each in hiding)
     return OcclusionIndex(ZoneData(to_wire(hiding[0].domain), rrsets)) if hiding else None
 

@@ -13,7 +13,7 @@ from kube.timestamp import format_now
 from operations.change.records import Change, find_overridden_copies
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.reader import Reader
-from operations.read.store import LIVE, summarize_status
+from operations.read.store import ObjectStatus, summarize_status
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import RecordType
 
@@ -108,7 +108,7 @@ def _select_related(stored: Sequence[Manifest], changes: Sequence[Change]) -> li
     def is_related(obj: Manifest) -> bool:
         if zone_ref_key(obj) not in zones:
             return affects_other_zones
-        return obj["spec"].get("name") in names or summarize_status(obj) != LIVE
+        return obj["spec"].get("name") in names or summarize_status(obj) != ObjectStatus.LIVE
 
     return list(filter(is_related, stored))
 

@@ -26,21 +26,10 @@ from operations.output.errors import CommandError, StalePlanError
 from operations.output.progress import ProgressCallback, counted, ignore_progress
 from operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
 from operations.read.glue import Glue
-from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.objects import StoredZone, at_active_place, parse_meta
+from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone, at_active_place, parse_conditions, parse_meta
 from operations.read.routing import NO_EDIT, RoutingEdit, edit_routing
-from operations.read.store import (
-    DISABLED,
-    LIVE,
-    Record,
-    derivation_in,
-    is_gap_filler,
-    is_included,
-    is_overridable,
-    is_rejected,
-    require_writable,
-    summarize_status,
-)
+from operations.read.store import ObjectStatus, Record, StoredRecordSet, require_writable, summarize_status
 from operations.read.values import InputError, parse_value
 from operations.read.waiting import wait_for
 from zonemodel.hostname import hostnames_of
@@ -116,11 +105,11 @@ class ZoneEditor:
         self._keys = {each.key for each in records}
         self._by_name: dict[str, list[Record]] = {}
         # A new RecordSet overrides an included or automatic one, so those are not in the way.
-        self._derived: Glue = {(each.name, each.type): each for each in records if is_overridable(each.manifest)}
-        for each in sorted(records, key=lambda each: (each.disabled, is_rejected(each.manifest))):
-            if is_overridable(each.manifest):
+        self._derived: Glue = {(each.name, each.type): each for each in records if each.is_overridable}
+        for each in sorted(records, key=lambda each: (each.disabled, each.is_rejected)):
+            if each.is_overridable:
                 continue
-            if each.status != "Deleting" and (each.key.namespace == namespace or not is_rejected(each.manifest)):
+            if each.status is not ObjectStatus.DELETING and (each.key.namespace == namespace or not each.is_rejected):
                 self._by_name.setdefault(each.name, []).append(each)
 
     @property
@@ -135,7 +124,7 @@ class ZoneEditor:
     def derives(self, record: Record) -> bool:
         """Return whether the manager maintains a record in this zone, or would if its source existed."""
         served, spec = self.find_served(record.name, record.type), self._zone.manifest["spec"]
-        if served is not None and derivation_in(served.manifest) is not None:
+        if served is not None and served.derivation is not None:
             return True
         return "include" in spec or ("reverse" in spec and record.type is RecordType.PTR)
 
@@ -174,7 +163,7 @@ class ZoneEditor:
         """Disable or enable one RecordSet."""
         if record.disabled and not disabled:
             for other in (self.find(record.name, record.type), *self.excluded_by(record.name, record.type)):
-                if other and not other.disabled and not is_rejected(other.manifest):
+                if other and not other.disabled and not other.is_rejected:
                     raise InputError("name", f"{record} cannot be enabled while {other} is; disable or delete that")
         return self._change(record, record.with_disabled(disabled))
 
@@ -188,7 +177,7 @@ class ZoneEditor:
     ) -> list[Change]:
         """Add values and keep the existing ones."""
         old = self.find_served(name, kind)
-        kept = old.values if old and not is_gap_filler(old.manifest) else ()
+        kept = old.values if old and not old.is_gap_filler else ()
         changes = self.set(name, kind, [*values, *kept], ttl, routing)
         if replaced := next((each.old for each in changes if each.old and (not each.new or each.old.alias)), None):
             raise InputError(
@@ -513,12 +502,13 @@ def find_overridden_copies(record_sets: Sequence[Manifest], new: Sequence[Record
     """Return the copies of included records that the manager deletes once the `new` records exist."""
     types: dict[object, list[RecordType]] = {}
     for each in (each for each in new if not each.disabled):
-        types.setdefault((zone_ref_key(each.manifest), each.name), []).append(each.type)
+        types.setdefault((each.zone_key, each.name), []).append(each.type)
+    copies = (each for each in map(StoredRecordSet, record_sets) if each.is_included)
     return [
-        copy
-        for copy in filter(is_included, record_sets)
-        for own in types.get((zone_ref_key(copy), copy["spec"]["name"]), ())
-        if overrides(own, RecordType(copy["spec"]["type"]))
+        dict(copy.manifest)
+        for copy in copies
+        for own in types.get((copy.zone_key, copy.name), ())
+        if overrides(own, copy.type)
     ]
 
 
@@ -571,7 +561,11 @@ async def _delete_predecessors(
 async def discard_rejected(client: Client, changes: Sequence[Change]) -> list[Record]:
     """Delete and return the RecordSets that `changes` created in vain, so that they cannot take effect later."""
     created = [each.record for each in changes if not each.old]
-    rejected = [each for each in created if is_rejected(await client.get(RECORD_SETS, **each.key._asdict()))]
+    rejected = []
+    for record in created:
+        stored = await client.get(RECORD_SETS, **record.key._asdict())
+        if parse_conditions(stored).is_rejected:
+            rejected.append(record)
     return [(await _write(client, Change(each, None))).record for each in rejected]
 
 
@@ -585,14 +579,14 @@ def is_served(obj: Manifest | None) -> WaitState:
     if obj is None:
         return WaitState(False, "it was deleted", terminal=True)
     status = summarize_status(obj)
-    if status == DISABLED:
+    if status == ObjectStatus.DISABLED:
         return WaitState(True)
     reason = next(iter(pending_reasons(obj, plain=True)), status)
     if status == Reason.NOT_ALLOWED_BY_ZONE:  # A tenant cannot read the Zone's grants.
         reason += " Ask the Zone's owner which names and types your namespace can use."
     # An override is in conflict until the manager has deleted the included record's copy.
     is_overriding = status == Reason.RECORD_SET_CONFLICT and f"/{COPY_PREFIX}" in reason
-    return WaitState(status == LIVE, reason, is_rejected(obj) and not is_overriding)
+    return WaitState(status == ObjectStatus.LIVE, reason, parse_conditions(obj).is_rejected and not is_overriding)
 
 
 async def wait_for_changes(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, OWNER_NAME_LABEL
 from controllers.api.group import RECORD_SETS, ZONES
@@ -18,11 +18,11 @@ from kube.ratelimit import map_concurrently
 from operations.diagnose.references import Neighborhood
 from operations.output.notices import warn
 from operations.output.ordering import name_order
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
 from operations.read.scan import scan
-from operations.read.store import find_owner, is_unpublished
+from operations.read.store import StoredRecordSet, find_owner
 from operations.read.values import InputError
 from zonemodel.audit import Cause
 from zonemodel.chain import ChainEnd
@@ -47,9 +47,9 @@ async def audit_names(reader: Reader, names: Collection[str]) -> list[AuditFindi
     else:
         empty = read_audited_zones(parse_each(StoredZone.parse, near.zones.values()))
         records: RecordsByZone = {key: [] for key in empty}
-        for obj in near.record_sets.values():
-            if (record := read_audited_record(obj, empty)) is not None:
-                records[ObjectKey(*zone_ref_key(obj))].append(record)
+        for stored in map(StoredRecordSet, near.record_sets.values()):
+            if (record := read_audited_record(stored, empty)) is not None:
+                records[stored.zone_key].append(record)
         zones = [replace(zone, records=records[key]) for key, zone in empty.items()]
     return [each for each in await run_audit(reader, zones) if each.record.name in names and not each.is_dismissed]
 
@@ -67,8 +67,9 @@ async def read_all_zones(reader: Reader) -> list[AuditedZone]:
         zones = await read_audited_zones_as_tenant(reader, await reader.list_zones())
     records: RecordsByZone = {key: [] for key in zones}
     async for obj in scan(reader, RECORD_SETS):
-        if (record := read_audited_record(obj, zones)) is not None:
-            records[ObjectKey(*zone_ref_key(obj))].append(record)
+        stored = StoredRecordSet(obj)
+        if (record := read_audited_record(stored, zones)) is not None:
+            records[stored.zone_key].append(record)
     return [replace(zone, records=records[key]) for key, zone in zones.items()]
 
 
@@ -161,10 +162,10 @@ async def _are_source_records_elsewhere(reader: Reader) -> bool:
     return False
 
 
-def read_audited_record(obj: Mapping[str, Any], zones: Mapping[ObjectKey, AuditedZone]) -> AuditedRecord | None:
+def read_audited_record(stored: StoredRecordSet, zones: Mapping[ObjectKey, AuditedZone]) -> AuditedRecord | None:
     """Return None for a RecordSet that is not published in one of `zones`."""
-    zone = zones.get(ObjectKey(*zone_ref_key(obj)))
-    if zone is None or is_unpublished(obj) or "deletionTimestamp" in obj["metadata"]:
+    obj, zone = stored.manifest, zones.get(stored.zone_key)
+    if zone is None or stored.is_unpublished or "deletionTimestamp" in obj["metadata"]:
         return None
     owner = find_owner(obj)
     with suppress(ValueError, KeyError):  # It has bypassed admission.

@@ -12,7 +12,7 @@ from operations.read.location import traits_by_short_name
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
 from operations.read.reader import is_partial
-from operations.read.store import Record, is_unpublished, short_name
+from operations.read.store import Record, short_name
 from zonemodel.name import Fqdn, NameTree, OwnerName, ancestors, owner_fqdn, relative_to
 from zonemodel.spelling import find_similar_name
 
@@ -51,7 +51,7 @@ class ZoneRecords:
         return self._by_name.get(name, [])
 
     def published(self, name: str) -> list[Record]:
-        return [each for each in self.declared(name) if not is_unpublished(each.manifest)]
+        return [each for each in self.declared(name) if not each.is_unpublished]
 
     def find(self, name: str, record_type: str) -> Record | None:
         return next((each for each in self.published(name) if each.type == record_type), None)

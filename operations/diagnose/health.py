@@ -19,11 +19,10 @@ from operations.diagnose.audit import read_audited_record, read_empty_zones
 from operations.diagnose.directory import Directory
 from operations.diagnose.finding import Finding, Status
 from operations.diagnose.hidden import HIDDEN, Barrier, explain_barrier, find_barriers
-from operations.read.conditions import find_condition
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.selection import with_domain
-from operations.read.store import LIVE, Record, list_records, summarize_status
+from operations.read.store import ObjectStatus, Record, list_records, summarize_status
 from zonemodel.name import ancestors, with_ancestors
 
 BROKEN: Final = "Broken"
@@ -75,14 +74,14 @@ class Health:
     def record_status(self, record: Record) -> str:
         """Return Hidden, Broken, Live for an equal request, or else what the RecordSet's conditions say."""
         if (fault := self.fault_of(record)) is None:
-            return LIVE if record.is_equal_request else record.status
+            return ObjectStatus.LIVE.value if record.is_equal_request else record.status_text
         return HIDDEN if fault.cause == HIDDEN else BROKEN
 
     def zone_status(self, zone: StoredZone) -> str:
         """Return Degraded for a live Zone with such a record or a tracking problem, or else what its conditions say."""
         status, ownership = summarize_status(zone.manifest), zone.status.ownership
         has_tracking_problem = ownership is not None and ownership.problem is not None
-        return DEGRADED if status == LIVE and (zone.key in self.faults or has_tracking_problem) else status
+        return DEGRADED if status == ObjectStatus.LIVE and (zone.key in self.faults or has_tracking_problem) else status
 
 
 async def read_health(reader: Reader, listed: Sequence[StoredZone], records: Sequence[Record]) -> Health:
@@ -165,7 +164,7 @@ class _Result:
 def _fill(empty: Mapping[ObjectKey, AuditedZone], read: set[ObjectKey], records: Iterable[Record]) -> list[AuditedZone]:
     members: dict[ObjectKey, list[AuditedRecord]] = {key: [] for key in read}
     for record in records:
-        if audited := read_audited_record(record.manifest, empty):
+        if audited := read_audited_record(record, empty):
             members[record.zone_key].append(audited)
     return [
         replace(zone, records=members[key]) if key in read else replace(zone, is_complete=False)
@@ -199,14 +198,14 @@ def _explain(
             fault = unproxied
         else:
             continue
-        if record.status == LIVE:  # Any other status already says that the record does not work, and why.
+        if record.status is ObjectStatus.LIVE:  # Any other status already says that the record does not work, and why.
             faults.setdefault(record.zone_key, {})[record.key] = fault
     return faults
 
 
 def _report_unproxied_tunnel(record: Record) -> Finding | None:
-    warning = find_condition(record.manifest, AdvisoryType.WARNING)
-    if warning is None or warning.get("reason") != Reason.TUNNEL_NOT_PROXIED:
+    warning = record.conditions.find(AdvisoryType.WARNING)
+    if warning is None or warning.reason != Reason.TUNNEL_NOT_PROXIED:
         return None
     message = "The CNAME leads to a Cloudflare Tunnel, which works only if Cloudflare proxies it."
     fix = "Proxy the record if the Zone is at Cloudflare. Otherwise, use the application's address."

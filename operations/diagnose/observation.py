@@ -13,7 +13,7 @@ from operations.diagnose.zone_servers import ServerState, Target, Verdict, ZoneS
 from operations.read.apex import is_hosted
 from operations.read.name_servers import NameServerInfo
 from operations.read.objects import SharedZone, StoredZone
-from operations.read.store import LIVE, Record, summarize_status
+from operations.read.store import ObjectStatus, Record, summarize_status
 from zonemodel.audit import is_validation_name
 
 MAX_REDIRECTIONS: Final = 11
@@ -129,7 +129,7 @@ class ZoneObservation:
         """Whether the Zone's status says that it is not live."""
         if self.records is None or isinstance(self.records.zone, SharedZone):
             return False
-        return summarize_status(self.records.zone.manifest) != LIVE
+        return summarize_status(self.records.zone.manifest) != ObjectStatus.LIVE
 
     @property
     def is_private(self) -> bool:

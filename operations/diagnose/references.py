@@ -25,7 +25,7 @@ from operations.read.selection import (
     of_types,
     with_domain,
 )
-from operations.read.store import is_unpublished
+from operations.read.store import StoredRecordSet
 from zonemodel.audit import CHECKED_TYPES
 from zonemodel.name import Fqdn, ancestors, owner_fqdn, with_ancestors
 from zonemodel.policies import MAX_POLICY_CHARS, SPF_POLICY, parse_spf
@@ -225,7 +225,7 @@ def _find_targets(manifest: Manifest) -> Sequence[str]:
 
 def _select_removed(old: Sequence[Entry], written: Sequence[Entry]) -> list[Entry]:
     """Leave out plain data that only gets other values. Other records depend on nothing but its existence."""
-    kept = {each.slot for each in written if not is_unpublished(each.manifest)}
+    kept = {each.slot for each in written if not StoredRecordSet(each.manifest).is_unpublished}
     return [each for each in old if each.slot not in kept or not _is_plain_data(each)]
 
 

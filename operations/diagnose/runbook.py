@@ -10,8 +10,8 @@ from typing import Any, Final
 import yaml
 
 from controllers.api.condition import Cause, ConditionType, Reason
-from operations.read.conditions import find_condition, find_unmentioned_block, get_conditions
-from operations.read.objects import StoredZone
+from operations.read.conditions import find_unmentioned_block
+from operations.read.objects import StoredZone, parse_conditions
 from operations.read.store import Record, blocks_record_changes, has_frozen_names, short_name, summarize_status
 
 _FROZEN_ACTION: Final = (
@@ -51,8 +51,8 @@ def find_action(obj: Mapping[str, Any], reason: str) -> str | None:
 
 def find_cause(obj: Mapping[str, Any], reason: str) -> Cause | None:
     """Return the cause in a RecordSet's status, if the Programmed condition that it explains has this reason."""
-    programmed = find_condition(obj, ConditionType.PROGRAMMED)
-    if programmed is None or programmed.get("reason") != reason:
+    programmed = parse_conditions(obj).find(ConditionType.PROGRAMMED)
+    if programmed is None or programmed.reason != reason:
         return None
     return next((each for each in Cause if each == obj["status"].get("cause")), None)
 
@@ -60,7 +60,7 @@ def find_cause(obj: Mapping[str, Any], reason: str) -> Cause | None:
 def explain_reason(obj: Mapping[str, Any], reason: str) -> tuple[str, str]:
     """Return the message of an object's condition with this reason, and the fix, as sentences."""
     meaning, _ = load_runbook().get(reason, ("", ""))
-    message = next((each.get("message") for each in get_conditions(obj) if each.get("reason") == reason), "")
+    message = next((each.message for each in parse_conditions(obj).items if each.reason == reason), "")
     return message or meaning, find_action(obj, reason) or "Run `dns-api doctor`."
 
 

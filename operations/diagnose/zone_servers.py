@@ -55,7 +55,7 @@ from operations.read.name_servers import READY, NameServerInfo, list_name_server
 from operations.read.objects import SharedZone, StoredZone
 from operations.read.published import is_generated
 from operations.read.reader import Reader
-from operations.read.store import Record, is_unpublished
+from operations.read.store import Record
 from operations.read.views import server_group_of
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_service
 from zonemodel.name import ancestors
@@ -262,7 +262,7 @@ def _index_addresses(zones: Sequence[StoredZone], records: Iterable[Record]) -> 
     declared: dict[tuple[str, str], set[str]] = {}
     for record in records:
         is_server_address = record.fqdn in names and record.type in ("A", "AAAA")
-        if is_server_address and record.zone_key in groups and not is_unpublished(record.manifest):
+        if is_server_address and record.zone_key in groups and not record.is_unpublished:
             declared.setdefault((groups[record.zone_key], record.fqdn), set()).update(record.values)
     return declared
 

@@ -15,7 +15,7 @@ from operations.imports.importer import ZoneImport
 from operations.output.errors import CommandError
 from operations.read.glue import Glue
 from operations.read.routing import members_of, routing_of
-from operations.read.store import Record, is_included
+from operations.read.store import Record
 from zonemodel.records import RecordType
 from zonemodel.records.rdata import canonical_rdata
 from zonemodel.zonefile.codec import single_line
@@ -93,7 +93,7 @@ def _pair_with_served(source: ZoneImport, editor: ZoneEditor) -> Iterator[tuple[
             changed_types.setdefault(new.name, []).append(new.type)
     for new, old in pairs:
         is_overridden = any(overrides(kind, new.type) for kind in changed_types.get(new.name, ()))
-        if old and is_included(old.manifest) and is_overridden:
+        if old and old.is_included and is_overridden:
             yield new, None
         elif not _is_derived_here(new, editor):
             yield new, old

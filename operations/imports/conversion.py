@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from controllers.api.condition import Reason
+from controllers.api.condition import ConditionType, Reason
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.zone_class import ZoneClass
 from controllers.providers.hosted.parameters import ZoneHeader
@@ -25,10 +25,10 @@ from operations.imports.apply import ImportRecords, PatchHeader, import_target
 from operations.imports.convergence import Convergence, format_glue, format_header, plan_records
 from operations.imports.importer import ZoneImport, import_zone
 from operations.output.errors import CommandError
-from operations.read.conditions import WaitState, find_condition, is_current
+from operations.read.conditions import WaitState
 from operations.read.glue import build_glue, header_of, read_zone_class
 from operations.read.manifests import Manifest
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, parse_conditions
 from operations.read.published import read_published_zone
 from operations.read.store import Record, find_owner, list_records
 from operations.read.waiting import wait_for
@@ -167,10 +167,8 @@ async def _is_own_class(client: Client, zone_class: ZoneClass, domain: str) -> b
 
 
 def _has_reason(obj: Manifest | None, reason: Reason) -> bool:
-    condition = find_condition(obj or {}, "Programmed")
-    if obj is None or condition is None or not is_current(obj, condition):
-        return False
-    return bool(condition.get("reason") == reason)
+    programmed = parse_conditions(obj or {}).find_current(ConditionType.PROGRAMMED)
+    return programmed is not None and programmed.reason == reason
 
 
 def _is_staged(record_set: Manifest | None) -> WaitState:

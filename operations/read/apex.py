@@ -18,7 +18,7 @@ from operations.read.glue import build_glue, header_of, read_zone_class
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated, read_published_zone
-from operations.read.store import Record, is_unpublished, summarize_status
+from operations.read.store import Record, summarize_status
 from zonemodel.name import APEX, OwnerName, owner_fqdn
 from zonemodel.records.rdata import format_rdata
 from zonemodel.rrset import RRset
@@ -108,4 +108,4 @@ def build_apex_records(
 
 def published_by_key(records: Sequence[Record]) -> dict[tuple[str, str], Record]:
     """Index the records that are neither rejected nor disabled by name and type."""
-    return {(each.name, each.type): each for each in records if not is_unpublished(each.manifest)}
+    return {(each.name, each.type): each for each in records if not each.is_unpublished}

@@ -89,7 +89,7 @@ def get_conditions(obj: Manifest) -> list[dict[str, Any]]:
 
 
 def find_condition(obj: Manifest, condition_type: str) -> dict[str, Any] | None:
-    """Find a condition by type, ignoring case."""
+    """Find a condition by a type that a user has typed, ignoring case. Other callers use `parse_conditions`."""
     return next((each for each in get_conditions(obj) if str(each["type"]).lower() == condition_type.lower()), None)
 
 

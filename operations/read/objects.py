@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from pydantic import ValidationError
 
-from controllers.api.condition import Condition, find_condition
+from controllers.api.condition import Condition, ConditionStatus, ConditionType, find_condition, is_condition_true
 from controllers.api.meta import ApiObject, NamespacedRef
 from controllers.api.server_group import group_in
 from controllers.api.zone import ZoneSpec, ZoneStatus, active_spec, place_key_of
@@ -17,6 +18,7 @@ from kube.objects import ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.output.notices import warn
+from operations.read.conditions import get_conditions
 from operations.read.manifests import Manifest
 from zonemodel.name import Fqdn
 
@@ -26,6 +28,47 @@ T = TypeVar("T")
 def parse_meta(manifest: Mapping[str, Any]) -> ObjectMeta:
     """Parse all of an object's metadata. Unlike a controller, a command keeps nothing, so it needs no size limit."""
     return ObjectMeta.parse(manifest, all_annotations=True, limit_entries=False)
+
+
+@dataclass(frozen=True, slots=True)
+class StoredConditions:
+    """The conditions of an object of any kind, and the object's `metadata.generation`."""
+
+    items: tuple[Condition, ...]
+    generation: int
+
+    def find(self, condition_type: str) -> Condition | None:
+        return find_condition(self.items, condition_type)
+
+    def find_current(self, condition_type: str) -> Condition | None:
+        """Return a condition, unless it describes an earlier generation of the object."""
+        condition = self.find(condition_type)
+        if condition is None or condition.observed_generation is None:
+            return condition
+        return condition if condition.observed_generation >= self.generation else None
+
+    def is_true(self, condition_type: str) -> bool:
+        """Return whether a condition is True, at any generation."""
+        return is_condition_true(self.items, condition_type)
+
+    @property
+    def is_rejected(self) -> bool:
+        """Whether Accepted is False for the current generation."""
+        accepted = self.find_current(ConditionType.ACCEPTED)
+        return accepted is not None and accepted.status is ConditionStatus.FALSE
+
+
+def parse_conditions(manifest: Mapping[str, Any]) -> StoredConditions:
+    """Parse only an object's conditions, and leave out malformed ones.
+
+    The rest of the object can be malformed. The conditions of such an object usually say what is wrong with it.
+    """
+    conditions = []
+    for each in get_conditions(manifest):
+        defaults = {"reason": "", "observedGeneration": manifest["status"].get("observedGeneration") or None}
+        with suppress(ValueError):
+            conditions.append(Condition.model_validate(defaults | each))
+    return StoredConditions(tuple(conditions), manifest.get("metadata", {}).get("generation", 0))
 
 
 @dataclass(frozen=True)

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from enum import StrEnum
 from functools import cached_property
 from itertools import chain
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from controllers.api.condition import AdvisoryType, Reason
-from controllers.api.derived import CHILD_DS, DELEGATION, INCLUDED, Derivation, find_derivation
+from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, Reason
+from controllers.api.derived import CHILD_DS, DELEGATION, INCLUDED, Derivation, find_derivation, has_endpoint_label
 from controllers.api.endpoint_group import (
     ENDPOINT_GROUP,
-    ENDPOINT_MANAGER,
     ENDPOINT_RECORD_SETS,
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
@@ -33,9 +33,18 @@ from operations.output.escaping import escape_line
 from operations.output.notices import warn
 from operations.output.ordering import name_order
 from operations.read.classless import classless_name
-from operations.read.conditions import find_condition, find_unmentioned_block, is_current
+from operations.read.conditions import find_unmentioned_block, is_current
 from operations.read.manifests import Manifest, in_list_order, zone_ref_key
-from operations.read.objects import SharedZone, StoredZone, at_active_place, parse_each, parse_meta, select_active_units
+from operations.read.objects import (
+    SharedZone,
+    StoredConditions,
+    StoredZone,
+    at_active_place,
+    parse_conditions,
+    parse_each,
+    parse_meta,
+    select_active_units,
+)
 from operations.read.reader import CachingReader, Reader, is_partial
 from operations.read.routing import format_health, format_routing, weighted_values
 from operations.read.selection import EVERYTHING, Selection, named, units_of, with_domain
@@ -44,11 +53,26 @@ from zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn, relative
 from zonemodel.records import RecordBodies, RecordType, encode_bodies
 from zonemodel.records.rdata import format_rdata
 
-LIVE: Final = "Live"
-"""The status of an object whose Accepted and Programmed conditions are true."""
-NEEDS_CONFIRMATION: Final = "NeedsConfirmation"
-DISABLED: Final = "Disabled"
+if TYPE_CHECKING:
+    from controllers.api.record_set import RecordSet
+
 DISABLED_MARK: Final = " (disabled)"
+
+
+class ObjectStatus(StrEnum):
+    """The status of a Zone or RecordSet, in one word."""
+
+    LIVE = "Live"
+    """Accepted and Programmed are true."""
+    PENDING = "Pending"
+    """The manager has not reported on the current generation."""
+    NOT_LIVE = "NotLive"
+    """Accepted or Programmed is not true. Users see the reason of that condition instead of this word."""
+    DELETING = "Deleting"
+    DISABLED = "Disabled"
+    NEEDS_CONFIRMATION = "NeedsConfirmation"
+    SHARED = "Shared"
+    """The object is another team's Zone, whose status the user cannot read."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,45 +93,121 @@ class Owner:
             )
 
 
-def derivation_in(obj: Mapping[str, Any]) -> Derivation | None:
-    """Return how a RecordSet was derived, or None if it was not."""
-    metadata, spec = obj["metadata"], obj.get("spec") or {}
-    is_local = spec.get("zoneRef", {}).get("namespace") in (None, "", metadata.get("namespace"))
-    return find_derivation(metadata.get("labels") or {}, spec.get("type", ""), is_local=is_local)
+@dataclass(frozen=True)
+class StoredRecordSet:
+    """A RecordSet's manifest, whose parts are parsed when they are first read.
 
+    A command reads every RecordSet of a zone, and needs little of most. Parsing all 3,000 of a large zone would add a
+    seventh to the CPU time of `record add`. Each part is also parsed alone, so that a RecordSet that has bypassed
+    admission still has a status and an owner, and can be listed and deleted.
+    """
 
-def is_included(obj: Mapping[str, Any]) -> bool:
-    """Return whether a RecordSet is the copy of a record in the Zone that its own Zone includes."""
-    return derivation_in(obj) is INCLUDED
+    manifest: Mapping[str, Any]
 
+    @cached_property
+    def parsed(self) -> RecordSet:
+        """The whole RecordSet, as the controllers read it. Raises ValueError if it is malformed."""
+        from controllers.api.record_set import parse_record_set  # Slow to import, and few commands need it.
 
-def is_for_child_zone(obj: Mapping[str, Any]) -> bool:
-    """Return whether a RecordSet has the generated NS, glue or DS records of a child Zone."""
-    return derivation_in(obj) in (DELEGATION, CHILD_DS)
+        return parse_record_set(self.manifest)
 
+    @cached_property
+    def meta(self) -> ObjectMeta:
+        return parse_meta(self.manifest)
 
-def is_for_source(obj: Mapping[str, Any]) -> bool:
-    """Return whether a RecordSet is labeled as generated for a source, such as an Ingress."""
-    return (obj["metadata"].get("labels") or {}).get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
+    @cached_property
+    def conditions(self) -> StoredConditions:
+        return parse_conditions(self.manifest)
 
+    @property
+    def key(self) -> ObjectKey:
+        return ObjectKey.parse(self.manifest)
 
-def is_overridable(obj: Mapping[str, Any]) -> bool:
-    """Return whether a RecordSet is derived at its Zone's request. A record of the Zone's own then takes its place."""
-    derivation = derivation_in(obj)
-    return derivation is not None and derivation.is_stored_with_zone
+    @property
+    def zone_key(self) -> ObjectKey:
+        return ObjectKey(*zone_ref_key(self.manifest))
 
+    @property
+    def name(self) -> OwnerName:
+        return OwnerName(self.manifest["spec"]["name"])
 
-def is_gap_filler(obj: Mapping[str, Any]) -> bool:
-    """Return whether a RecordSet is a derived record that any other displaces. See `Derivation.gives_way`."""
-    derivation = derivation_in(obj)
-    return derivation is not None and derivation.gives_way
+    @property
+    def type(self) -> RecordType:
+        return RecordType(self.manifest["spec"]["type"])
 
+    @property
+    def disabled(self) -> bool:
+        return _is_disabled(self.manifest)
 
-def source_in(obj: Mapping[str, Any]) -> ObjectKey | None:
-    """Return the Zone that a derived record comes from, if it records one."""
-    derivation, metadata = derivation_in(obj), obj["metadata"]
-    name = (metadata.get("annotations") or {}).get(derivation.source_annotation) if derivation else None
-    return ObjectKey(metadata["namespace"], name) if name else None
+    @cached_property
+    def _summary(self) -> tuple[ObjectStatus, str]:
+        return _summarize(self.manifest, self.conditions)
+
+    @property
+    def status(self) -> ObjectStatus:
+        return self._summary[0]
+
+    @property
+    def reason(self) -> str:
+        """Why the status is NOT_LIVE. It is empty for any other status."""
+        return self._summary[1]
+
+    @property
+    def status_text(self) -> str:
+        """The status as users see it."""
+        return self.reason or self.status.value
+
+    @property
+    def is_rejected(self) -> bool:
+        return self.conditions.is_rejected
+
+    @property
+    def is_unpublished(self) -> bool:
+        """Whether it is rejected or disabled."""
+        return self.is_rejected or self.disabled
+
+    @property
+    def derivation(self) -> Derivation | None:
+        """How it was derived, or None if it was not."""
+        metadata, spec = self.manifest["metadata"], self.manifest.get("spec") or {}
+        if not metadata.get("labels"):
+            return None
+        is_local = spec.get("zoneRef", {}).get("namespace") in (None, "", metadata.get("namespace"))
+        return find_derivation(metadata["labels"], spec.get("type", ""), is_local=is_local)
+
+    @property
+    def source_zone(self) -> ObjectKey | None:
+        """The Zone that a derived record comes from, if it records one."""
+        derivation = self.derivation
+        name = derivation.find_source(self.meta.annotations) if derivation else None
+        return ObjectKey(self.meta.namespace, name) if name else None
+
+    @property
+    def is_included(self) -> bool:
+        """Whether it is the copy of a record in the Zone that its own Zone includes."""
+        return self.derivation is INCLUDED
+
+    @property
+    def is_for_child_zone(self) -> bool:
+        """Whether it has the generated NS, glue or DS records of a child Zone."""
+        return self.derivation in (DELEGATION, CHILD_DS)
+
+    @property
+    def is_for_source(self) -> bool:
+        """Whether it is labeled as generated for a source, such as an Ingress."""
+        return has_endpoint_label(self.manifest["metadata"].get("labels") or {})
+
+    @property
+    def is_overridable(self) -> bool:
+        """Whether it is derived at its Zone's request. A record of the Zone's own then takes its place."""
+        derivation = self.derivation
+        return derivation is not None and derivation.is_stored_with_zone
+
+    @property
+    def is_gap_filler(self) -> bool:
+        """Whether it is a derived record that any other displaces. See `Derivation.gives_way`."""
+        derivation = self.derivation
+        return derivation is not None and derivation.gives_way
 
 
 def describe_source(endpoint: Manifest) -> str:
@@ -124,10 +224,10 @@ def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None =
     if is_partial(obj):
         return Owner(f"namespace {metadata['namespace']}", "ask its team to change or delete the record", True)
     labels, annotations = metadata.get("labels") or {}, metadata.get("annotations") or {}
-    if is_for_source(obj):
+    if has_endpoint_label(labels):
         key = source_endpoint(labels, annotations)
         return Owner((sources or {}).get(key, f"EndpointRecordSet {key}"), "change that object instead", True)
-    if derivation := derivation_in(obj):
+    if derivation := StoredRecordSet(obj).derivation:
         return Owner(escape_line(derivation.describe_origin(metadata["namespace"], annotations)), derivation.hint, True)
     for each in metadata.get("ownerReferences") or ():
         if each.get("controller"):
@@ -140,28 +240,33 @@ def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None =
 
 
 def summarize_status(obj: Mapping[str, Any]) -> str:
-    """Return Live, Pending, Deleting, Shared, NeedsConfirmation or why a Zone or RecordSet is not live."""
+    """Return the status of a Zone or RecordSet as users see it: an ObjectStatus, or why the object is not live."""
+    status, reason = _summarize(obj, parse_conditions(obj))
+    return reason or status.value
+
+
+def _summarize(obj: Mapping[str, Any], conditions: StoredConditions) -> tuple[ObjectStatus, str]:
+    """Return the status of a Zone or RecordSet and, if that is NOT_LIVE, the reason."""
     if is_partial(obj) and "status" not in obj:
-        return "Shared"
+        return ObjectStatus.SHARED, ""
     if obj["metadata"].get("deletionTimestamp"):
-        return "Deleting"
+        return ObjectStatus.DELETING, ""
     if guard_message(obj) and not find_unmentioned_block(obj):
-        return NEEDS_CONFIRMATION
-    names = ("Accepted", "Programmed")
-    if [(find_condition(obj, name) or {}).get("reason") for name in names] == ["Reconciling", "ReconcileError"]:
-        return "ReconcileError"  # Accepted waits for the controller that is failing.
-    for name in names:
-        condition = find_condition(obj, name)
-        if condition is None or not is_current(obj, condition):
-            return "Pending"
-        if condition["status"] != "True":
-            return str(condition.get("reason", "Pending"))
-    if is_disabled(obj):
-        return DISABLED
-    return LIVE
+        return ObjectStatus.NEEDS_CONFIRMATION, ""
+    accepted, programmed = conditions.find(ConditionType.ACCEPTED), conditions.find(ConditionType.PROGRAMMED)
+    is_waiting = accepted is not None and accepted.reason == Reason.RECONCILING
+    if is_waiting and programmed is not None and programmed.reason == Reason.RECONCILE_ERROR:
+        return ObjectStatus.NOT_LIVE, programmed.reason  # Accepted waits for the controller that is failing.
+    for condition_type in (ConditionType.ACCEPTED, ConditionType.PROGRAMMED):
+        condition = conditions.find_current(condition_type)
+        if condition is None:
+            return ObjectStatus.PENDING, ""
+        if condition.status is not ConditionStatus.TRUE:
+            return ObjectStatus.NOT_LIVE if condition.reason else ObjectStatus.PENDING, condition.reason
+    return ObjectStatus.DISABLED if _is_disabled(obj) else ObjectStatus.LIVE, ""
 
 
-def is_disabled(obj: Mapping[str, Any]) -> bool:
+def _is_disabled(obj: Mapping[str, Any]) -> bool:
     return bool(obj.get("spec", {}).get("disabled"))
 
 
@@ -175,7 +280,8 @@ def guard_message(zone: Mapping[str, Any]) -> str:
     """Return why a Zone waits for a confirmation, or an empty string if it does not."""
     if "blockedChange" not in (zone.get("status") or {}):
         return ""
-    return find_unmentioned_block(zone) or str((find_condition(zone, "Programmed") or {}).get("message", ""))
+    programmed = parse_conditions(zone).find(ConditionType.PROGRAMMED)
+    return find_unmentioned_block(zone) or (programmed.message if programmed else "")
 
 
 def has_frozen_names(zone: Mapping[str, Any]) -> bool:
@@ -190,7 +296,7 @@ def blocks_record_changes(zone: Mapping[str, Any]) -> bool:
 
 
 @dataclass(frozen=True)
-class Record:
+class Record(StoredRecordSet):
     """A RecordSet in the zone `domain`."""
 
     manifest: Manifest
@@ -201,18 +307,6 @@ class Record:
 
     def __str__(self) -> str:
         return f"{self.fqdn} {self.type}"
-
-    @property
-    def key(self) -> ObjectKey:
-        return ObjectKey.parse(self.manifest)
-
-    @cached_property
-    def meta(self) -> ObjectMeta:
-        return parse_meta(self.manifest)
-
-    @property
-    def zone_key(self) -> ObjectKey:
-        return ObjectKey(*zone_ref_key(self.manifest))
 
     @property
     def provider_name(self) -> str:
@@ -231,33 +325,17 @@ class Record:
         return adoption
 
     @property
-    def name(self) -> OwnerName:
-        return OwnerName(self.manifest["spec"]["name"])
-
-    @property
     def fqdn(self) -> Fqdn:
         return owner_fqdn(self.name, self.domain)
-
-    @property
-    def type(self) -> RecordType:
-        return RecordType(self.manifest["spec"]["type"])
 
     @property
     def ttl(self) -> int | None:
         return int(self.manifest["spec"].get("ttl", 0)) or None
 
     @property
-    def status(self) -> str:
-        return summarize_status(self.manifest)
-
-    @property
     def is_equal_request(self) -> bool:
         """Whether it waits for a name whose holder publishes what it asks for. That needs no fix."""
-        return self.has_live_hostname and self.status == Reason.RECORD_SET_CONFLICT
-
-    @property
-    def disabled(self) -> bool:
-        return is_disabled(self.manifest)
+        return self.has_live_hostname and self.reason == Reason.RECORD_SET_CONFLICT
 
     def with_disabled(self, disabled: bool) -> Record:
         """Return the record in another state."""
@@ -367,7 +445,7 @@ def _record_sets_of_live_hostnames(endpoint: Manifest) -> Iterator[ObjectKey]:
     if status.get("observedGeneration") != endpoint["metadata"].get("generation"):
         return  # The status describes the hostnames before the latest change.
     for hostname in status.get("hostnames", ()):
-        if hostname.get("publication", {}).get("state") == LIVE:
+        if hostname.get("publication", {}).get("state") == ObjectStatus.LIVE:
             yield from (ObjectKey(**each["ref"]) for each in hostname.get("recordSets", ()))
 
 
@@ -498,7 +576,8 @@ def _contains(domain: str, text: str, kind: RecordType | None) -> bool:
 
 
 def is_refused(zone: StoredZone) -> bool:
-    return (find_condition(zone.manifest, "Accepted") or {}).get("status") == "False" and not zone.status.name_servers
+    accepted = zone.condition(ConditionType.ACCEPTED)
+    return accepted is not None and accepted.status is ConditionStatus.FALSE and not zone.status.name_servers
 
 
 def _choose(zones: list[StoredZone], namespace: str) -> StoredZone:
@@ -536,16 +615,6 @@ def relative_name(text: str, zone: StoredZone) -> OwnerName:
     return owner or OwnerName(name)
 
 
-def is_rejected(obj: Mapping[str, Any]) -> bool:
-    accepted = find_condition(obj, "Accepted")
-    return accepted is not None and accepted["status"] == "False" and is_current(obj, accepted)
-
-
-def is_unpublished(obj: Mapping[str, Any]) -> bool:
-    """Return whether a RecordSet is rejected or disabled."""
-    return is_rejected(obj) or is_disabled(obj)
-
-
 def dnssec_status(zone: Mapping[str, Any]) -> dict[str, Any]:
     """Return a Zone's DNSSEC status, which is empty unless it is a signed hosted zone."""
     data = zone.get("status", {}).get("provider", {}).get("data", {})
@@ -562,4 +631,5 @@ async def list_units(client: Client, zone: ObjectKey) -> list[Manifest]:
 
 def describe_delegation(zone: StoredZone) -> str:
     """Return the message of a Zone's Delegated condition. It is empty if the zone has no parent Zone."""
-    return escape_line(str((find_condition(zone.manifest, AdvisoryType.DELEGATED) or {}).get("message", "")))
+    delegated = zone.condition(AdvisoryType.DELEGATED)
+    return escape_line(delegated.message) if delegated else ""

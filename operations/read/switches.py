@@ -27,8 +27,8 @@ from kube.client import Client
 from kube.errors import KubeError
 from kube.objects import ObjectKey, ResourceRef
 from operations.output.escaping import escape_line
-from operations.read.conditions import find_condition, is_current
 from operations.read.installation import installed_name
+from operations.read.objects import StoredConditions, parse_conditions
 from operations.read.routing import routing_of
 from standalone.up.config import SYSTEM_NAMESPACE
 
@@ -140,13 +140,14 @@ async def find_health_warnings(client: Client, record_sets: Iterable[Mapping[str
     for each in checked:
         with suppress(KubeError):
             stored = await client.get(RECORD_SETS, **ObjectKey.parse(each)._asdict())
-            if stored["spec"] == each["spec"] and (message := describe_denied_checks(stored)):
+            if stored["spec"] == each["spec"] and (message := describe_denied_checks(parse_conditions(stored))):
                 warnings.append(message)
     return warnings
 
 
-def describe_denied_checks(record_set: Mapping[str, Any]) -> str:
+def describe_denied_checks(conditions: StoredConditions) -> str:
     """Return the manager's message about values that it may not check, or an empty string."""
-    healthy = find_condition(record_set, AdvisoryType.HEALTHY) or {}
-    is_denied = healthy.get("reason") == Reason.HEALTH_CHECK_DENIED and is_current(record_set, healthy)
-    return escape_line(str(healthy.get("message", ""))) if is_denied else ""
+    healthy = conditions.find_current(AdvisoryType.HEALTHY)
+    if healthy is None or healthy.reason != Reason.HEALTH_CHECK_DENIED:
+        return ""
+    return escape_line(healthy.message)

@@ -6,6 +6,7 @@ import asyncio
 from contextlib import suppress
 from typing import Final
 
+from controllers.api.condition import Reason
 from controllers.api.derived import INCLUDED, WILDCARD
 from controllers.api.group import NAMESPACES, ZONES
 from controllers.api.record_set import parse_record_set
@@ -20,7 +21,7 @@ from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, fetch_zones
 from operations.read.selection import with_domain
-from operations.read.store import LIVE, derivation_in, list_units, summarize_status
+from operations.read.store import ObjectStatus, StoredRecordSet, list_units
 from operations.read.values import InputError
 
 NONE: Final = "none"
@@ -73,12 +74,8 @@ async def _check_included_records(client: Client, manifest: Manifest) -> list[st
     zone = parse_zone(manifest)
     source_key = ObjectKey(zone.meta.namespace, zone.spec.include.name) if zone.spec.include else zone.key
     listed = await Reader(client, zone.meta.namespace).list_record_sets([zone.key, source_key])
-    members = [each for each in listed if zone_ref_key(each) == zone.key]
-    statuses = {
-        str(ObjectKey.parse(each)): summarize_status(each)
-        for each in members
-        if derivation_in(each) in (INCLUDED, WILDCARD)
-    }
+    members = [each for each in map(StoredRecordSet, listed) if each.zone_key == zone.key]
+    statuses = {str(each.key): each.status_text for each in members if each.derivation in (INCLUDED, WILDCARD)}
     if zone.spec.include is None:
         return None if statuses else []
     source = parse_zone(await client.get(ZONES, **source_key._asdict()))
@@ -92,9 +89,11 @@ async def _check_included_records(client: Client, manifest: Manifest) -> list[st
     target, included = await read(zone), await read(source)
     copies = plan_include(target, included, Tenancy.from_units(included.units))
     plan = with_stand_ins(copies, target, (await _read_limited_namespaces(client, zone)).get)
-    if plan.writes or not {"Pending", "ProviderChangePending", "Deleting"}.isdisjoint(statuses.values()):
+    in_progress = {ObjectStatus.PENDING, ObjectStatus.DELETING, Reason.PROVIDER_CHANGE_PENDING}
+    if plan.writes or not in_progress.isdisjoint(statuses.values()):
         return None
-    return plan.problems + [f"RecordSet {key}: {status}" for key, status in statuses.items() if status != LIVE]
+    failures = [f"RecordSet {key}: {status}" for key, status in statuses.items() if status != ObjectStatus.LIVE]
+    return plan.problems + failures
 
 
 async def _read_limited_namespaces(client: Client, zone: Zone) -> dict[ObjectKey, ObjectMeta]:

@@ -31,15 +31,7 @@ from operations.read.reader import Reader
 from operations.read.routing import POLICIES, listed_values, members_of, routing_of
 from operations.read.search import Address, Network, address_of_name, networks_in, networks_of, overlaps
 from operations.read.setting import NAME_SERVERS, normalize
-from operations.read.store import (
-    Record,
-    derivation_in,
-    is_gap_filler,
-    is_overridable,
-    list_records,
-    relative_name,
-    source_in,
-)
+from operations.read.store import ObjectStatus, Record, list_records, relative_name
 from operations.read.values import InputError
 from operations.zones.settings import EditClass, HeaderChange, plan_zone, propose_settings
 from zonemodel.name import is_at_or_below
@@ -174,9 +166,9 @@ class _Planner:
                 if affects(networks_of(copied)):
                     self._skip(f"{copied.fqdn} {copied.type}", f"it comes from the {copied.manager}; change it there")
         for record in self._records[key]:
-            if record.status == "Deleting" or not affects(networks_of(record)):
+            if record.status is ObjectStatus.DELETING or not affects(networks_of(record)):
                 continue
-            if is_overridable(record.manifest) and source_in(record.manifest) in scope:
+            if record.is_overridable and record.source_zone in scope:
                 self._warn_if_pointer_is_lost(zone, record)
                 continue
             try:
@@ -186,7 +178,7 @@ class _Planner:
 
     def _warn_if_pointer_is_lost(self, zone: StoredZone, record: Record) -> None:
         address = address_of_name(record.fqdn)
-        if derivation_in(record.manifest) is not REVERSE or address is None:
+        if record.derivation is not REVERSE or address is None:
             return
         with suppress(CommandError):
             if self._find_reverse_zone(zone, self._mapping.move(address)).spec.reverse is not None:
@@ -224,7 +216,7 @@ class _Planner:
         editor = self._editor(zone.key, record.key.namespace)
         name, removal = relative_name(str(address), zone), Change(record, None)
         existing = editor.find_served(name, RecordType.PTR)
-        if existing and is_gap_filler(existing.manifest):
+        if existing and existing.is_gap_filler:
             existing = None
         if existing and (set(existing.rdatas), existing.disabled) == (set(record.rdatas), record.disabled):
             return [removal]

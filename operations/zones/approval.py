@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
+from controllers.api.condition import ConditionType
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
 from controllers.api.group import CONFIRM_CHANGE, ZONES
 from kube.client import Client
@@ -15,11 +16,11 @@ from operations.change.diff import Row, Section, compare_changes
 from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from operations.change.records import Change, wait_for_changes
 from operations.change.waiting import as_wait
-from operations.read.conditions import WaitState, find_condition
+from operations.read.conditions import WaitState
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import is_partial
-from operations.read.store import Record, has_frozen_names, list_units
+from operations.read.store import ObjectStatus, Record, has_frozen_names, list_units
 from operations.read.waiting import wait_for
 from operations.zones.history import format_content
 
@@ -142,13 +143,14 @@ async def _build_approval(client: Client, zone: StoredZone, records: Sequence[Re
                 published[item["recordSetNamespace"], item["recordSetName"]] = item
     blocked, writes = [], []
     for each in records:
-        item, accepted = published.get(each.key), find_condition(each.manifest, "Accepted") or {}
+        item, accepted = published.get(each.key), each.conditions.find(ConditionType.ACCEPTED)
         is_outdated = item and item["observedGeneration"] != each.meta.generation
+        is_blocked = accepted is not None and accepted.message == BLOCKED_BY_GUARD.message
         declared = format_content(each.type, each.manifest["spec"])
-        if each.status == "Deleting":
+        if each.status is ObjectStatus.DELETING:
             blocked.append(Row(each.fqdn, each.type, declared, []))
             writes.append(Change(each, None))
-        elif is_outdated or accepted.get("message") == BLOCKED_BY_GUARD.message:
+        elif is_outdated or is_blocked:
             blocked.append(Row(each.fqdn, each.type, format_content(each.type, item), declared))
             writes.append(Change(each, each))
     return Approve(zone, blocked, [each for each in writes if not is_partial(each.record.manifest)])

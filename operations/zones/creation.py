@@ -13,9 +13,9 @@ from operations.change.records import Change, is_served
 from operations.change.waiting import unless_blocked, wait_error
 from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.manifests import Manifest
-from operations.read.objects import StoredZone, parse_required
+from operations.read.objects import StoredZone, parse_conditions, parse_required
 from operations.read.reader import fetch_zone
-from operations.read.store import format_keys, is_rejected
+from operations.read.store import format_keys
 from operations.read.waiting import wait_for
 from operations.zones.connection import is_turned_away
 from operations.zones.deletion import Deletion, delete_zone, finish_deletion, is_name_taken
@@ -123,7 +123,7 @@ async def wait_for_new_zone(
     zone = await fetch_zone(client, zone.key)
     if not problems:
         return zone
-    is_discarded = is_rejected(zone.manifest) or _is_hopeless(zone)
+    is_discarded = parse_conditions(zone.manifest).is_rejected or _is_hopeless(zone)
     if is_discarded:
         await delete_zone(client, Deletion(zone))
         problems += await finish_deletion(client, zone, timeout_s)

@@ -9,6 +9,7 @@ from enum import StrEnum
 from functools import partial
 from typing import Final
 
+from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, find_refusal
 from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, PROVIDERS, RECORD_SETS, ZONES
 from controllers.api.provider import parse_provider
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
@@ -25,23 +26,14 @@ from operations.change.proposal import Effect, Fate, Proposal, Step, Wait, Write
 from operations.change.records import Change, apply_changes
 from operations.change.waiting import as_wait
 from operations.output.errors import CommandError
-from operations.read.conditions import DeletionGoal, find_condition
+from operations.read.conditions import DeletionGoal
 from operations.read.glue import read_zone_class, retains_records
 from operations.read.location import describe_location, traits_by_short_name
 from operations.read.manifests import Manifest, zone_ref_key
-from operations.read.objects import StoredZone
+from operations.read.objects import StoredZone, parse_conditions
 from operations.read.reader import Reader, is_partial
 from operations.read.selection import in_zones
-from operations.read.store import (
-    Owner,
-    Record,
-    describe_delegation,
-    dnssec_status,
-    find_owner,
-    is_for_child_zone,
-    is_for_source,
-    is_overridable,
-)
+from operations.read.store import Owner, Record, describe_delegation, dnssec_status, find_owner
 from operations.read.views import list_other_views
 from operations.read.waiting import wait_for
 from operations.zones.lifecycle import delete_dedicated_class
@@ -91,14 +83,13 @@ class Deletion(Step):
     @property
     def generated_records(self) -> list[Record]:
         """The RecordSets of sources, such as Ingresses."""
-        return [each for each in self.records if is_for_source(each.manifest)]
+        return [each for each in self.records if each.is_for_source]
 
     def _is_left_to_others(self, record: Record) -> bool:
-        manifest = record.manifest
-        if is_overridable(manifest) or is_for_child_zone(manifest) or is_for_source(manifest):
+        if record.is_overridable or record.is_for_child_zone or record.is_for_source:
             return True
         # Another team's RecordSet, which the user cannot delete, does not hold up a Zone that keeps its records.
-        return self.keeps_records and is_partial(manifest)
+        return self.keeps_records and is_partial(record.manifest)
 
     @property
     def leaves_delegation(self) -> bool:
@@ -142,10 +133,10 @@ class Deletion(Step):
 
         Anyone can do that, and can label the RecordSet as managed by something. It must not keep the zone alive.
         """
-        accepted = find_condition(record.manifest, "Accepted") or {}
-        programmed = find_condition(record.manifest, "Programmed") or {}
+        accepted = record.conditions.find(ConditionType.ACCEPTED)
+        is_refused = accepted is not None and accepted.status is ConditionStatus.FALSE
         is_guest = record.key.namespace != self.zone.meta.namespace
-        return is_guest and accepted.get("status") == "False" and programmed.get("status") != "True"
+        return is_guest and is_refused and not record.conditions.is_true(ConditionType.PROGRAMMED)
 
     @property
     def _changes(self) -> list[Change]:
@@ -225,7 +216,7 @@ async def _list_withdrawals(client: Client, zone: StoredZone) -> list[ObjectKey]
     with suppress(Forbidden, ResourceNotServed):
         listed = await Reader(client, zone.meta.namespace).list_visible(RECORD_WITHDRAWALS, where=in_zones([zone.key]))
     own = (each for each in listed if zone_ref_key(each) == zone.key)
-    accepted = (each for each in own if (find_condition(each, "Accepted") or {}).get("status") == "True")
+    accepted = (each for each in own if parse_conditions(each).is_true(ConditionType.ACCEPTED))
     return sorted(map(ObjectKey.parse, accepted))
 
 
@@ -236,17 +227,17 @@ def _find_delegation_warnings(deletion: Deletion) -> Iterator[str]:
     if wait_s := removal_wait_s(deletion.zone):
         yield f"its delegation is removed, and the deletion then waits {wait_s} seconds for resolvers to forget it"
     for each in deletion.records:
-        if each.type == "NS" and is_for_child_zone(each.manifest):
+        if each.type == "NS" and each.is_for_child_zone:
             yield f"the delegation of the child zone {each.fqdn} is no longer maintained"
 
 
 def is_name_taken(zone: StoredZone) -> bool:
     """Return whether a Zone has no zone at its provider, because one with its domain exists there already."""
-    programmed = find_condition(zone.manifest, "Programmed") or {}
+    is_conflict = find_refusal(zone.status.conditions) is not None
     has_zone = bool(zone.status.name_servers or zone.spec.adoption)
     traits = traits_by_short_name(zone)
     creates_remote_zones = bool(traits.creates_zones) and traits.keeps_zone_after_deletion
-    return creates_remote_zones and not has_zone and programmed.get("reason") == "ProviderConflict"
+    return creates_remote_zones and not has_zone and is_conflict
 
 
 async def describe_effect(client: Client, zone: StoredZone, zone_class: ZoneClass | None, *, keep_records: bool) -> str:
@@ -315,10 +306,10 @@ async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = REL
     for each in deletion.own_records:
         await apply_changes(client, [Change(each, None)])
     # A tenant can label a record as part of a delegation. The manager would never delete it, and the Zone would stay.
-    delegations = [each for each in deletion.records if is_for_child_zone(each.manifest) and not deletion.keeps_records]
+    delegations = [each for each in deletion.records if each.is_for_child_zone and not deletion.keeps_records]
     # A released Zone can be gone before the manager has deleted the RecordSets of sources. It then leaves them waiting.
     generated = deletion.generated_records
-    has_parent = find_condition(zone.manifest, "Delegated") is not None
+    has_parent = zone.condition(AdvisoryType.DELEGATED) is not None
     if has_parent and not deletion.keeps_records:
         generated = []  # They must stay until the manager has published their names in the parent.
     for each in (*delegations, *generated):

@@ -37,7 +37,7 @@ from operations.read.glue import Glue, read_glue
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
-from operations.read.store import Record, blocks_record_changes, find_owner, is_overridable, list_units
+from operations.read.store import Record, blocks_record_changes, find_owner, list_units
 from zonemodel.name import APEX, Fqdn, owner_fqdn
 
 FIELD_MANAGER: Final = "dns-api-rollback"
@@ -245,7 +245,7 @@ class _Planner:
         self._to_disable = history.disabled_at(revision)
         self._holders: defaultdict[str, dict[str, ObjectKey]] = defaultdict(dict)
         for key, item in history.items.items():
-            gives_way = key in records and is_overridable(records[key].manifest)  # A restored RecordSet overrides it.
+            gives_way = key in records and records[key].is_overridable  # A restored RecordSet overrides it.
             if not item.deletion_requested and not gives_way:
                 self._holders[item.name][item.type] = key
         self._changes: list[Change] = []

@@ -8,7 +8,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from controllers.api.condition import AdvisoryType, Reason
+from controllers.api.condition import AdvisoryType, ConditionStatus, Reason
 from controllers.api.delegation import DELEGATION_FINALIZER, read_delegation_ttl_s
 from controllers.api.group import ZONES
 from controllers.api.server_group import is_private
@@ -18,11 +18,11 @@ from kube.client import Client
 from kube.errors import Forbidden
 from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
-from operations.read.conditions import WaitState, find_condition, is_current
+from operations.read.conditions import WaitState
 from operations.read.glue import read_zone_class, retains_records
 from operations.read.location import traits_by_short_name
 from operations.read.manifests import Manifest
-from operations.read.objects import StoredZone, servers_of
+from operations.read.objects import StoredZone, parse_conditions, servers_of
 from operations.read.published import is_generated
 from operations.read.reader import Reader
 from operations.read.setting import DEFAULT, parse_seconds
@@ -112,7 +112,8 @@ def _parse_ttl(text: str) -> int | None:
 
 
 def is_delegated_by_hand(zone: StoredZone) -> bool:
-    return (find_condition(zone.manifest, AdvisoryType.DELEGATED) or {}).get("reason") == Reason.MANUALLY_DELEGATED
+    delegated = zone.condition(AdvisoryType.DELEGATED)
+    return delegated is not None and delegated.reason == Reason.MANUALLY_DELEGATED
 
 
 def has_automatic_delegation(zone: StoredZone) -> bool:
@@ -129,11 +130,10 @@ async def wait_for_delegation(client: Client, zone: StoredZone, timeout_s: float
     """Wait until the parent delegates to a Zone. Returns a message if it does not."""
 
     def check(obj: Manifest | None) -> WaitState:
-        found = find_condition(obj or {}, AdvisoryType.DELEGATED)
-        if obj is None or found is None or not is_current(obj, found):
+        found = parse_conditions(obj or {}).find_current(AdvisoryType.DELEGATED)
+        if obj is None or found is None:
             return WaitState(False, "the manager has not reported on its delegation", terminal=obj is None)
-        return WaitState(
-            found["status"] == "True", describe_delegation(StoredZone.parse(obj)), terminal=found["status"] == "False"
-        )
+        message = describe_delegation(StoredZone.parse(obj))
+        return WaitState(found.status is ConditionStatus.TRUE, message, terminal=found.status is ConditionStatus.FALSE)
 
     return await wait_for(client, ZONES, [zone.manifest], check, timeout_s)

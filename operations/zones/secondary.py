@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
+from controllers.api.condition import ConditionType
 from controllers.api.group import HOSTED_ZONES, SECRETS, ZONE_CLASSES, ZONES
 from controllers.api.zone_class import parse_zone_class
 from kube.client import Client
@@ -14,10 +15,10 @@ from kube.errors import Forbidden, KubeError
 from kube.timestamp import format_micro_time, utc_now
 from operations.change.records import is_served
 from operations.output.errors import CommandError, NotInEffectError
-from operations.read.conditions import WaitState, find_condition, is_current
+from operations.read.conditions import WaitState
 from operations.read.connection import RFC2136
 from operations.read.manifests import Manifest
-from operations.read.objects import StoredZone, parse_required
+from operations.read.objects import StoredZone, parse_conditions, parse_required
 from operations.read.waiting import wait_for
 from operations.zones.connection import ServerConnection, parse_connection
 from operations.zones.lifecycle import ZoneRequest, create_zone, delete_generated_secret, is_dedicated
@@ -32,8 +33,7 @@ def secondary_status(zone: StoredZone) -> dict[str, Any]:
 
 def is_transferred(zone: Manifest | None) -> WaitState:
     """Check that a secondary zone is served. A failed transfer ends the wait, because it rarely passes by itself."""
-    condition = find_condition(zone or {}, "Programmed")
-    if zone is None or condition is None or not is_current(zone, condition):
+    if zone is None or parse_conditions(zone).find_current(ConditionType.PROGRAMMED) is None:
         return is_served(zone)
     parsed = StoredZone.parse(zone)
     transfer = secondary_status(parsed)

@@ -27,7 +27,7 @@ from operations.output.notices import warn
 from operations.read.apex import build_apex_records, published_by_key, read_snapshot
 from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.glue import build_glue
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import Manifest
 from operations.read.moves import is_moving
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
@@ -251,7 +251,7 @@ async def _edit_class(
     records = await list_records(client, list(affected.values()), first.meta.namespace)
     for index, effect in enumerate(effects):
         key = effect.zone.key
-        own = [each for each in records if zone_ref_key(each.manifest) == key]
+        own = [each for each in records if each.zone_key == key]
         effects[index] = plan_zone(effect, zone_class["spec"], step.spec, own, readdressed)
     return replace(step, zones=effects)
 

@@ -29,7 +29,7 @@ from operations.read.apex import is_hosted
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, fetch_zone
-from operations.read.store import Record, is_for_child_zone, is_unpublished, list_records, short_name
+from operations.read.store import Record, list_records, short_name
 from operations.zones.creation import CreateZone
 from operations.zones.parent import wait_for_delegation
 from operations.zones.sharing import inherit_sharing
@@ -155,8 +155,8 @@ def _plan_changes(
 
 async def _read(client: Client, zone: StoredZone) -> list[Record]:
     records = await list_records(client, [zone], zone.key.namespace)
-    published = (each for each in records if not each.meta.deleting and not is_unpublished(each.manifest))
-    return [each for each in published if not is_for_child_zone(each.manifest)]
+    published = (each for each in records if not each.meta.deleting and not each.is_unpublished)
+    return [each for each in published if not each.is_for_child_zone]
 
 
 def _build_copy(original: Record, child: StoredZone) -> Record | None:

@@ -25,7 +25,7 @@ from operations.read.selection import (
     with_automatic_pointers,
     with_records_at,
 )
-from operations.read.store import LIVE, source_in, summarize_status
+from operations.read.store import ObjectStatus, StoredRecordSet, summarize_status
 from zonemodel.field import Field
 from zonemodel.name import with_ancestors
 from zonemodel.reverse import reverse_owner
@@ -128,7 +128,7 @@ async def _add_reverse_zones(near: Neighborhood, homes: set[ObjectKey], changed:
 async def _add_pointers(near: Neighborhood, covering: Sequence[StoredZone], addresses: set[Address]) -> list[_Excerpt]:
     reader = near.reader
     excerpts = [await _read_excerpt(reader, zone, addresses) for zone in covering]
-    sources = filter(None, (source_in(pointer) for each in excerpts for pointer in each.record_sets))
+    sources = filter(None, (StoredRecordSet(pointer).source_zone for each in excerpts for pointer in each.record_sets))
     await near.add_zones(sources)
     await near.add_zones_of(await _list_users(reader, addresses))
     if _depends_on_other_addresses(covering, near):
@@ -163,7 +163,7 @@ async def _find_addresses(near: Neighborhood, homes: set[ObjectKey], changed: Se
     found = [address for each in changed for address in _addresses_in(each)]
     for entry in near.read_entries(each for each in near.record_sets.values() if zone_ref_key(each) in homes):
         # The change can make room for a record that is not accepted yet.
-        if has_cut or entry.name in names or summarize_status(entry.manifest) != LIVE:
+        if has_cut or entry.name in names or summarize_status(entry.manifest) != ObjectStatus.LIVE:
             found += _addresses_in(entry.manifest)
     classes = named(_class_names(near.zones[key] for key in homes & near.zones.keys()))
     for server in _name_servers(await near.reader.list_objects(ZONE_CLASSES, where=classes)):

@@ -7,7 +7,6 @@ from typing import Final
 
 from controllers.api.condition import Reason
 from controllers.api.equal_requests import is_answered_by
-from controllers.api.record_set import parse_record_set
 from controllers.api.routing import HealthState, read_health
 from controllers.providers.external.comparison import format_answer, format_values
 from kube.text import format_list
@@ -19,7 +18,7 @@ from operations.diagnose.runbook import explain_status
 from operations.diagnose.zone_servers import is_example_name
 from operations.read.apex import is_hosted
 from operations.read.location import traits_by_short_name
-from operations.read.store import LIVE, Record, is_for_source, is_unpublished, short_name
+from operations.read.store import ObjectStatus, Record, short_name
 
 MAX_LISTED: Final = 4
 
@@ -29,7 +28,7 @@ def records_are_declared(lookup: Lookup) -> Iterator[Finding]:
         if record.type not in (*lookup.types, "DNAME"):
             continue
         values = format_values([format_list([*record.answer_lines, *record.routing_lines], MAX_LISTED, "; ")])
-        if record.status != LIVE:
+        if record.status is not ObjectStatus.LIVE:
             yield Finding(Status.NOTE, f"{record} is declared as {values}", owner_of(record))
         else:
             verb = "is" if record.fqdn == lookup.name else f"answers for {lookup.name} with"
@@ -86,9 +85,9 @@ def answers_match_records(lookup: Lookup) -> Iterator[Finding]:
 def _find_drift(lookup: Lookup, record: Record, by_server: Mapping[str, Answers]) -> Finding | None:
     """Report the first server whose answer is not that of a live record."""
     zone = lookup.zone
-    if zone is None or record.status != LIVE or not _is_predictable(zone, record, lookup.name):
+    if zone is None or record.status is not ObjectStatus.LIVE or not _is_predictable(zone, record, lookup.name):
         return None
-    claim = parse_record_set(record.manifest)
+    claim = record.parsed
     declared = desired_record_set(claim, zone.domain)
     for server, answers in by_server.items():
         answer = answers.get(record.type)
@@ -113,12 +112,12 @@ def last_records_are_live(chain: Chain) -> Iterator[Finding]:
 def _check_records(lookup: Lookup) -> Iterator[Finding]:
     if (zone := lookup.zone) is None:
         return
-    unpublished = [each for each in zone.declared(lookup.name) if is_unpublished(each.manifest)]
+    unpublished = [each for each in zone.declared(lookup.name) if each.is_unpublished]
     for record in (*lookup.records, *unpublished):
         is_asked_for = lookup.wants_all_types or not lookup.answers or record.type in (*lookup.answers, "DNAME")
         if not is_asked_for:
             continue
-        if record.status == LIVE:
+        if record.status is ObjectStatus.LIVE:
             yield from _check_health(zone, record)
         elif not _is_equal_request(lookup, record):
             yield _explain_not_live(lookup, zone, record)
@@ -126,15 +125,15 @@ def _check_records(lookup: Lookup) -> Iterator[Finding]:
 
 def _is_equal_request(lookup: Lookup, record: Record) -> bool:
     """Return whether a source waits for a name whose holder publishes what it asks for. That needs no fix."""
-    if record.status != Reason.RECORD_SET_CONFLICT or not is_for_source(record.manifest):
+    if record.reason != Reason.RECORD_SET_CONFLICT or not record.is_for_source:
         return False
-    live = (parse_record_set(each.manifest).spec for each in lookup.records if each.status == LIVE)
-    return any(is_answered_by(parse_record_set(record.manifest).spec, each) for each in live)
+    live = (each.parsed.spec for each in lookup.records if each.status is ObjectStatus.LIVE)
+    return any(is_answered_by(record.parsed.spec, each) for each in live)
 
 
 def _explain_not_live(lookup: Lookup, zone: ZoneRecords, record: Record) -> Finding:
     # Anyone can create a RecordSet that is rejected, so it matters only if the name lacks an answer.
-    is_answered = bool(lookup.data) and is_unpublished(record.manifest)
+    is_answered = bool(lookup.data) and record.is_unpublished
     if record.disabled:
         command = zone.command("set", record.fqdn, "ALIAS" if record.alias else record.type, "--enable")
         status = Status.NOTE if is_answered else Status.PROBLEM
@@ -148,7 +147,7 @@ def _explain_not_live(lookup: Lookup, zone: ZoneRecords, record: Record) -> Find
 def _check_health(zone: ZoneRecords, record: Record) -> Iterator[Finding]:
     if not (lines := format_list(record.health_lines, MAX_LISTED)):
         return
-    provider = parse_record_set(record.manifest).status.provider
+    provider = record.parsed.status.provider
     health = read_health(provider.data if provider else None)
     served = [each for each in health if each.served]
     if served and all(each.state is HealthState.UNHEALTHY for each in served):

@@ -11,7 +11,7 @@ from operations.diagnose.directory import advise, owner_of
 from operations.diagnose.finding import Finding, Status
 from operations.diagnose.hidden import report_hidden
 from operations.diagnose.observation import MAX_REDIRECTIONS, Chain, EndlessChain, Link, Lookup
-from operations.read.store import LIVE
+from operations.read.store import ObjectStatus
 from zonemodel.chain import ADDRESS_TYPES
 from zonemodel.name import ancestors
 
@@ -60,7 +60,7 @@ def lacks_only_address(chain: Chain) -> bool:
 def _has_inactive_record(end: Lookup) -> bool:
     """Such a RecordSet has a finding of its own, and the advice to create another would fail."""
     declared = end.zone.declared(end.name) if end.zone else []
-    return any(each.type in end.answers and each.status != LIVE for each in declared)
+    return any(each.type in end.answers and each.status is not ObjectStatus.LIVE for each in declared)
 
 
 def _has_other_types(end: Lookup) -> bool:

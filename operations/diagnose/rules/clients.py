@@ -15,7 +15,6 @@ from operations.diagnose.observation import ClientAnswers, Lookup
 from operations.diagnose.rules.answers import has_fixed_values, summarize
 from operations.read.apex import is_hosted
 from operations.read.objects import servers_of
-from operations.read.store import is_for_source
 from zonemodel.chain import ADDRESS_TYPES
 from zonemodel.name import is_at_or_below
 
@@ -97,7 +96,7 @@ def _advise_forwarder(chain: Sequence[Lookup]) -> str:
     record = first.find("CNAME")
     if record is None or not set(chain[-1].data) & set(ADDRESS_TYPES):
         return "use a recursive resolver for this zone"
-    if is_for_source(record.manifest):
+    if record.is_for_source:
         return "publish an alias instead, with the annotation external-dns.kubernetes.io/alias=true on its source"
     command = first.zone.command("set", record.fqdn, "ALIAS", f"{first.target}.")
     return advise(record, f"replace the CNAME with an alias: {command}")

@@ -14,6 +14,7 @@ from typing import Final
 
 from pydantic import TypeAdapter, ValidationError
 
+from controllers.api.derived import has_endpoint_label
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
@@ -33,7 +34,6 @@ from kube.errors import ResourceNotServed
 from operations.change.predict.dry_run import parse_state
 from operations.imports.external_dns.trial import open_account
 from operations.output.errors import CommandError
-from operations.read.store import is_for_source
 from ownership.entry import RETAINED_KEY
 from ownership.errors import OwnershipError
 from ownership.external_dns import HERITAGE, format_txt_name
@@ -201,7 +201,7 @@ def _find_migrated(state: ClusterState) -> Iterator[_MigratedZone]:
         hand_written: list[UnitRecordSet] = []
         published = sorted(_find_published(state, zone), key=lambda each: each[0].meta.creation_timestamp, reverse=True)
         for record_set, item in published:
-            is_generated = is_for_source({"metadata": {"labels": record_set.meta.labels}})
+            is_generated = has_endpoint_label(record_set.meta.labels)
             (from_sources if is_generated else hand_written).append(item)
         yield _MigratedZone(zone, registries, from_sources, hand_written)
 

@@ -9,7 +9,7 @@ from copy import deepcopy
 from typing import Final
 
 from controllers.api.group import ZONE_UNITS, ZONES
-from operations.read.conditions import find_condition
+from operations.read.objects import parse_conditions
 from tests.simulation.cluster import Cluster, Object
 from tests.simulation.generated.dice import Dice
 from tests.simulation.generated.upgrades import FOLLOW_S, SOURCES, Installation, Release
@@ -123,8 +123,7 @@ class ContestedRelease(Release):
     def _is_provider_answering(self) -> bool:
         """With wrong credentials, the provider reports no refusals, so every request may have records."""
         unit = self.cluster.find(ZONE_UNITS, name=DOMAIN, namespace=PLATFORM) or {}
-        programmed = find_condition({"status": unit["status"]["zone"]}, "Programmed") or {}
-        return bool(programmed.get("status") == "True")
+        return parse_conditions({"status": unit["status"]["zone"]}).is_true("Programmed")
 
     def _review(self, name: str, dice: Dice) -> None:
         """Read which records a Zone asks to delete, and perhaps confirm that."""
