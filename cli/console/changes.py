@@ -14,7 +14,7 @@ from cli.console.review import Dialog, review_change
 from cli.console.routing import read_routing_form, routing_form
 from cli.console.server import Page, Redirect, Request
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
-from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.api.meta import ProviderRef
 from controllers.api.record_withdrawal import ADDRESS_LABEL, RECORD_WITHDRAWALS, address_label
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
@@ -22,14 +22,14 @@ from controllers.providers.shared.source_zone import SkipReason
 from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
-from operations.change.builder import ImportTarget, ZoneImportError
+from operations.change.builder import ZoneImportError
 from operations.change.proposal import Proposal
 from operations.change.records import Change, ZoneEditor
 from operations.change.rejection import rephrase
 from operations.change.steps import propose_edit
-from operations.imports.convergence import plan_records
+from operations.imports.apply import ImportOptions, propose_import
 from operations.imports.formats.master_file import read_pasted_text
-from operations.imports.importer import format_problems, import_zone
+from operations.imports.importer import format_problems
 from operations.output.errors import CommandError, format_api_error, parse_causes
 from operations.read.classless import reverse_zones
 from operations.read.connection import RFC2136
@@ -349,47 +349,45 @@ async def edit_selection(request: Request) -> Page | Redirect:
 
 
 async def _review_records(
-    request: Request, zone: StoredZone, changes: list[Change], warnings: Sequence[str] = (), *, is_linted: bool = False
+    request: Request, zone: StoredZone, changes: list[Change], warnings: Sequence[str] = ()
 ) -> Page | Redirect:
     changes = [each for each in changes if each.old != each.new]
-    proposal = replace(propose_edit(zone, changes, FIELD_MANAGER), warnings=warnings, is_linted=is_linted)
+    proposal = replace(propose_edit(zone, changes, FIELD_MANAGER), warnings=warnings)
     subject, path = pluralize(len(changes), "record set"), zone_path(zone)
     if len(changes) == 1:
         subject = str(changes[0].record)
         if len(await request.cluster.records(zone)) > PAGE_SIZE:  # The record may not be on the first page.
             path += f"?q={changes[0].record.fqdn}"
     verb, result = ("Delete", "Deleted") if "delete" in request.form else ("Apply", "Saved")
-    has_form = "values" in request.form or "text" in request.form
-    dialog = Dialog(Redirect(path, f"{result} {subject}."), zone, verb=verb, has_form=has_form)
+    dialog = Dialog(Redirect(path, f"{result} {subject}."), zone, verb=verb, has_form="values" in request.form)
     return await review_change(request, proposal, dialog)
 
 
 async def import_records(request: Request) -> Page | Redirect:
     zone, errors = await request.cluster.zone(request.path), dict[str, str]()
     if request.is_post and "back" not in request.form:
-        records, glue = await request.cluster.records(zone), await read_glue(request.cluster.client, zone)
-        editor = ZoneEditor(zone, records, namespace_for_records(request, zone), glue=glue)
         with collect_errors(errors):
-            text = request.form.get("text", "")
-            if request.user and "$GENERATE" in text.upper():  # A few lines could exhaust the server's memory.
-                fix = "run `dns-api zone import` on your own machine"
-                raise InputError("text", "only the owner can use $GENERATE in the console", fix)
-            return await _review_records(request, zone, *_read_import(text, zone, editor), is_linted=True)
+            proposal = await _propose_import(request, zone)
+            done = Redirect(zone_path(zone), f"Saved {pluralize(len(proposal.changes), 'record set')}.")
+            return await review_change(request, proposal, Dialog(done, zone, has_form=True))
     return Page("import", 422 if errors else 200, zone=zone, errors=errors)
 
 
-def _read_import(text: str, zone: StoredZone, editor: ZoneEditor) -> tuple[list[Change], list[str]]:
-    domain, provider = zone.domain, zone.spec.provider
+async def _propose_import(request: Request, zone: StoredZone) -> Proposal:
+    text = request.form.get("text", "")
+    if request.user and "$GENERATE" in text.upper():  # A few lines could exhaust the server's memory.
+        fix = "run `dns-api zone import` on your own machine"
+        raise InputError("text", "only the owner can use $GENERATE in the console", fix)
+    wanted = lifecycle.ZoneRequest(zone.domain, namespace_for_records(request, zone))
+    options = ImportOptions(zone=zone, field_manager=FIELD_MANAGER)
     try:
-        target = ImportTarget(zone.meta.name, None, NamespacedRef(name="unused"), provider, zone=zone)
-        result = import_zone(read_pasted_text(text, domain, "zone file"), target)
+        source = read_pasted_text(text, zone.domain, "zone file")
+        imported = await propose_import(request.cluster, source, wanted, options)
     except (ZoneFileError, ZoneImportError) as error:
         raise InputError("text", str(error)) from error
-    if unreadable := [each for each in result.skipped if each.reason is SkipReason.UNREADABLE]:
+    if unreadable := [each for each in imported.result.skipped if each.reason is SkipReason.UNREADABLE]:
         raise InputError("text", unreadable[0].detail)  # The user can correct the text at once.
-    plan = plan_records(result, editor, prune=False)
-    notes = format_problems(replace(result, skipped=(*result.skipped, *plan.skipped)))
-    return plan.changes, list(notes)
+    return replace(imported.proposal, warnings=list(format_problems(imported.result)))
 
 
 async def rollback(request: Request) -> Page | Redirect:

@@ -73,9 +73,8 @@ async def zones(request: Request) -> Page | Redirect:
     rows.sort(key=lambda row: (not row[2], zone_order(row[0].domain)))
     page, problems = paginate(request, rows), [each for row in rows for each in row[2]]
     problems += await cluster.hostname_problems(problems)
-    return Page(
-        "zones", 422 if errors else 200, page=page, problems=_by_urgency(problems), errors=errors, is_limited=is_limited
-    )
+    shown = {"page": page, "problems": _by_urgency(problems), "health": health, "is_limited": is_limited}
+    return Page("zones", 422 if errors else 200, errors=errors, **shown)
 
 
 async def records(request: Request) -> Page:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
 import typer
@@ -16,6 +16,7 @@ from kube.client import Client
 from operations.change.plan import Plan, apply, review
 from operations.change.proposal import WriteContext
 from operations.diagnose.comparison import Comparison
+from operations.diagnose.verify import VerifyRequest
 from operations.imports.apply import ImportOptions, ProposedImport, propose_import, verify_import
 from operations.imports.importer import ZoneImport, format_problems, format_summary
 from operations.output.notices import omit_repeats
@@ -28,11 +29,21 @@ from zonemodel.name import owner_fqdn
 EXIT_SKIPPED: Final = 3
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ApplyOptions(ImportOptions):
+    """The flags of `zone import --apply`. `verify` is completed with the Zone's name once that is known."""
+
+    strict: bool
+    dry_run: bool
+    timeout_s: float
+    verify: VerifyRequest
+
+
 async def apply_import(
     client: Client,
     source: SourceZone,
     request: ZoneRequest,
-    options: ImportOptions,
+    options: ApplyOptions,
     save: Callable[[ZoneImport, NamespacedRef], None] | None = None,
 ) -> int:
     """Import a zone and return the exit code. `save` receives the manifests before anything is written.

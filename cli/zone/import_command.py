@@ -15,7 +15,7 @@ from cli.connection import ContextOption, KubeconfigOption, SystemNamespaceOptio
 from cli.flags import parse_duration
 from cli.remote import RemoteFlags
 from cli.server_options import parse_server_option
-from cli.zone.apply import EXIT_SKIPPED, apply_import
+from cli.zone.apply import EXIT_SKIPPED, ApplyOptions, apply_import
 from cli.zone.arguments import parse_object_name, parse_provider_ref
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.providers.hosted.config import BINDING
@@ -26,7 +26,7 @@ from kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid
 from kube.text import pluralize
 from operations.change.builder import ImportTarget, ZoneImportError, zone_object_name
 from operations.diagnose.verify import VerifyRequest
-from operations.imports.apply import ImportOptions, propose_import
+from operations.imports.apply import propose_import
 from operations.imports.formats.master_file import read_master_text, read_pasted_text
 from operations.imports.importer import (
     ZoneImport,
@@ -314,8 +314,15 @@ def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, 
 
     async def work(client: Client) -> int:
         server = source.read_server() if parse_provider(target.provider or "") == RFC2136 else None
-        options = ImportOptions(
-            output.limit, output.strict, flags.prune, flags.dry_run, timeout_s, verify, target.adopt_zone, server
+        options = ApplyOptions(
+            limit=output.limit,
+            prune=flags.prune,
+            adopted_id=target.adopt_zone,
+            source_server=server,
+            strict=output.strict,
+            dry_run=flags.dry_run,
+            timeout_s=timeout_s,
+            verify=verify,
         )
         if output.strict and len(found.zones) > 1 and not await _are_exact(client, found.zones, target, options):
             _report("nothing was changed because of --strict")
@@ -353,7 +360,7 @@ def _convert_zones(
     return codes
 
 
-async def _are_exact(client: Client, zones: Sequence[SourceZone], target: TargetFlags, options: ImportOptions) -> bool:
+async def _are_exact(client: Client, zones: Sequence[SourceZone], target: TargetFlags, options: ApplyOptions) -> bool:
     """Plan every zone, so that --strict can stop before the first one is written."""
     are_exact = True
     for zone in zones:
@@ -372,7 +379,7 @@ async def _apply_zones(
     client: Client,
     zones: Sequence[SourceZone],
     target: TargetFlags,
-    options: ImportOptions,
+    options: ApplyOptions,
     writer: _ManifestWriter | None,
 ) -> list[int]:
     """Import each zone, even if another one is rejected, and return their exit codes."""

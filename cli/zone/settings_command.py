@@ -12,6 +12,7 @@ import typer
 from cli.change import ask_always, run_change
 from cli.connection import SystemNamespaceOption, run_with_client
 from cli.flags import OutputFormat, print_data
+from cli.record.faults import warn_about_faults
 from cli.write_flags import CommonFlags, ForceOption, WriteFlags
 from cli.zone.arguments import ZONE_HELP, WholeClassOption, YesOption, ZoneArgument
 from cli.zone.secondary_command import SecondaryFlags, change_source
@@ -20,6 +21,7 @@ from kube.client import Client
 from operations.change.plan import Plan
 from operations.change.proposal import Proposal, join_proposals
 from operations.change.steps import PatchZone
+from operations.diagnose.health import read_health
 from operations.output.errors import CommandError
 from operations.output.table import TableWriter
 from operations.read.apex import read_apex_records
@@ -27,7 +29,7 @@ from operations.read.conditions import pending_reasons
 from operations.read.moves import describe_move, is_moving
 from operations.read.objects import StoredZone
 from operations.read.orphans import tracked_places
-from operations.read.reader import Reader, fetch_zone
+from operations.read.reader import CachingReader, Reader, fetch_zone
 from operations.read.registrar import Delegation, build_delegation
 from operations.read.setting import (
     CHANGE_GUARD,
@@ -48,7 +50,6 @@ from operations.read.store import (
     get_zone,
     guard_message,
     list_records,
-    summarize_status,
 )
 from operations.read.views import server_group_of
 from operations.zones.parent import has_automatic_delegation, propose_delegation
@@ -77,10 +78,11 @@ def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
         records = await list_records(client, [zone], connection.namespace)
         apex = await read_apex_records(client, zone, records)
         delegation = build_delegation(zone, apex, records)
+        health = await read_health(CachingReader(client, connection.namespace), [zone], records)
         summary = {
             "zone": str(zone.key),
             "domainName": zone.domain,
-            "status": summarize_status(zone.manifest),
+            "status": health.zone_status(zone),
             "provider": zone.spec.provider.name,
             "zoneClass": str(zone.class_key),
             "recordSets": len(records),
@@ -106,6 +108,7 @@ def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
             rows = delegation.records if delegation else []
             entries = [dict(zip(("name", "type", "value"), each, strict=True)) for each in rows]
             print_data(summary | {"delegation": entries}, flags.output)
+        warn_about_faults(health, records)
         return 0
 
     run_with_client(connection, show)

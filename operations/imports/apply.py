@@ -65,17 +65,24 @@ _SLOW_VALIDATION: Final = 1000
 
 @dataclass(frozen=True, slots=True)
 class ImportOptions:
-    """The flags of `zone import --apply`. `verify` is completed with the Zone's name once that is known."""
+    """How a source is imported.
 
-    limit: int | None
-    strict: bool
-    prune: bool
-    dry_run: bool
-    timeout_s: float
-    verify: VerifyRequest
+    Attributes:
+        limit: The most record sets to import.
+        prune: Delete the RecordSets that the source does not have.
+        adopted_id: The provider's ID of the zone whose records are adopted.
+        source_server: The server that the zone was transferred from. A new RFC 2136 zone is connected to that server
+            if no class fits.
+        zone: The Zone to import into, which may be shared from another namespace. By default, the request's Zone is
+            found or created.
+    """
+
+    limit: int | None = None
+    prune: bool = False
     adopted_id: str | None = None
     source_server: ServerConnection | None = None
-    """The server that the zone was transferred from. A new RFC 2136 zone is connected to it if no class fits."""
+    zone: StoredZone | None = None
+    field_manager: str = FIELD_MANAGER
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +91,10 @@ class PatchHeader(Step):
 
     zone: StoredZone
     parameters: Manifest
+
+    @property
+    def is_empty(self) -> bool:
+        return not self.parameters
 
     def effects(self) -> Sequence[Effect]:
         return ()
@@ -111,6 +122,11 @@ class ImportRecords(Step):
     zone: StoredZone
     records: Convergence
     rows: Sequence[Row]
+    field_manager: str = FIELD_MANAGER
+
+    @property
+    def is_empty(self) -> bool:
+        return not self.records.changes
 
     def effects(self) -> Sequence[Effect]:
         return [Effect(self.zone, self.records.changes)]
@@ -125,19 +141,23 @@ class ImportRecords(Step):
             changes = _sample_creations(changes)
         if len(changes) > _SLOW_VALIDATION:
             inform(f"checking {len(changes):,} record sets on the API server")
-        validated = await check_changes(client, changes, FIELD_MANAGER)
-        zone_exists = bool(self.zone.meta.uid)
-        return validated if zone_exists else ()
+        validated = await check_changes(client, changes, self.field_manager)
+        is_new_zone = self.zone.is_readable and not self.zone.meta.uid
+        return () if is_new_zone else validated
 
     async def write(self, context: WriteContext) -> Wait | None:
         client, on_progress = context.client, context.on_progress
-        zone = await fetch_zone(client, self.zone.key)  # An earlier step may have created it.
-        written = await apply_changes(client, self.records.changes, FIELD_MANAGER, on_progress=on_progress)
+        zone = self.zone
+        if zone.is_readable:
+            zone = await fetch_zone(client, zone.key)  # An earlier step may have created it.
+        written = await apply_changes(client, self.records.changes, self.field_manager, on_progress=on_progress)
         # An earlier import may have been interrupted before its records were served.
         written += (Change(each, each) for each in self.records.unchanged)
 
         async def wait(timeout_s: float) -> None:
             await wait_unless_blocked(client, zone, written, timeout_s, on_progress=on_progress)
+            if not zone.is_readable:
+                return
             if problems := await wait_for(client, ZONES, [zone.manifest], is_served, timeout_s):
                 raise wait_error(problems)
 
@@ -171,7 +191,7 @@ async def propose_import(
     """
     client = reader.client
     request = replace(request, apex=_requested_apex(source, request))
-    if source.is_fragment:
+    if source.is_fragment and options.zone is None:
         await _require_existing(client, request)
     destination = await _find_destination(client, request, options)
     zone, zone_class = destination.zone, destination.zone_class
@@ -208,9 +228,12 @@ async def propose_import(
         result,
         record_sets=_without_skipped(result.record_sets, planned),
         skipped=(*(each for each in result.skipped if each not in deferred), *planned.skipped),
-        warnings=(*result.warnings, *warnings),
+        warnings=(*result.warnings, *warnings, *header.warnings),
     )
-    steps: list[Step] = [PatchHeader(zone, header.parameters), ImportRecords(zone, planned, rows)]
+    steps: list[Step] = [
+        PatchHeader(zone, header.parameters),
+        ImportRecords(zone, planned, rows, options.field_manager),
+    ]
     title = f"Import into Zone {short_name(zone.key)}"
     if destination.creation:
         steps.insert(0, destination.creation)
@@ -228,7 +251,7 @@ def _explain(destination: _Destination, header: _HeaderPlan, *, kept: int, defer
     if deferred:
         yield f"Then: {pluralize(deferred, 'alias record set')} to create, once the provider has created the zone"
     if kept:
-        yield f"Kept: {pluralize(kept, 'record set')} not in the source; --prune deletes them"
+        yield f"Kept: {pluralize(kept, 'record set')} not in the source; `zone import --prune` deletes them"
 
 
 @dataclass(frozen=True, slots=True)
@@ -261,7 +284,7 @@ async def _require_existing(client: Client, request: ZoneRequest) -> None:
 
 async def _find_destination(client: Client, request: ZoneRequest, options: ImportOptions) -> _Destination:
     source = options.source_server
-    existing = await find_zone(
+    existing = options.zone or await find_zone(
         client, request.domain, request.namespace, request.name, request.server_group, destructive=options.prune
     )
     if existing:
@@ -354,17 +377,28 @@ class _HeaderPlan:
     old_lines: list[str]
     new_lines: list[str]
     glue: Glue | None
+    warnings: Sequence[str] = ()
 
 
 async def _plan_header(
     client: Client, zone: StoredZone, zone_class: ZoneClass | None, request: ZoneRequest
 ) -> _HeaderPlan:
     """Plan the changes to the class of an existing Zone. Transfer rules and DNSSEC settings are never touched."""
+    serial = request.apex.serial
+    is_source_ahead = is_hosted(zone) and await _is_source_ahead(client, zone, serial)
+
+    def keep_class(reason: str) -> _HeaderPlan:
+        problem = f"the serial is not raised above the source's {serial}, because {reason}"
+        fix = "if the zone has secondaries, they may ignore changes until soa.minSerial of the ZoneClass is higher"
+        return _HeaderPlan({}, [], [], None, [f"{problem}; {fix}"] if is_source_ahead else [])
+
     old = header_of(zone_class, request.domain)
     if zone_class is None or old is None:
         if request.with_class:
             raise CommandError(f"--with-zone-class needs ZoneClass {zone.class_key} to be a readable hosted class")
-        return _HeaderPlan({}, [], [], None)
+        return keep_class("you cannot read the zone's ZoneClass")
+    if not request.with_class and not is_dedicated(zone_class, request.domain):
+        return keep_class(f"ZoneClass {zone.class_key} was not created for this zone")
 
     plan = _HeaderPlan({}, [], [], None)
     new = source_header(request.apex, request.domain) if request.with_class else old
@@ -380,13 +414,12 @@ async def _plan_header(
         parameters = {**request.apex.parameters, "soa": soa}
         plan = _HeaderPlan(parameters, format_header(old), format_header(new), build_glue(new, zone_class.key))
 
-    may_change_class = request.with_class or is_dedicated(zone_class, request.domain)
-    if may_change_class and await _is_source_ahead(client, zone, request.apex.serial):
+    if is_source_ahead:
         plan.parameters.setdefault("soa", {})["minSerial"] = request.apex.parameters["soa"]["minSerial"]
-    if plan.parameters and (obstacle := await _find_class_obstacle(client, zone)):
+    if plan.parameters and (obstacle := await _find_class_obstacle(client, PatchHeader(zone, plan.parameters))):
         if request.with_class:
             raise CommandError(f"{obstacle}; omit --with-zone-class to import only the records")
-        return _HeaderPlan({}, [], [], None)
+        return keep_class(obstacle)
     return plan
 
 
@@ -400,15 +433,19 @@ async def _is_source_ahead(client: Client, zone: StoredZone, source_serial: int 
     return True
 
 
-async def _find_class_obstacle(client: Client, zone: StoredZone) -> str | None:
+async def _find_class_obstacle(client: Client, patch: PatchHeader) -> str | None:
     """Return the reason why an import must not change a Zone's class."""
-    key = zone.class_key
+    key = patch.zone.class_key
     zone_class = await client.get(ZONE_CLASSES, **key._asdict())
     if owner := find_owner(zone_class):
         return f"ZoneClass {key} is managed by {owner.name}"
-    for other in await zones_of_class(client, zone_class):
-        if other.key != zone.key:
-            return f"ZoneClass {key} is also used by Zone {other.key}"
+    try:
+        for other in await zones_of_class(client, zone_class):
+            if other.key != patch.zone.key:
+                return f"ZoneClass {key} is also used by Zone {other.key}"
+        await patch.validate(client, is_thorough=True)
+    except Forbidden:
+        return f"you may not change ZoneClass {key}"
     return None
 
 
@@ -426,7 +463,7 @@ def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest, *, is_n
     with suppress(ZoneImportError):
         if header and format_header(header) == format_header(source_header(request.apex, request.domain)):
             return
-    fix = "; to import them, add --with-zone-class" if header else ""
+    fix = "; to import them, use `zone import --with-zone-class`" if header else ""
     yield f"the SOA and apex NS records come from ZoneClass {zone_class.key}, not from the source{fix}"
 
 

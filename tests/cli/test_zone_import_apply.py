@@ -51,7 +51,7 @@ def test_repeated_import_converges(cli: Cli, up: Up, domain: str, run_import: Im
 
     assert "cannot prune" in run_import("o..ld A 192.0.2.9", "--prune").stderr
 
-    assert "add --with-zone-class" in run_import("", server="new.example.net.").stderr
+    assert "zone import --with-zone-class" in run_import("", server="new.example.net.").stderr
     assert resolve(up, domain, "NS") == ["300 ns.example.net."]
     assert (
         f"+ {domain} 300 NS new.example.net." in run_import("", "--with-zone-class", server="new.example.net.").stdout

@@ -14,7 +14,6 @@ from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
 from operations.change.diff import format_rows
 from operations.diagnose.comparison import Comparison
-from operations.diagnose.verify import VerifyRequest
 from operations.imports.apply import ImportOptions, ImportRecords, PatchHeader, ProposedImport, propose_import
 from operations.imports.convergence import _breaks_routing, _merge_fields
 from operations.imports.formats.master_file import read_master_text
@@ -51,7 +50,7 @@ NS = "@ 60 NS ns.example.net.\n"
 WWW = "www 60 A 192.0.2.1\n"
 GLUE = "ns1.z.test"
 UNSUPPORTED = "*.sub 60 NS ns.example.net.\n"
-OPTIONS = ImportOptions(None, False, False, False, 60, VerifyRequest("", "own", (), (), 1, "dns-api-system"))
+OPTIONS = ImportOptions()
 CNAME = content("www", "example.net", "CNAME")
 MEMBERS = {"options": {"routing": {"weighted": [{"name": "a", "values": ["192.0.2.2"], "weight": 1}]}}}
 CHECKED = {"options": {"routing": {"healthCheck": {"protocol": "TCP", "port": 80}}}}
