@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Mapping
-from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, Any, Final
 
@@ -15,23 +13,15 @@ from cli.connection import AllNamespacesOption, ConnectionFlags, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.zone.arguments import ZONE_HELP
 from cli.zone.lifecycle_command import disable_command, enable_command
-from controllers.api.delegation import read_dnskeys
-from controllers.api.group import DNSSEC_NAMESPACE, SECRETS, ZONES
-from controllers.api.zone import parse_zone
-from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
-from controllers.providers.hosted.dnssec.rollover import add_keys
+from controllers.api.group import DNSSEC_NAMESPACE
+from controllers.providers.hosted.dnssec.keys import Role, ds_record
 from controllers.providers.hosted.dnssec.secret import (
     ABANDON_ANNOTATION,
     RESTORE_HINT,
-    STANDBY_ENTRY,
-    STATE_ENTRY,
-    build_secret,
-    merge_keys,
     secret_name,
 )
-from kube import system
 from kube.client import Client
-from kube.errors import AlreadyExists, NotFound
+from kube.errors import NotFound
 from kube.objects import ObjectKey
 from operations.output.errors import CommandError
 from operations.output.table import TableWriter
@@ -41,7 +31,7 @@ from operations.read.store import dnssec_status, get_zone, short_name
 from operations.read.values import InputError
 from operations.read.views import server_group_of
 from operations.zones.dnssec_keys import confirm_no_ds, export_keys, mark_keys, start_rollover
-from operations.zones.key_store import read_bind_key, store_first_keys
+from operations.zones.key_store import generate_first_keys, import_keys
 
 ZONE_ARGUMENT: Final = typer.Argument(metavar="ZONE", help=ZONE_HELP)
 KeyNamespaceOption = Annotated[str, typer.Option(metavar="NAME", help="Namespace in which the manager stores keys.")]
@@ -189,59 +179,11 @@ def import_command(
     zone_namespace = connection.namespace
 
     async def store(client: Client) -> int:
-        stems = dict.fromkeys(re.sub(r"\.(key|private|state|ds)$", "", str(file)) for file in files)
-        domains, keys, pems = zip(*map(read_bind_key, stems), strict=True)
-        entries = {key.entry: pem for key, pem in zip(keys, pems, strict=True)}
-        if len(set(domains)) > 1 or len({key.algorithm for key in keys}) > 1 or len(entries) < len(keys):
-            raise CommandError(
-                "the keys must have one domain, one algorithm and distinct tags; finish any rollover first"
-            )
-        ring = KeyRing(keys)
-        if not (ksks := ring.select(Role.KSK)):
-            raise CommandError("no key has flags 257; add the KSK that the parent's DS record refers to")
-        if not ring.select(Role.ZSK):
-            typer.echo("warning: no ZSK was given, so the KSK is imported as a combined signing key", err=True)
-            ring = KeyRing((*keys, *(replace(key, role=Role.ZSK, state=KeyState.ACTIVE) for key in ksks)))
-        secret = ObjectKey(key_namespace, secret_name(zone_namespace, domains[0], server_group))
-        manifest = build_secret(secret, ring, entries)
-        try:
-            await client.create(SECRETS, manifest)
-        except AlreadyExists:
-            is_for_move = await _has_moving_zone_with(client, zone_namespace, ring)
-            await _add_to_secret(client, secret, domains[0], manifest["data"], is_for_move=is_for_move)
-        typer.echo(f"imported {', '.join(key.id for key in ring.keys)} for {domains[0]} in namespace {zone_namespace}")
+        domain, ring = await import_keys(client, files, zone_namespace, key_namespace, server_group)
+        typer.echo(f"imported {', '.join(key.id for key in ring.keys)} for {domain} in namespace {zone_namespace}")
         return 0
 
     run_with_client(connection, store)
-
-
-async def _add_to_secret(
-    client: Client, secret: ObjectKey, domain: str, imported: Mapping[str, str], *, is_for_move: bool
-) -> None:
-    live = await client.get(SECRETS, namespace=secret.namespace, name=secret.name)
-    data = merge_keys(live.get("data", {}), imported)
-    is_standby = STANDBY_ENTRY in data
-    if is_for_move:
-        # The Secret may have the keys of an earlier stay. The manager replaces them when the zone arrives.
-        data[STANDBY_ENTRY] = imported[STATE_ENTRY]
-        is_standby = False
-    elif not is_standby and data[STATE_ENTRY] != imported[STATE_ENTRY]:
-        raise CommandError(
-            f"{domain} already has keys in Secret {secret}; if no DS record refers to them, "
-            "delete the Zone and the Secret, and import again"
-        ) from None
-    await client.update(SECRETS, live | {"data": data})
-    if is_standby:
-        typer.echo("warning: the zone keeps its current keys unless the parent refers only to these", err=True)
-
-
-async def _has_moving_zone_with(client: Client, namespace: str, ring: KeyRing) -> bool:
-    """Return whether a Zone that moves, or has moved, is signed with exactly these keys."""
-    for zone in map(parse_zone, (await client.list(ZONES, namespace=namespace)).items):
-        provider = zone.status.provider
-        if zone.spec.moves and provider is not None and read_dnskeys(provider.data) == ring.dnskeys:
-            return True
-    return False
 
 
 def generate_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags) -> None:
@@ -253,12 +195,7 @@ def generate_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFl
 
     async def generate(client: Client) -> int:
         obj = await _get_signed(client, zone, connection.namespace, flags)
-        status = dnssec_status(obj.manifest)
-        if status["keys"] or "/" not in status["secret"]:
-            raise CommandError(f"Zone {zone} is not waiting for its first keys; see `dns-api dnssec status {zone}`")
-        secret = ObjectKey(*status["secret"].split("/"))
-        ring, pems = add_keys(KeyRing(()), (), int(system.time()))
-        await store_first_keys(client, secret, ring, pems)
+        ring = await generate_first_keys(client, obj)
         domain = obj.domain
         typer.echo(f"generated {', '.join(key.id for key in ring.keys)}; the parent needs this record:")
         typer.echo(f"{domain}. IN DS {ds_record(domain, ring.select(Role.KSK)[0])}")

@@ -12,25 +12,20 @@ from cli.change import show_plan
 from cli.connection import Connection, ContextOption, KubeconfigOption, SystemNamespaceOption, connect, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_data, with_option_groups
 from cli.run.server import parse_server_group
-from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES
-from controllers.api.server_group import group_in
 from controllers.providers.hosted.parameters import SERVER_DESCRIPTION, parse_address_port
 from kube.client import Client
-from kube.objects import ObjectKey
 from operations.access.name_server import NewServer, find_credential, issue_credential, revoke_credential
 from operations.change.plan import Plan, apply, review
 from operations.change.proposal import WriteContext
 from operations.change.waiting import with_progress
 from operations.output.errors import CommandError
-from operations.output.notices import listen, warn
+from operations.output.notices import listen
 from operations.output.table import TableWriter
-from operations.read.manifests import Manifest
 from operations.read.name_servers import list_name_servers
-from operations.read.published import is_generated
-from operations.read.reader import CachingReader, fetch_zones
-from operations.read.setting import NAME_SERVERS, ListMode
+from operations.read.reader import CachingReader
+from operations.read.setting import ListMode
 from operations.read.values import parse_name
-from operations.zones.settings import EditClass, edit_classes, propose_settings
+from operations.zones.name_servers import NameServerEdit, propose_name_server_edit
 from server.credential import JOIN_VARIABLE, JoinCode
 from server.service import NAMESPACE
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
@@ -104,7 +99,7 @@ def add_command(
 
     run_with_client(connection, issue)
     entry = f"{new.name}={','.join(dict.fromkeys(each.host for each in new.addresses))}"
-    _offer_records(_NsEdit(new.name, entry, group, ListMode.ADD), records, flags)
+    _offer_records(NameServerEdit(new.name, entry, group, ListMode.ADD), records, flags)
 
 
 def parse_new_server(text: str, group: str, api: str | None) -> NewServer:
@@ -163,35 +158,25 @@ def delete_command(
 
     The server keeps answering from its cache until you stop it.
     """
-    edits: list[_NsEdit] = []
+    edits: list[NameServerEdit] = []
 
     async def revoke(client: Client) -> int:
         server = await find_credential(client, parse_name(name), flags.system_namespace)
         await revoke_credential(client, server, flags.system_namespace)
         typer.echo(f"Revoked the credential of {server.name}. It serves its last data until you stop it.", err=True)
-        edits.append(_NsEdit(server.name, server.name, server.group, ListMode.REMOVE))
+        edits.append(NameServerEdit(server.name, server.name, server.group, ListMode.REMOVE))
         return 0
 
     run_with_client(flags.connect(), revoke)
     _offer_records(edits[0], records, flags)
 
 
-@dataclass(frozen=True, slots=True)
-class _NsEdit:
-    """The addition or removal of one server. `entry` is the value for `zone set --name-server`."""
-
-    name: str
-    entry: str
-    group: str
-    mode: ListMode
-
-
-def _offer_records(edit: _NsEdit, records: RecordFlags, flags: ApiFlags) -> None:
+def _offer_records(edit: NameServerEdit, records: RecordFlags, flags: ApiFlags) -> None:
     """Show the change to the NS records of the group's zones, and make it if the user agrees."""
     plans: list[Plan] = []
 
     async def make_plan(client: Client) -> Plan:
-        proposal = propose_settings(await _edit_classes(client, edit), flags.system_namespace)
+        proposal = await propose_name_server_edit(client, edit, flags.system_namespace)
         return await review(CachingReader(client, flags.system_namespace), proposal, is_thorough=True)
 
     async def prepare(client: Client) -> int:
@@ -220,39 +205,10 @@ def _offer_records(edit: _NsEdit, records: RecordFlags, flags: ApiFlags) -> None
         typer.echo(f"The NS records are unchanged. To change them later, run `{later}`.", err=True)
 
 
-def _ask(edit: _NsEdit) -> bool:
+def _ask(edit: NameServerEdit) -> bool:
     hint = " Answer after the server has started." if edit.mode is ListMode.ADD else ""
     try:
         return typer.confirm(f"Change the NS records?{hint}", err=True)
     except typer.Abort:
         typer.echo(err=True)
         return False
-
-
-async def _edit_classes(client: Client, edit: _NsEdit) -> list[EditClass]:
-    """Plan one ZoneClass at a time, so that a class that cannot be changed does not hold up the others."""
-    zones = await fetch_zones(client)
-    steps = []
-    for zone_class in (await client.list(ZONE_CLASSES)).items:
-        key = ObjectKey.parse(zone_class)
-        members = [each for each in zones if each.class_key == key and not is_generated(each)]
-        if not members or not _is_affected(zone_class, edit):
-            continue
-        try:
-            (step,) = await edit_classes(client, members, {NAME_SERVERS.name: [edit.entry]}, edit.mode)
-            if step.owner is not None:
-                raise CommandError(f"it is managed by {step.owner.name}; {step.owner.hint}")
-            await step.validate(client, is_thorough=True)
-        except CommandError as error:
-            warn(f"skipped ZoneClass {key}: {error}")
-            continue
-        if not step.is_empty:
-            steps.append(step)
-    return steps
-
-
-def _is_affected(zone_class: Manifest, edit: _NsEdit) -> bool:
-    parameters = zone_class["spec"].get("parameters") or {}
-    if zone_class["spec"]["provider"]["name"] != HOSTED_ZONES.group or group_in(parameters) != edit.group:
-        return False
-    return edit.mode is ListMode.ADD or any(each["name"] == edit.name for each in parameters.get("nameServers", ()))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import Counter
-from contextlib import suppress
 from typing import Annotated, Final
 
 import orjson
@@ -22,14 +21,13 @@ from controllers.api.record_withdrawal import (
 )
 from controllers.core.withdrawal.inventory import limit_warning
 from kube.client import Client
-from kube.errors import NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from operations.output.notices import warn
 from operations.output.table import TableWriter
 from operations.read.objects import Malformed, parse_each, parse_object
 from operations.read.values import InputError
-from operations.records.withdrawal import Reservation, create_waiver, parse_reservation
+from operations.records.withdrawal import Reservation, create_waiver, delete_withdrawal, parse_reservation
 
 HEADER: Final = ("NAME", "ZONE", "OWNER", "ADDRESS", "ACCEPTED", "WITHDRAWN", "READY", "REASON")
 EXIT_NOT_READY: Final = 1
@@ -146,13 +144,7 @@ async def _archive(client: Client, namespace: str, dry_run: bool) -> int:
             continue
         own = [each for each in waivers if each["spec"]["claimRef"]["uid"] == claim.meta.uid]
         typer.echo(yaml.safe_dump_all([obj, *own], explicit_start=True), nl=False)
-        # No resourceVersion precondition: each deletion briefly resets the status of the zone's other withdrawals.
-        for ref, each in [(RECORD_WITHDRAWALS, obj), *((RECORD_WITHDRAWAL_WAIVERS, waiver) for waiver in own)]:
-            meta = each["metadata"]
-            with suppress(NotFound):
-                await client.delete(
-                    ref, name=meta["name"], namespace=meta["namespace"], uid=meta["uid"], dry_run=dry_run
-                )
+        await delete_withdrawal(client, obj, own, dry_run=dry_run)
         archived += 1
     suffix = " (dry run)" if dry_run else ""
     typer.echo(f"archived {archived} of {pluralize(len(objects), 'RecordWithdrawal')}{suffix}", err=True)

@@ -13,9 +13,9 @@ from cli.console.pages import PAGE_SIZE, paginate, search_records
 from cli.console.review import Dialog, review_change
 from cli.console.routing import read_routing_form, routing_form
 from cli.console.server import Page, Redirect, Request
-from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.meta import ProviderRef
-from controllers.api.record_withdrawal import ADDRESS_LABEL, RECORD_WITHDRAWALS, address_label
+from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
 from controllers.providers.shared.source_zone import SkipReason
@@ -34,7 +34,7 @@ from operations.output.errors import CommandError, format_api_error, parse_cause
 from operations.read.classless import reverse_zones
 from operations.read.connection import RFC2136
 from operations.read.glue import glue_of, read_glue, read_zone_class
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
 from operations.read.routing import RoutingEdit
@@ -50,7 +50,7 @@ from operations.read.values import (
     parse_type,
     parse_value,
 )
-from operations.records.withdrawal import create_waiver, parse_reservation
+from operations.records.withdrawal import create_waiver, create_withdrawal, parse_reservation
 from operations.zones import lifecycle
 from operations.zones.approval import propose_approval
 from operations.zones.creation import CreateZone, describe_network
@@ -62,7 +62,6 @@ from operations.zones.split import with_parents_records
 from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import APEX, Fqdn, OwnerName
 from zonemodel.records import BODY_FIELDS, CORE_TYPES, RecordType
-from zonemodel.records.address import format_address
 from zonemodel.zonefile.codec import ZoneFileError, single_line
 
 FIELD_MANAGER: Final = "dns-api-console"
@@ -449,30 +448,8 @@ async def withdrawals(request: Request) -> Page | Redirect:
             await create_waiver(client, key, key.name, request.field("reason"), reservation)
             return Redirect(path, "Created the waiver. Do not reuse the address until the withdrawal is ready.")
         if request.is_post:
-            await client.create(RECORD_WITHDRAWALS, _build_withdrawal(request, zone), field_manager=FIELD_MANAGER)
+            namespace, name = namespace_for_records(request, zone), request.field("name") or APEX
+            await create_withdrawal(client, zone, namespace, name, request.field("address"), FIELD_MANAGER)
             return Redirect(path, "Started the verification.")
     page = paginate(request, list(found.items()))
     return Page("withdrawals", 422 if errors else 200, zone=zone, errors=errors, page=page, waived=waived)
-
-
-def _build_withdrawal(request: Request, zone: StoredZone) -> Manifest:
-    try:
-        address = format_address(request.field("address"))
-    except ValueError as error:
-        raise InputError("address", "enter an IPv4 or IPv6 address, such as 192.0.2.5") from error
-    labels = {ADDRESS_LABEL: address_label(address)}
-    return {
-        "apiVersion": API_VERSION,
-        "kind": RECORD_WITHDRAWALS.kind,
-        "metadata": {
-            "namespace": namespace_for_records(request, zone),
-            "generateName": "withdrawal-",
-            "labels": labels,
-        },
-        "spec": {
-            "zoneRef": zone.key._asdict(),
-            "provider": zone.spec.provider.dump(),
-            "name": relative_name(request.field("name") or "@", zone),
-            "address": address,
-        },
-    }

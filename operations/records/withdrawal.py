@@ -1,19 +1,23 @@
-"""Waivers of record withdrawals."""
+"""Creating, waiving and deleting record withdrawals."""
 
 from __future__ import annotations
 
 import getpass
 import os
+from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
 from controllers.api.condition import Condition, find_condition
-from controllers.api.group import DESCRIPTION
+from controllers.api.group import API_VERSION, DESCRIPTION
 from controllers.api.record_withdrawal import (
+    ADDRESS_LABEL,
     RECORD_WITHDRAWAL_WAIVERS,
     RECORD_WITHDRAWALS,
     RecordWithdrawal,
     WithdrawalCondition,
+    address_label,
     parse_record_withdrawal,
 )
 from controllers.core.withdrawal.waiver import spec_digest
@@ -21,8 +25,11 @@ from kube.client import Client
 from kube.errors import NotFound
 from kube.objects import ObjectKey
 from operations.output.errors import CommandError
-from operations.read.objects import parse_required
+from operations.read.manifests import Manifest
+from operations.read.objects import StoredZone, parse_required
+from operations.read.store import relative_name
 from operations.read.values import InputError
+from zonemodel.records.address import format_address
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,3 +110,41 @@ def _current_user() -> str:
         return getpass.getuser()
     except (KeyError, OSError):  # Containers often have no passwd entry for their UID.
         return f"user {os.getuid()}"
+
+
+async def create_withdrawal(
+    client: Client, zone: StoredZone, namespace: str, name: str, address: str, field_manager: str
+) -> None:
+    """Start to verify that `name` no longer has `address`. Both are as the user typed them. Raises InputError."""
+    try:
+        address = format_address(address)
+    except ValueError as error:
+        raise InputError("address", "enter an IPv4 or IPv6 address, such as 192.0.2.5") from error
+    labels = {ADDRESS_LABEL: address_label(address)}
+    manifest = {
+        "apiVersion": API_VERSION,
+        "kind": RECORD_WITHDRAWALS.kind,
+        "metadata": {
+            "namespace": namespace,
+            "generateName": "withdrawal-",
+            "labels": labels,
+        },
+        "spec": {
+            "zoneRef": zone.key._asdict(),
+            "provider": zone.spec.provider.dump(),
+            "name": relative_name(name, zone),
+            "address": address,
+        },
+    }
+    await client.create(RECORD_WITHDRAWALS, manifest, field_manager=field_manager)
+
+
+async def delete_withdrawal(
+    client: Client, withdrawal: Manifest, waivers: Sequence[Manifest], *, dry_run: bool
+) -> None:
+    """Delete a RecordWithdrawal and its waivers, unless they are gone already."""
+    # No resourceVersion precondition: each deletion briefly resets the status of the zone's other withdrawals.
+    for ref, each in [(RECORD_WITHDRAWALS, withdrawal), *((RECORD_WITHDRAWAL_WAIVERS, waiver) for waiver in waivers)]:
+        meta = each["metadata"]
+        with suppress(NotFound):
+            await client.delete(ref, name=meta["name"], namespace=meta["namespace"], uid=meta["uid"], dry_run=dry_run)
