@@ -60,6 +60,7 @@ class ProviderTraits:
         confirms_serving: Whether the Programmed condition says when the name servers serve a change.
         has_automatic_ttl: Whether `options.ttl: Auto` lets the provider choose the TTL.
         has_proxy: Whether `options.proxied` puts a proxy in front of a name, or None if that is unknown.
+        joins_txt_strings: Whether the provider joins the strings of a TXT record, and splits the text every 255 octets.
         aliases: The form of the provider's aliases.
         accepts_translated_weights: Whether the weighted routing of another provider's RecordSet means the same here.
         setting_scopes: The annotations of sources that the provider acts on.
@@ -78,6 +79,7 @@ class ProviderTraits:
     confirms_serving: bool = False
     has_automatic_ttl: bool = False
     has_proxy: bool | None = None
+    joins_txt_strings: bool = False
     aliases: Aliases = Aliases.UNKNOWN
     accepts_translated_weights: bool = False
     setting_scopes: frozenset[SettingScope] = _ALL_FEATURES
@@ -111,6 +113,7 @@ TRAITS: Final[Mapping[str, ProviderTraits]] = MappingProxyType(
             is_public=True,
             has_automatic_ttl=True,
             has_proxy=True,
+            joins_txt_strings=True,
             aliases=Aliases.NONE,
             setting_scopes=frozenset({SettingScope.CLOUDFLARE}),
         ),

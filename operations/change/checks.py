@@ -7,7 +7,7 @@ A check that rejects only predicts a rule of a controller, because `kubectl appl
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
@@ -39,6 +39,7 @@ from operations.read.store import ObjectStatus, Owner, Record, is_refused, list_
 from operations.read.switches import find_health_warnings
 from zonemodel.name import is_at_or_below, relative_to, with_ancestors
 from zonemodel.records import RecordType
+from zonemodel.records.txt import encode_text, join_strings
 
 _MAX_LISTED: Final = 20
 _RFC2136: Final = f"rfc2136.{GROUP}"
@@ -279,7 +280,10 @@ def find_parents(child: Effect, zones: Sequence[StoredZone]) -> list[StoredZone]
 
 
 async def likely_mistakes(evidence: Evidence) -> AsyncIterator[Concern]:
-    """Report what is wrong with a record by itself. Admission says the same, but a client passes that on only once."""
+    """Report what is wrong with a record by itself, or at its provider.
+
+    Admission says most of this too, but a client passes that on only once.
+    """
     from controllers.audit.records import record_set_warnings  # Slow to import.
 
     if evidence.is_linted:
@@ -287,6 +291,22 @@ async def likely_mistakes(evidence: Evidence) -> AsyncIterator[Concern]:
     for new in (each.new for each in evidence.changes if each.new):
         for text in record_set_warnings(new.manifest, new.domain):
             yield Concern(f"{new}: {text}")
+    for effect in evidence.effects:
+        written = [each.new for each in effect.changes if each.new]
+        for text in find_joined_text(written, effect.zone.spec.provider.name):
+            yield Concern(text)
+
+
+def find_joined_text(records: Iterable[Record], provider: str) -> Iterator[str]:
+    """Yield a warning for each TXT record set whose strings the provider will serve with other boundaries."""
+    if not traits_of(provider).joins_txt_strings:
+        return
+    for record in records:
+        if record.type is not RecordType.TXT or record.disabled:
+            continue
+        if any(rdata != encode_text(join_strings(rdata)) for rdata in record.rdatas):
+            name = provider.partition(".")[0]
+            yield f"{record}: {name} joins the strings of a value and splits it every 255 bytes; the text is unchanged"
 
 
 async def broken_records(evidence: Evidence) -> AsyncIterator[Concern]:

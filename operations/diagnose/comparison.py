@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from controllers.api.condition import PROGRAMMED, ConditionResult
 from controllers.api.record_set import RecordSet
+from controllers.api.traits import traits_of
 from controllers.core.state.parts import build_item
 from controllers.probe.answer import Answer, AnswerKind, build_question
 from controllers.probe.round import ProbeRound
@@ -23,6 +24,7 @@ from kube.text import pluralize
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.output.table import TableWriter
+from operations.read.objects import StoredZone
 from operations.read.routing import possible_answers
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
@@ -187,11 +189,12 @@ def _truncate(text: str) -> str:
     return text if len(text) <= MAX_CELL_CHARS else f"{text[: MAX_CELL_CHARS - 1]}…"
 
 
-def desired_record_set(claim: RecordSet, domain: str) -> DesiredRecordSet:
+def desired_record_set(claim: RecordSet, zone: StoredZone) -> DesiredRecordSet:
     try:
         item = build_item(claim)
         if claim.status.ttl is not None and claim.status.observed_generation == claim.meta.generation:
             item = item.model_copy(update={"ttl": claim.status.ttl})
-        return build_desired(item, Fqdn(domain))
+        traits = traits_of(zone.spec.provider.name)
+        return build_desired(item, zone.domain, joins_txt_strings=traits.joins_txt_strings)
     except ValueError as error:
         raise CommandError(f"RecordSet {claim.key}: {error}") from error

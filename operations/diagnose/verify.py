@@ -100,7 +100,7 @@ async def verify_zone(
     listed = await reader.list_record_sets([zone.key], complete=True)
     published = _select_published(listed)
     claims = list(filter(has_body, published))
-    desired = [desired_record_set(claim, zone.domain) for claim in claims]
+    desired = [desired_record_set(claim, zone) for claim in claims]
     records = await list_records(reader.client, [zone], reader.namespace, listed)
     observer = await Observer.open(reader, request.system_namespace, [zone], records)
 

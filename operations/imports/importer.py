@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -46,6 +45,7 @@ from operations.change.builder import (
     build_zone_manifests,
     read_apex,
 )
+from operations.change.checks import find_joined_text
 from operations.change.occlusion import OcclusionIndex
 from operations.read.objects import at_active_place
 from operations.read.providers import find_registration
@@ -55,7 +55,7 @@ from ownership.naming import is_ownership_name
 from zonemodel import rdtype
 from zonemodel.field import FieldError
 from zonemodel.name import APEX, Fqdn, OwnerName, relative_to, validate_domain_name
-from zonemodel.records import RecordType, decode_body, decode_rrset
+from zonemodel.records import RecordType, decode_rrset
 from zonemodel.records.model import name_text
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import single_line
@@ -190,6 +190,7 @@ class _Importer:
         for each in imported:
             subject = Record(each, self._domain)  # Admission uses the same words, so its repetition can be left out.
             self._warnings += (f"{subject}: {warning}" for warning in record_set_warnings(each, self._domain))
+            self._warnings += find_joined_text([subject], self._target.provider.name)
         keys = {(each["spec"]["name"], each["spec"]["type"]) for each in imported}
         return ZoneImport(
             self._domain,
@@ -238,11 +239,6 @@ class _Importer:
         except ValueError as error:
             self._skip(owner, kind, SkipReason.VALUE, str(error))
             return None
-        if kind is RecordType.TXT and "rdata" in body and not self._contract.version.record_set.supports_rdata(kind):
-            with suppress(ValueError):  # Admission rejects the rdata and explains why.
-                body = {"txt": decode_body(kind, rrset.rdatas)}
-                detail = "strings will be split every 255 bytes; the concatenated value is unchanged"
-                self._changed.append(ChangedRecordSet(owner, kind, detail))
         return self._admit(rrset, kind, {"ttl": rrset.ttl_s, **body}, kind)
 
     def _convert_alias(self, alias: Alias) -> Manifest | None:

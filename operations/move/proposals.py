@@ -18,6 +18,7 @@ from controllers.api.zone import count_switched, pending_move
 from controllers.core.state.grant import evaluate_zone_grant
 from kube.client import Client
 from kube.text import format_list
+from operations.change.checks import find_joined_text
 from operations.change.prediction import predict_move
 from operations.change.proposal import Effect, Proposal, Step
 from operations.change.records import Change, ZoneEditor
@@ -72,6 +73,7 @@ async def propose_start(
         steps.append(WriteRecords([Effect(zone, addresses)], FIELD_MANAGER))
         notes.append("Other zones use name servers inside this one, so their addresses become records.")
     warnings = [*find_lost_settings(old, new), *await _compare_contents(outside, old, destination)]
+    warnings += find_joined_text(outside.records, new.zone.spec.provider.name)
     switched = (zone.spec.moves or ())[: count_switched(zone.spec, zone.status)]
     patch = {"moves": [each.dump() for each in (*switched, move)], **_keep_parent(old, new)}
     return await _declare(reader, zone, patch, Proposal(steps, notes=notes, warnings=warnings), is_preview=is_preview)

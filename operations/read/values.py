@@ -17,7 +17,7 @@ from operations.read.classless import reverse_zones
 from zonemodel.name import APEX, label_octets, label_text, split_instance, validate_domain_name
 from zonemodel.records import MAX_TTL_S, RecordType
 from zonemodel.records.rdata import parse_rdata
-from zonemodel.records.txt import encode_text
+from zonemodel.records.txt import TEXT_TYPES, parse_text
 from zonemodel.zonefile.duration import parse_duration
 
 REVERSE_SUFFIXES: Final = (".in-addr.arpa", ".ip6.arpa")
@@ -112,12 +112,10 @@ def parse_value(kind: RecordType, text: str, domain: str) -> bytes:
     """Convert one record to wire format. TXT needs no quotes, and a target without any dot is relative to `domain`."""
     example = EXAMPLES.get(kind, "")
     try:
+        if kind in TEXT_TYPES:
+            return parse_text(text)
         if text.startswith("\\# "):
             return parse_rdata(kind.code, text)
-        if kind in ("TXT", "SPF") and not text.startswith('"'):
-            return encode_text(text)
-        if kind in ("TXT", "SPF") and re.fullmatch(r'"[^"\\]*"', text):  # It may exceed one character-string.
-            return encode_text(text[1:-1])
         if kind == "PTR" and (instance := _split_typed_instance(text.strip())):
             return _parse_instance_pointer(*instance, domain)
         position = example.count(" ")

@@ -228,8 +228,8 @@ def test_unsupported_type_error_names_the_type_and_provider(harness: Harness, ca
     with pytest.raises(Invalid, match=f"DNAME.*{provider}"):
         harness.apply(case.record_set("old", "DNAME", {"rdata": ["example.net."]}))
     if provider == "cloudflare":
-        with pytest.raises(Invalid, match=r"cloudflare.*rdata for TXT"):
-            harness.apply(case.record_set("sd", "TXT", {"rdata": ['"a" "b"']}))
+        with pytest.raises(Invalid, match=r"cloudflare.*rdata for MX"):
+            harness.apply(case.record_set("mail", "MX", {"rdata": ["10 example.net."]}))
 
 
 @pytest.mark.slow

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from graphlib import CycleError, TopologicalSorter
@@ -52,6 +53,13 @@ def test_operations_do_not_depend_on_a_front_end() -> None:
         if each.module.split(".", 1)[0] in front_ends
     ]
     assert violations == []
+
+
+def test_front_ends_write_only_through_operations() -> None:
+    """`cli/objects/` is exempt, because its commands handle any object, as those of kubectl do."""
+    write = re.compile(r"\bclient\.(create|update|patch|apply|delete)\w*\(")
+    paths = (each for each in (ROOT / "cli").rglob("*.py") if each.parent.name != "objects")
+    assert [each for each in paths if write.search(each.read_text(encoding="utf-8"))] == []
 
 
 def test_provider_sdks_are_imported_lazily() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, AsyncExitStack, ExitStack, contextmanager
 from pathlib import Path
@@ -183,6 +184,9 @@ class WebhookBackend(WebhookDriver):
         return web.Response(status=500)
 
 
+_PENDING_LINE: Final = re.compile(r"(?:; remove: )?(\S+)\s+(?:\d+\s+)?(?:IN\s+)?(\S+)\s+(.+)")
+
+
 class ExternalBackend(ExistingZoneDriver):
     """A third party's name server. Its operator enters what a status lists as pending."""
 
@@ -227,7 +231,7 @@ class ExternalBackend(ExistingZoneDriver):
             self._missed.append(record_set)
             return
         for line in record_set.get("status", {}).get("provider", {}).get("data", {}).get("pending", ()):
-            owner, *_, rdtype, text = line.removeprefix("; remove: ").split()
+            owner, rdtype, text = _PENDING_LINE.findall(line)[0]
             name = owner.removesuffix(".")
             domain = next(each for each in self._domains if name.endswith(f".{each}"))
             texts = {each for _, each in self.lookup(domain, name, rdtype)}

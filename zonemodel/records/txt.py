@@ -8,6 +8,7 @@ from typing import Annotated, Any, Final
 
 import pydantic
 
+from zonemodel import rdtype
 from zonemodel.field import (
     Field,
     FieldError,
@@ -28,9 +29,14 @@ from zonemodel.records.model import (
     escape_octets,
     validate_list,
 )
+from zonemodel.records.rdata import parse_rdata
 
 MAX_TEXT_BYTES: Final = 4000
+TEXT_TYPES: Final = ("TXT", "SPF")
 _NOT_PRINTABLE: Final = re.compile(r"[^\x20-\x7e]")
+_QUOTED_STRING: Final = re.compile(rb'"((?:[^"\\]|\\[0-9]{3}|\\[^0-9])*)"')
+_QUOTED_STRINGS: Final = re.compile(rb"(?:%b[ \t]*)+" % _QUOTED_STRING.pattern)
+_ESCAPE: Final = re.compile(rb"\\(?:([0-9]{3})|([^0-9]))")
 
 
 class TXTBody(CompactModel):
@@ -98,6 +104,33 @@ def encode_text(text: str | bytes) -> bytes:
     """Encode octets, or text in UTF-8, as TXT rdata."""
     octets = text.encode() if isinstance(text, str) else text
     return b"".join([bytes((len(chunk),)) + chunk for chunk in split_strings(octets)])
+
+
+def parse_text(text: str) -> bytes:
+    r"""Convert a TXT or SPF value, as a person enters it in a command, a form or a DNSEndpoint, to rdata.
+
+    A value that starts with a quote is in zone file syntax, such as `"v=DKIM1; " "p=MIIB"`, and keeps its strings.
+    So is a value that starts with `\# ` (RFC 3597). Any other value is literal text, including its spaces, semicolons
+    and backslashes. Unlike in a zone file, a string may have more than 255 octets, and is then split.
+
+    Raises:
+        ValueError: The value is in zone file syntax, and is malformed.
+    """
+    if not text.startswith(('"', "\\# ")):
+        return encode_text(text)
+    octets = text.encode()
+    if not _QUOTED_STRINGS.fullmatch(octets):
+        return parse_rdata(rdtype.TXT, text)
+    return b"".join(encode_text(_ESCAPE.sub(_unescape, each)) for each in _QUOTED_STRING.findall(octets))
+
+
+def _unescape(escape: re.Match[bytes]) -> bytes:
+    digits, character = escape.groups()
+    if digits is None:
+        return character
+    if int(digits) > 0xFF:
+        raise ValueError(f"the escape \\{int(digits)} must be at most \\255")
+    return bytes([int(digits)])
 
 
 def join_strings(rdata: bytes) -> bytes:

@@ -43,6 +43,7 @@ from kube.informer import Informer
 from kube.objects import ObjectMeta, ResourceRef
 from zonemodel.records import RecordType
 from zonemodel.records.rdata import MAX_PARTS, format_rdata, is_too_large
+from zonemodel.records.txt import TEXT_TYPES, parse_text
 
 DNS_ENDPOINTS: Final = ResourceRef("externaldns.k8s.io", "v1alpha1", "dnsendpoints", "DNSEndpoint")
 
@@ -89,7 +90,7 @@ def _is_too_large(items: Sequence[Mapping[str, Any]]) -> bool:
         if item.get("recordType") in CONVERTED_TYPES:
             continue
         for text in map(str, item.get("targets") or ()):
-            is_plain_text = item.get("recordType") == RecordType.TXT and not text.startswith('"')
+            is_plain_text = item.get("recordType") in TEXT_TYPES and not text.startswith(('"', "\\# "))
             texts.append(json.dumps(text) if is_plain_text else text)
     return is_too_large(texts)
 
@@ -139,7 +140,7 @@ def _plan_hostname(entries: Sequence[Entry]) -> DesiredHostname:
         elif entry.settings.options.routing is not None:
             raise ValueError(f"routing and health checks require recordType A, AAAA or CNAME, got {entry.type}")
         else:
-            rdata = tuple(map(_quote_text, entry.targets)) if kind is RecordType.TXT else entry.targets
+            rdata = tuple(map(_format_text, entry.targets)) if kind in TEXT_TYPES else entry.targets
             records.append(EndpointRecords(type=kind, ttl=entry.settings.options.ttl, rdata=rdata))
             records[-1].body()  # Report invalid data on the DNSEndpoint.
     targets = classify_targets(target for each in converted for target in each.targets)
@@ -176,9 +177,9 @@ def _validate_targets(entry: Entry) -> None:
             raise ValueError(f"target {text!r} requires recordType {actual}, got {entry.type}")
 
 
-def _quote_text(text: str) -> str:
-    """Convert a TXT target to zone file syntax, unless it is already quoted."""
-    return text if text.startswith('"') else format_rdata(RecordType.TXT.code, RecordType.TXT.model.to_rdata(text))
+def _format_text(text: str) -> str:
+    """Convert a TXT or SPF target to zone file syntax. Raises ValueError."""
+    return format_rdata(RecordType.TXT.code, parse_text(text))
 
 
 def _attach(context: SourceContext) -> AttachedApp:

@@ -20,11 +20,11 @@ from controllers.providers.cloudflare.errors import InvalidResponseError
 from kube.timestamp import parse_time
 from ownership.member import Member
 from zonemodel.name import to_wire
-from zonemodel.records import CORE_TYPES, RecordBodies, RecordType, record_values
+from zonemodel.records import CORE_TYPES, RecordBodies, RecordType, encode_bodies, record_values
 from zonemodel.records.caa import encode_caa
 from zonemodel.records.mx import MXRecord, encode_mx
 from zonemodel.records.rdata import canonical_rdata, join_fields, load_rdata, split_fields
-from zonemodel.records.txt import split_strings
+from zonemodel.records.txt import join_strings, split_strings
 
 ACE_PREFIX: Final = "xn--"
 
@@ -60,9 +60,10 @@ _STRING: Final = re.compile(r'\s*"((?:[^"\\]|\\.)*)"', re.DOTALL)
 _ESCAPE: Final = re.compile(r"\\(\d{3}|.)", re.DOTALL)
 
 
-def quote_txt(text: str) -> str:
+def quote_txt(text: str | bytes) -> str:
     """Format TXT content as quoted strings of at most 255 octets."""
-    return " ".join(f'"{_escape(chunk)}"' for chunk in split_strings(text.encode()))
+    octets = text.encode() if isinstance(text, str) else text
+    return " ".join(f'"{_escape(chunk)}"' for chunk in split_strings(octets))
 
 
 def parse_txt_candidates(content: str) -> tuple[bytes, ...]:
@@ -201,6 +202,10 @@ def format_records(record_type: RecordType, bodies: RecordBodies) -> dict[bytes,
     codec = CODECS.get(record_type)
     if codec is None:
         raise ValueError(f"the Cloudflare provider does not support {record_type} records")
+    if record_type is RecordType.TXT and bodies.rdata:
+        # Cloudflare does not keep the boundaries between strings. The joined octets need not be UTF-8.
+        texts = map(join_strings, encode_bodies(bodies, record_type))
+        return {text: codec.format(text) for text in texts}
     values = record_values(record_type, bodies)
     if not values:
         raise ValueError("is missing")

@@ -369,7 +369,7 @@ def provider_manifest() -> dict[str, Any]:
         record_set=with_routing(
             RecordSetContract(
                 supported_types=CORE_TYPES,
-                extended_types=tuple(each for each in CODECS if each not in CORE_TYPES),
+                extended_types=("TXT", *(each for each in CODECS if each not in CORE_TYPES)),
                 schemas=RecordSetSchemas(
                     options=payload_schema(Options, "Settings of a RecordSet at Cloudflare."),
                     adoption=payload_schema(RecordAdoption, "Existing Cloudflare records to adopt."),

@@ -48,13 +48,16 @@ class DesiredRecordSet:
         return replace(answer, values=answer.txt_records) if self.exact_txt and answer.txt_records else answer
 
 
-def build_desired(item: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
-    """Convert a ZoneUnit item. Raises ValueError if its records are missing or cannot be encoded."""
+def build_desired(item: UnitRecordSet, domain: Fqdn, *, joins_txt_strings: bool = False) -> DesiredRecordSet:
+    """Convert a ZoneUnit item. Raises ValueError if its records are missing or cannot be encoded.
+
+    With `joins_txt_strings`, only the joined text of a TXT record is compared, even if the item has `rdata`.
+    """
     owner = owner_fqdn(OwnerName(item.name), domain)
     rdtype = dns.rdatatype.RdataType(item.type.code)
     rdatas = [dns.rdata.from_wire(dns.rdataclass.IN, rdtype, wire, 0, len(wire)) for wire in encode_bodies(item)]
     lines = _zone_file_lines(item, owner, rdatas)
-    if item.type is RecordType.TXT and item.rdata:
+    if item.type is RecordType.TXT and item.rdata and not joins_txt_strings:
         values = frozenset(each.to_text() for each in rdatas)
         return DesiredRecordSet(owner, item.type, values, item.ttl, lines, exact_txt=True)
     return DesiredRecordSet(owner, item.type, frozenset(map(item.type.model.canonical_text, rdatas)), item.ttl, lines)

@@ -88,7 +88,7 @@ def _find_drift(lookup: Lookup, record: Record, by_server: Mapping[str, Answers]
     if zone is None or record.status is not ObjectStatus.LIVE or not _is_predictable(zone, record, lookup.name):
         return None
     claim = record.parsed
-    declared = desired_record_set(claim, zone.domain)
+    declared = desired_record_set(claim, zone.zone)
     for server, answers in by_server.items():
         answer = answers.get(record.type)
         if answer is None or not answer.outcome.is_answer or compare_answer(server, claim, declared, answer).matches:

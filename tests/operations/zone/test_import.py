@@ -36,6 +36,7 @@ from tests.operations.zone.objects import (
     content,
     record,
     record_set,
+    refuse,
     report,
     requests,
     status,
@@ -205,6 +206,27 @@ async def test_serial_is_raised_only_in_the_zones_own_class(
     assert (await plan(client, SOA + NS)).proposal.steps_of(PatchHeader)[0].parameters == (
         {"soa": {"minSerial": 8}} if is_raised else {}
     )
+
+
+@pytest.mark.parametrize(
+    ("method", "class_meta", "reason"),
+    [
+        ("PATCH", DEDICATED, "you may not change ZoneClass own/c"),
+        ("GET", DEDICATED, "you cannot read the zone's ZoneClass"),
+        ("", DEDICATED | GITOPS, "is managed by Flux"),
+        ("", None, "was not created for this zone"),
+    ],
+)
+async def test_records_are_imported_with_a_warning_if_the_serial_cannot_be_raised(
+    api: FakeApi, client: Client, method: str, class_meta: Manifest | None, reason: str
+) -> None:
+    store(api, zone(), zone_class(meta=class_meta))
+    refuse(api, method, "/zoneclasses")
+    imported = await plan(client, SOA + NS + WWW)
+    (warning,) = (each for each in imported.result.warnings if "soa.minSerial" in each)
+    assert reason in warning
+    assert imported.proposal.steps_of(PatchHeader)[0].is_empty
+    assert [each.record.name for each in imported.proposal.changes] == ["www"]
 
 
 async def test_class_keeps_what_the_source_does_not_define(api: FakeApi, client: Client) -> None:

@@ -239,7 +239,10 @@ def txt_octets(content: str) -> bytes:
 def to_response(record: Record, form: TextForm) -> Record:
     if record["type"] != "TXT" or form is TextForm.AS_SENT:
         return dict(record)
-    decoded = txt_octets(record["content"]).decode()
+    try:
+        decoded = txt_octets(record["content"]).decode()
+    except UnicodeDecodeError:
+        return dict(record)  # JSON can carry these octets only with their escapes.
     if form is TextForm.BARE:
         return {**record, "content": decoded}
     size = CHARACTER_STRING_OCTETS if form is TextForm.SPLIT else max(len(decoded), 1)
