@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
+from unittest.mock import AsyncMock
 
 import dns.rdata
 import pytest
@@ -23,6 +24,8 @@ from tests.simulation.site import HOSTED, PLATFORM, View, create_namespaces, man
 pytestmark = pytest.mark.slow
 
 JOINS: Final = "cloudflare joins the strings"
+WITHOUT_NAME_SERVERS: Final = ("route53", "cloudflare", "webhook")
+"""Their backends have an API but answer no DNS queries, so an import cannot compare its answers."""
 KEY: Final = "MIIBIjANBgkqhkiG9w0BAQEFAAOCAQ8AMIIBCgKCAQEA" * 9
 
 
@@ -194,7 +197,9 @@ def read_served(view: View, *, is_joined: bool) -> dict[tuple[str, str], set[obj
 
 
 @pytest.mark.parametrize("provider", [HOSTED, *BACKENDS])
-def test_every_way_in_serves_the_same_records(provider: str) -> None:
+def test_every_way_in_serves_the_same_records(provider: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    if provider in WITHOUT_NAME_SERVERS:
+        monkeypatch.setattr("cli.zone.apply.verify_import", AsyncMock(return_value=None))
     is_joined = provider == "cloudflare"
     expected: dict[tuple[str, str], set[object]] = {key: {value} for key, value in OTHERS.items()}
     for label, each in TEXTS.items():

@@ -10,10 +10,11 @@ from unittest.mock import AsyncMock
 import pytest
 
 from controllers.api.group import DESCRIPTION
+from controllers.api.record_set import parse_record_set
 from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
 from operations.change.diff import format_rows
-from operations.diagnose.comparison import Comparison
+from operations.diagnose.comparison import Comparison, desired_record_set
 from operations.imports.apply import ImportOptions, ImportRecords, PatchHeader, ProposedImport, propose_import
 from operations.imports.convergence import _breaks_routing, _merge_fields
 from operations.imports.formats.master_file import read_master_text
@@ -34,6 +35,7 @@ from tests.operations.zone.objects import (
     Run,
     build,
     content,
+    parsed_zone,
     record,
     record_set,
     refuse,
@@ -428,3 +430,10 @@ async def test_without_strict_the_importable_records_are_written(api: FakeApi, r
     file.with_name("y.test.zone").write_text("$ORIGIN y.test.\n" + SOA + NS + UNSUPPORTED)
     assert "--strict" not in await run(f"zone import {file.parent} --apply", 3)
     assert len(stored(api, "RecordSet")) == 1
+
+
+@pytest.mark.parametrize(("provider", "expected"), [("route53", '"a" "b"'), ("cloudflare", "ab")])
+def test_verification_expects_joined_text_only_where_the_provider_joins_it(provider: str, expected: str) -> None:
+    claim = parse_record_set(record_set("key", {"name": "key", "type": "TXT", "ttl": 60, "rdata": ['"a" "b"']}))
+    at_provider = parsed_zone(provider={"name": f"{provider}.dns.appthrust.io", "version": "v1alpha1"})
+    assert desired_record_set(claim, at_provider).values == {expected}
