@@ -8,8 +8,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
+from ownership.errors import FormatError
 from zonemodel.records import RecordBodies, RecordType, record_values
-from zonemodel.records.model import normalize_name
+from zonemodel.records.model import NotTextError, normalize_name
 
 MemberType = RecordType
 """A marker can describe a record of any type."""
@@ -132,6 +133,10 @@ def proxied_member(record_type: RecordType) -> Member:
 
 
 def members_of(record_type: RecordType, bodies: RecordBodies) -> Iterator[Member]:
-    """Yield a member for each record in `bodies`."""
-    for value in record_values(record_type, bodies):
+    """Yield a member for each record in `bodies`. Raises FormatError for data that is not text, as TXT rdata can be."""
+    try:
+        values = record_values(record_type, bodies)
+    except NotTextError as error:
+        raise FormatError(f"ownership tracking needs UTF-8 text, but {error}") from error
+    for value in values:
         yield Member.from_text(record_type, record_type.model.to_text(value))

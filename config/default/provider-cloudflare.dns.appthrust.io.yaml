@@ -189,6 +189,7 @@ spec:
       - CAA
       - NS
       extendedTypes:
+      - TXT
       - SRV
       - PTR
       - HTTPS

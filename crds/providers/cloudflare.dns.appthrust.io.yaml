@@ -184,6 +184,7 @@ spec:
       - CAA
       - NS
       extendedTypes:
+      - TXT
       - SRV
       - PTR
       - HTTPS

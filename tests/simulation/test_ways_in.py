@@ -224,6 +224,27 @@ def test_every_way_in_serves_the_same_records(provider: str, monkeypatch: pytest
         assert cluster.world.logged_errors() == ""
 
 
+@pytest.mark.parametrize("provider", ["cloudflare", "rfc2136"])
+def test_tracked_zone_serves_several_strings_and_refuses_only_what_is_not_text(provider: str) -> None:
+    with run_cluster(Features(providers={provider})) as cluster:
+        create_namespaces(cluster)
+        view = View(cluster, "tracked", "tracked.test", provider)
+        cluster.backends[provider].prepare_zone(view.domain)
+        zone_class = view.zone_class()
+        zone_class["spec"]["parameters"]["ownership"] = {"mode": "Snapshot", "ownerID": "team"}
+        cluster.apply(zone_class, view.zone())
+        wait_until_programmed(cluster, view.zone())
+
+        run(cluster, "record", "add", "binary.tracked.test", "TXT", TEXTS["binary"].entered, "--no-wait")
+        run(cluster, "record", "add", "dkim.tracked.test", "TXT", TEXTS["dkim"].entered)
+        assert read_served(view, is_joined=True)["dkim", "TXT"] == {b"".join(TEXTS["dkim"].strings)}
+        assert "not UTF-8" in run(cluster, "get", "recordsets", "-o", "json")
+        run(cluster, "record", "delete", "dkim.tracked.test", "TXT")
+        run(cluster, "record", "delete", "binary.tracked.test", "TXT")
+        view.wait_for("dkim", rdtype="TXT")
+        assert cluster.world.logged_errors() == ""
+
+
 def test_console_and_commands_agree_on_the_serial_and_the_status() -> None:
     with run_cluster(Features()) as cluster:
         create_namespaces(cluster)
