@@ -9,10 +9,8 @@ from typing import Final
 from controllers.api.condition import Reason
 from controllers.api.derived import INCLUDED, WILDCARD
 from controllers.api.group import NAMESPACES, ZONES
-from controllers.api.record_set import parse_record_set
 from controllers.api.server_group import group_in
 from controllers.api.zone import Zone, parse_zone
-from controllers.api.zone_unit import parse_zone_unit
 from kube.client import Client
 from kube.errors import Forbidden
 from kube.objects import ObjectKey, ObjectMeta
@@ -68,6 +66,8 @@ async def wait_for_included_records(client: Client, zone: StoredZone, timeout_s:
 async def _check_included_records(client: Client, manifest: Manifest) -> list[str] | None:
     """Return the problems of a Zone's copies, or None while some are pending."""
     # These modules are slow to import.
+    from controllers.api.record_set import parse_record_set
+    from controllers.api.zone_unit import parse_zone_unit
     from controllers.apps.include.plan import Tenancy, ZoneState, find_include_problem, plan_include
     from controllers.apps.include.wildcard import with_stand_ins
 
