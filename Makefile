@@ -124,7 +124,7 @@ run: $(PRODUCT) ## Run dns-api with the example zone; does not need root
 	@$(HAS_NATIVE) || printf '%s\n' \
 		"note: The Rust extension is not built. The name server gives the same answers in Python, at a much lower query rate." \
 		"      To build it, install Rust $$(sed -n 's/^rust-version = "\(.*\)"/\1/p' server/native/Cargo.toml) or later and a C linker, then run: make --always-make run"
-	@$(BIN)/dns-api up --api $(API) --dns $(DNS) --data-dir $(DATA) -f examples/hosted
+	@$(BIN)/dns-api up --api $(API) --dns $(DNS) --data-dir $(DATA) --example examples/hosted
 
 test: setup-test ## Run the fast tests, or those in TESTS; DNS_API_SEED=random shuffles them
 	@echo "==> tests"

@@ -31,7 +31,7 @@ ConfigOption = Annotated[
         "--config", metavar="FILE", help=f"TOML file of options. Default: {DEFAULT_NAME} in the data directory."
     ),
 ]
-_NOT_SETTINGS: Final = frozenset({"config", "check", "help", "help_all"})
+_NOT_SETTINGS: Final = frozenset({"config", "check", "example", "help", "help_all"})
 _META_KEY: Final = "dns-api.config-file"
 
 

@@ -55,7 +55,6 @@ _SUMMARIES: Final = {
     "server_group": "Serve another view on this address.",
     "health_check_networks": "Turn on health checks of this network.",
     "manifests": "Apply manifests, also when they change.",
-    "demo": "Create the example zone demo.test.",
     "help_all": "Show all options.",
 }
 """The options in `--help`, which must fit on one screen."""
@@ -198,7 +197,8 @@ def up_command(
     console_proxy_secret: Annotated[
         Path | None, typer.Option(metavar="FILE", help="Password of a single sign-on proxy in front of the console.")
     ] = None,
-    demo: Annotated[bool, typer.Option("--demo", help="Create the example zone demo.test.")] = False,
+    # Only `make run` passes this option.
+    example: Annotated[Path | None, typer.Option(hidden=True, exists=True, file_okay=False)] = None,
     config: ConfigOption = None,
     check: Annotated[bool, typer.Option("--check", help="Check the options and the file, and exit.")] = False,
     help_all: HelpAllOption = False,
@@ -220,7 +220,7 @@ def up_command(
         console_certificate=_check_certificate(console_certificate, console_key),
         console_proxy_secret=_read_proxy_secret(console_proxy_secret),
         dyndns=dyndns_options.build_config(allow_plain=True),
-        demo=demo,
+        example=example,
         prune=prune,
         providers=providers(SYSTEM_NAMESPACE),
         apps=apps,

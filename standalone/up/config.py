@@ -27,6 +27,7 @@ class UpConfig:
     """Configuration of `dns-api up`.
 
     `manifests` are files and directories to apply and watch. `config_file` is where settings go, even if it is absent.
+    `example` is a directory of manifests to create once, in a new installation.
     """
 
     data_dir: Path
@@ -40,7 +41,7 @@ class UpConfig:
     dyndns: DyndnsConfig | None = None
     console_certificate: ConsoleCertificate | None = None
     console_proxy_secret: bytes = field(default=b"", repr=False)
-    demo: bool = False
+    example: Path | None = None
     prune: bool = False
     providers: tuple[EnabledProvider, ...] = ()
 

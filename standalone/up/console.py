@@ -89,6 +89,10 @@ class UpConsole:
             self._print_line(f"  dig @{dns.host} -p {dns.port} nas.home.example A")
         self._print_line("Stop with Ctrl-C.")
 
+    def print_example_problems(self, problems: Sequence[DocumentError]) -> None:
+        for problem in problems:
+            self._print_line(f"warning: The example is incomplete until the next start: {problem}")
+
     def print_pruning(self, messages: Sequence[str]) -> None:
         for message in messages:
             self._print_line(f"  {message}")

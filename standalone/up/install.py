@@ -1,11 +1,11 @@
-"""Objects that `dns-api up` creates at startup: CRDs, Providers, system objects and the demo zone."""
+"""Objects that `dns-api up` creates at startup: CRDs, Providers and system objects."""
 
 from __future__ import annotations
 
 import asyncio
-from typing import Any, Final
+from typing import Final
 
-from controllers.api.group import API_VERSION, CRDS, DNSSEC_NAMESPACE, ENDPOINT_SLICES, NAMESPACES
+from controllers.api.group import CRDS, DNSSEC_NAMESPACE, ENDPOINT_SLICES, NAMESPACES
 from controllers.manifests import manifests
 from kube.client import Client
 from kube.discovery import Discovery
@@ -13,43 +13,6 @@ from kube.objects import has_condition
 from server.config import Address
 from server.registration import build_endpoint_slice, reachable_address
 from standalone.up.config import FIELD_MANAGER, SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
-from zonemodel.hosted_zone import GROUP as HOSTED
-
-DEMO_NAMESPACE: Final = "default"
-DEMO_DOMAIN: Final = "demo.test"
-DEMO_PROVIDER: Final = {"name": HOSTED, "version": "v1alpha1"}
-
-
-def demo_manifests() -> list[dict[str, Any]]:
-    """Return a ZoneClass, a Zone and three RecordSets under the reserved top-level domain of RFC 6761."""
-    zone_class = {
-        "provider": DEMO_PROVIDER,
-        "controllerName": f"{HOSTED}/controller",
-        "parameters": {"nameServers": [{"name": f"ns1.{DEMO_DOMAIN}", "addresses": ["127.0.0.1", "::1"]}]},
-    }
-    zone = {"domainName": DEMO_DOMAIN, "zoneClassRef": {"name": "demo"}, "provider": DEMO_PROVIDER}
-    return [
-        _build_manifest("ZoneClass", "demo", zone_class),
-        _build_manifest("Zone", "demo", zone),
-        _build_record_set("demo-www", "A", "www", {"a": {"addresses": ["192.0.2.10", "192.0.2.11"]}}),
-        _build_record_set("demo-apps", "AAAA", "*.apps", {"aaaa": {"addresses": ["2001:db8::10"]}}),
-        _build_record_set("demo-text", "TXT", "@", {"txt": {"values": ["served by dns-api"]}}),
-    ]
-
-
-def _build_record_set(name: str, rtype: str, owner: str, body: dict[str, Any]) -> dict[str, Any]:
-    spec = {"zoneRef": {"name": "demo"}, "provider": DEMO_PROVIDER, "type": rtype, "name": owner, "ttl": 60, **body}
-    return _build_manifest("RecordSet", name, spec)
-
-
-def _build_manifest(kind: str, name: str, spec: dict[str, Any]) -> dict[str, Any]:
-    return {
-        "apiVersion": API_VERSION,
-        "kind": kind,
-        "metadata": {"namespace": DEMO_NAMESPACE, "name": name},
-        "spec": spec,
-    }
-
 
 ESTABLISHED_POLL_S: Final = 0.02
 ESTABLISHED_TIMEOUT_S: Final = 30.0

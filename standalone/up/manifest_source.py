@@ -72,7 +72,7 @@ class ManifestSource:
                 continue
             # An object whose manifest came back during its deletion must be created again afterwards.
             terminating, self._terminating = self._terminating, []
-            if problems := (await self.apply_documents(terminating))[1]:
+            if problems := (await self._apply_documents(terminating))[1]:
                 report(0, problems)
             if prune_due:
                 messages = await self._prune()
@@ -111,14 +111,14 @@ class ManifestSource:
             problems += errors
             if errors:
                 self._failed.add(path)
-        applied, rejected = await self.apply_documents(documents)
+        applied, rejected = await self._apply_documents(documents)
         try:
             await self._pruner.save()
         except (OSError, DataDirError) as error:
             problems.append(DocumentError(str(self._pruner.path), (str(error),)))
         return applied, problems + rejected
 
-    async def apply_documents(
+    async def _apply_documents(
         self, documents: Iterable[ManifestDocument]
     ) -> tuple[list[ManifestDocument], list[DocumentError]]:
         """Apply documents in dependency order and return the applied documents and the failures."""

@@ -66,6 +66,11 @@ class Pruner:
     def record(self, ref: ResourceRef, meta: ObjectMeta, file: Path) -> None:
         self._objects[meta.uid] = AppliedObject(ref, meta.namespace, meta.name, _absolute(file))
 
+    def file_of(self, uid: str) -> Path | None:
+        """Return the file from which an object was last applied, or None if the inventory lacks the object."""
+        applied = self._objects.get(uid)
+        return None if applied is None else applied.file
+
     async def save(self) -> None:
         """Store the inventory if it has changed. Raises OSError or DataDirError."""
         if self._objects != self._saved:

@@ -10,7 +10,6 @@ import asyncio
 import signal
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
-from pathlib import Path
 from typing import Any, Final
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
@@ -26,7 +25,8 @@ from standalone.up.config import Reload, ReloadError, UpConfig
 from standalone.up.console import SampleQuery, UpConsole, find_sample_query
 from standalone.up.controllers import Controllers, publish_switches, run_in_background
 from standalone.up.degraded import DegradedMode
-from standalone.up.install import demo_manifests, install, publish_server_endpoint, query_address
+from standalone.up.example import Example
+from standalone.up.install import install, publish_server_endpoint, query_address
 from standalone.up.instances import register_instance
 from standalone.up.kubeconfig import write_kubeconfig
 from standalone.up.manifest_source import ManifestDocument, ManifestSource
@@ -206,10 +206,12 @@ async def run_components(config: UpConfig, servers: NameServers, console: UpCons
         dyndns_url = controllers.dyndns_url
         pruner = Pruner(client, config.data_dir / "applied-objects", enabled=config.prune)
         source = ManifestSource(client, config.manifests, pruner)
+        created: list[ManifestDocument] = []
+        if config.example is not None:
+            created, example_problems = await Example(client, config.example, config.data_dir, pruner).set_up()
+            console.print_example_problems(example_problems)
         applied, problems = await source.apply_all()
-        if config.demo:
-            demo_applied, demo_problems = await source.apply_documents(_build_demo_documents())
-            applied, problems = applied + demo_applied, problems + demo_problems
+        applied = created + applied
         sample = find_sample_query(applied)
         if sample is not None:
             await wait_until_programmed(client, sample)
@@ -261,7 +263,3 @@ async def _start_web_console(stack: AsyncExitStack, config: UpConfig, servers: N
     launcher = ConsoleLauncher(listener, config, servers.count_responses)
     await stack.enter_async_context(run_in_background(launcher.run()))
     return launcher.url
-
-
-def _build_demo_documents() -> list[ManifestDocument]:
-    return [ManifestDocument("--demo", manifest, Path("--demo")) for manifest in demo_manifests()]

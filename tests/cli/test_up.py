@@ -25,7 +25,7 @@ from server.config import Address
 from server.plane.factory import has_native
 from standalone.up.install import query_address
 from tests.cli.command import ROOT, TIMEOUT_S, Cli, Process, run_process, spawn, with_defaults
-from tests.product.product import Product
+from tests.product.product import EXAMPLE, Product
 from tests.server.client import DnsClient
 from tests.support.objects import config_map, to_yaml
 from tools.polling import poll_until
@@ -60,8 +60,8 @@ def running(*args: str, environment: dict[str, str]) -> Iterator[Process]:
         yield process
 
 
-def test_demo_prints_a_working_dig_command(tmp_path: Path, environment: dict[str, str]) -> None:
-    with running("--demo", "--data-dir", str(tmp_path / "d"), environment=environment) as process:
+def test_example_prints_a_working_dig_command(tmp_path: Path, environment: dict[str, str]) -> None:
+    with running(EXAMPLE, "--data-dir", str(tmp_path / "d"), environment=environment) as process:
         line = process.stdout.read_until("dig @").strip()
         process.stdout.read_until("Stop with Ctrl-C.")
         cli = Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")})
@@ -139,7 +139,7 @@ def test_up_raises_the_open_file_limit_and_tolerates_closed_stdout(tmp_path: Pat
 
 def test_records_survive_sigkill(tmp_path: Path, environment: dict[str, str]) -> None:
     args = ["--data-dir", str(tmp_path / "d")]
-    with running("--demo", *args, environment=environment) as process:
+    with running(EXAMPLE, *args, environment=environment) as process:
         process.stdout.read_until("Stop with Ctrl-C.")
         Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")}).ok("wait", "rrset")
         process.send_signal(signal.SIGKILL)
@@ -147,7 +147,7 @@ def test_records_survive_sigkill(tmp_path: Path, environment: dict[str, str]) ->
     with running(*args, environment=environment) as process:
         host, port = re.findall(r"([\d.]+):(\d+)", process.stdout.read_until("  DNS "))[0]
         process.stdout.read_until("Stop with Ctrl-C.")
-        query = dns.message.make_query("www.demo.test", "A")
+        query = dns.message.make_query("example.com", "A")
         answer = asyncio.run(dns.asyncquery.udp(query, host, port=int(port), timeout=30))
         assert len(answer.answer[0]) == 2
 
@@ -255,12 +255,12 @@ def test_sighup_reloads_zone_files(tmp_path: Path, environment: dict[str, str]) 
 
 @pytest.mark.slow
 def test_health_checks_pass_on_a_wildcard_address(tmp_path: Path, environment: dict[str, str]) -> None:
-    args = ["up", "--demo", "--api", "127.0.0.1:0", "--dns", f":{free_port()}", "--data-dir", str(tmp_path / "d")]
+    args = ["up", EXAMPLE, "--api", "127.0.0.1:0", "--dns", f":{free_port()}", "--data-dir", str(tmp_path / "d")]
     with spawn(*args, environment=environment) as process:
         assert "dig @127.0.0.1 " in process.stdout.read_until("dig @")
         cli = Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")})
         cli.ok("wait", "zone,rrset")
-        cli.ok("verify", "demo")
+        cli.ok("verify", "example.com")
         cli.ok("doctor")
 
 

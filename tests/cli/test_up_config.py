@@ -32,7 +32,7 @@ CHECKED = ("record", "set", "www.home.example", "A", "10.0.0.71", "--health-chec
         ("check = true", "check: unknown setting"),
         ("[limits]\nrate-limit = 5", "limits: the file has no sections"),
         ("dns = 192.0.2.53:53", "line 1"),
-        ("demo = true\ndemo = false", "write each setting once"),
+        ("prune = true\nprune = false", "write each setting once"),
         ('route53 = "no"', "route53: must be true or false"),
         ("console = false", "console: must be quoted text"),
         ('api = ["127.0.0.1:1"]', "api: must be a single value"),

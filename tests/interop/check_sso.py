@@ -18,7 +18,7 @@ import pytest
 from playwright.sync_api import Page, expect, sync_playwright
 
 from tests.cli.command import Cli
-from tests.product.product import Product
+from tests.product.product import EXAMPLE, Product
 from tests.support.objects import record_set, to_yaml
 from tests.support.requirements import require
 from tools.chart import BIN
@@ -111,7 +111,7 @@ def site(tmp_path: Path) -> Iterator[Site]:
     proxy_url = f"http://dns.example.com:{proxy_port}"
     (tmp_path / "secret").write_text(f"{secret}\n")
     (tmp_path / "dex.json").write_text(build_dex_config(dex_port, proxy_url))
-    options = ("--demo", f"--console=127.0.0.1:{console_port}", f"--console-proxy-secret={tmp_path}/secret")
+    options = (EXAMPLE, f"--console=127.0.0.1:{console_port}", f"--console-proxy-secret={tmp_path}/secret")
     proxy_options = {
         # As in the guide.
         "upstream": f"http://127.0.0.1:{console_port}",
@@ -158,7 +158,7 @@ def test_sign_in_through_oauth2_proxy_and_dex(site: Site, tmp_path: Path) -> Non
         owner = browser.new_page()
         owner.goto(site.local_url)
         owner.get_by_role("link", name="Tokens").click()
-        for label, text in {"Name": "dns-team", "Zone": "demo.test", "Single sign-on group": "dns-team"}.items():
+        for label, text in {"Name": "dns-team", "Zone": "example.com", "Single sign-on group": "dns-team"}.items():
             owner.get_by_label(label, exact=True).fill(text)
         owner.get_by_label("Role").select_option("edit")
         owner.get_by_role("button", name="Create token").click()
@@ -167,7 +167,7 @@ def test_sign_in_through_oauth2_proxy_and_dex(site: Site, tmp_path: Path) -> Non
 
         alice = browser.new_page()
         sign_in(alice, site, "alice")
-        alice.get_by_role("link", name="demo.test").click()
+        alice.get_by_role("link", name="example.com", exact=True).click()
         zone_url = alice.url
         alice.get_by_role("link", name="Add record").click()
         alice.get_by_label("Name", exact=True).fill("sso")
@@ -191,7 +191,7 @@ def test_sign_in_through_oauth2_proxy_and_dex(site: Site, tmp_path: Path) -> Non
         alice.get_by_role("link", name="Sign out").click()
         expect(alice.get_by_role("button", name="Sign in")).to_be_visible()
         sign_in(alice, site, "alice")
-        expect(alice.get_by_role("link", name="demo.test")).to_be_visible()
+        expect(alice.get_by_role("link", name="example.com", exact=True)).to_be_visible()
         owner.get_by_role("link", name="Revoke dns-team").click()
         owner.get_by_role("button", name="Revoke token").click()
         expect(owner.get_by_role("status")).to_contain_text("Revoked")
@@ -200,7 +200,7 @@ def test_sign_in_through_oauth2_proxy_and_dex(site: Site, tmp_path: Path) -> Non
 
 
 def test_kubectl_and_the_cli_use_a_named_token(tmp_path: Path) -> None:
-    product, kubeconfig = Product(tmp_path, options=("--demo",)), tmp_path / "alice"
+    product, kubeconfig = Product(tmp_path, options=(EXAMPLE,)), tmp_path / "alice"
 
     def kubectl(*arguments: str) -> str:
         command = [str(BIN / "kubectl"), f"--kubeconfig={kubeconfig}", f"--cache-dir={tmp_path}/cache", *arguments]
@@ -210,13 +210,13 @@ def test_kubectl_and_the_cli_use_a_named_token(tmp_path: Path) -> None:
         product.start()
         owner = Cli({"KUBECONFIG": str(product.kubeconfig), "HOME": str(tmp_path)})
         kubeconfig.write_text(
-            owner.ok("token", "create", "alice", "--role=edit", "--zone=demo.test", "--api=localhost")
+            owner.ok("token", "create", "alice", "--role=edit", "--zone=example.com", "--api=localhost")
         )
         Cli({"KUBECONFIG": str(kubeconfig), "HOME": str(tmp_path)}).ok(
-            "record", "add", "cli.demo.test", "A", "192.0.2.1"
+            "record", "add", "cli.example.com", "A", "192.0.2.1"
         )
         manifest = record_set("by-kubectl")
-        manifest["spec"]["zoneRef"]["name"] = "demo"
+        manifest["spec"]["zoneRef"]["name"] = "example.com"
         (tmp_path / "record.yaml").write_text(to_yaml(manifest))
         assert "created" in kubectl("apply", "-f", f"{tmp_path}/record.yaml")
         assert "condition met" in kubectl("wait", "--for=condition=Programmed", "recordset/by-kubectl")

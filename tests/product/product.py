@@ -19,6 +19,8 @@ ROOT = Path(__file__).resolve().parents[2]
 START_S = 90.0
 END_S = 30.0
 ENTRY = (sys.executable, "-m", "cli.main")
+EXAMPLE = f"--example={ROOT}/examples/hosted"
+"""The option with which `make run` creates example.com."""
 READY = "Stop with Ctrl-C"
 
 

@@ -25,7 +25,7 @@ from kube.client import Client
 from server.sources.hosted.cache import SnapshotCache
 from standalone.up.install import install
 from tests.cli.command import ROOT, Cli
-from tests.product.product import READY, Product
+from tests.product.product import EXAMPLE, READY, Product
 from tests.product.run import Products
 from tests.server.client import DnsClient
 from tests.simulation.up import SimulatedUp
@@ -219,7 +219,7 @@ from cli.main import main
 
 def probe(event, args):
     if event == "import" and args[0].startswith("controllers") and "controllers" not in sys.modules:
-        reply = dns.query.tcp(dns.message.make_query("www.demo.test", "A"), "127.0.0.1", 20, {port})
+        reply = dns.query.tcp(dns.message.make_query("example.com", "A"), "127.0.0.1", 20, {port})
         print("addresses before the import:", len(reply.answer[0]), flush=True)
 
 sys.addaudithook(probe)
@@ -229,15 +229,15 @@ main()
 
 @pytest.mark.real_process
 def test_process_answers_before_it_imports_the_controllers(tmp_path: Path) -> None:
-    product = Product(tmp_path, options=["--demo", "--console=off"])
+    product = Product(tmp_path, options=[EXAMPLE, "--console=off"])
     try:
         product.start()
         product.stop()
         product.entry = (sys.executable, "-c", LAUNCHER.format(port=product.dns.port))
         product.start()
         assert "addresses before the import: 2" in product.banner
-        Cli({"KUBECONFIG": str(product.kubeconfig)}).ok("record", "add", "new.demo.test", "A", NEW)
-        assert product.dns.query("new.demo.test", "A").answer
+        Cli({"KUBECONFIG": str(product.kubeconfig)}).ok("record", "add", "new.example.com", "A", NEW)
+        assert product.dns.query("new.example.com", "A").answer
     finally:
         product.stop()
     assert product.logged_errors() == ""

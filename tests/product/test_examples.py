@@ -33,7 +33,7 @@ def folder(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def example_product(folder: Path, products: Products) -> Iterator[Up]:
-    """Start the product as `make run` does."""
+    """Start the product with the copy as its manifest directory."""
     if binary_dir() is not None:
         pytest.skip("only `dns-api up` loads a manifest directory")
     with products.run("-f", str(folder)) as product:

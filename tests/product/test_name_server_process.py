@@ -16,7 +16,7 @@ import pytest
 
 from server.process import raise_open_file_limit
 from tests.cli.command import Cli
-from tests.product.product import Product, Up
+from tests.product.product import EXAMPLE, Product, Up
 from tests.server.certificate import NAME, client_context, peer_serial, write_certificate
 from tests.server.client import DnsClient, framed
 from tools.polling import TIMEOUT_S, poll_until
@@ -39,7 +39,7 @@ class Site(Product):
         self.included = folder / "more/hosts"
         self.included.write_text("old 60 A 192.0.2.1\n")
         (folder / "zones/file.test.zone").write_text(ZONE_FILE)
-        options = ["--demo", "--console=off", f"--http=127.0.0.1:{self.http_port}", f"--zone-dir={folder}/zones"]
+        options = [EXAMPLE, "--console=off", f"--http=127.0.0.1:{self.http_port}", f"--zone-dir={folder}/zones"]
         options += [
             f"--tls-listen=127.0.0.1:{self.tls_port}",
             f"--tls-certificate={self.certificate}",
@@ -59,7 +59,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("AWS_SECRET_ACCESS_KEY", "hidden")
             site.start()
-        poll_until(lambda: resolves(site.dns, "www.demo.test"), "the demo zone")
+        poll_until(lambda: resolves(site.dns, "example.com"), "the example zone")
         yield site
     finally:
         site.stop()
@@ -95,7 +95,7 @@ def stopped(pid: int) -> Iterator[None]:
 
 
 def test_queries_are_answered_while_the_control_plane_is_stopped(site: Site) -> None:
-    query = dns.message.make_query("www.demo.test", "A")
+    query = dns.message.make_query("example.com", "A")
     context = client_context(site.certificate)
     with stopped(site.pid):
         assert site.dns.send(query).answer
@@ -110,8 +110,8 @@ def test_queries_are_answered_while_the_control_plane_is_stopped(site: Site) -> 
 def test_killed_name_server_returns(site: Site) -> None:
     pid = site.name_server_pid
     os.kill(pid, signal.SIGKILL)
-    poll_until(lambda: has_ended(pid) and resolves(site.dns, "www.demo.test"), "a new name server")
-    assert_edit_is_served(site, "returned.demo.test")
+    poll_until(lambda: has_ended(pid) and resolves(site.dns, "example.com"), "a new name server")
+    assert_edit_is_served(site, "returned.example.com")
     assert "restarting it" in site.log.read_text()
 
 
@@ -137,13 +137,13 @@ def test_sighup_reloads_replaced_files(site: Site) -> None:
 
 def test_edits_and_other_clients_are_served_during_a_tcp_burst(site: Site) -> None:
     raise_open_file_limit()
-    burst = framed(dns.message.make_query("demo.test", "AXFR").to_wire()) * BURST_QUERIES
+    burst = framed(dns.message.make_query("example.com", "AXFR").to_wire()) * BURST_QUERIES
     with ExitStack() as stack:
         for _ in range(BURST_CONNECTIONS):
             connection = socket.create_connection((site.dns.host, site.dns.port), TIMEOUT_S, ("127.0.0.2", 0))
             stack.enter_context(connection).sendall(burst)
-        assert_edit_is_served(site, "burst.demo.test")
-        assert resolves(site.dns, "burst.demo.test")
+        assert_edit_is_served(site, "burst.example.com")
+        assert resolves(site.dns, "burst.example.com")
         refusals = [line for line in site.metrics().splitlines() if "REFUSED" in line and "tcp" in line]
         refused = sum(float(line.split()[-1]) for line in refusals)
         assert 0 < refused < BURST_CONNECTIONS * BURST_QUERIES, "the burst must still be in progress"

@@ -19,7 +19,7 @@ from tools.polling import poll_until
 from tools.ports import free_port
 from tools.process import ROOT
 
-EXAMPLE = ("-f", str(ROOT / "examples/hosted"))
+EXAMPLE = ("--example", str(ROOT / "examples/hosted"))
 
 
 @contextmanager

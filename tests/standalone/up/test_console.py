@@ -31,13 +31,18 @@ DNS = Address("127.0.0.1", 53)
 
 
 def documents(*manifests: dict[str, Any]) -> list[ManifestDocument]:
-    return [ManifestDocument("demo", each, Path()) for each in manifests]
+    return [ManifestDocument("a.yaml", each, Path()) for each in manifests]
+
+
+def record(rtype: str, owner: str) -> dict[str, Any]:
+    spec = {"zoneRef": {"name": "zone"}, "type": rtype, "name": owner}
+    return {"kind": "RecordSet", "metadata": {"name": rtype.lower()}, "spec": spec}
 
 
 def test_summary_names_listeners_and_the_first_failures() -> None:
     stream = io.StringIO()
     problems = [DocumentError("a.yaml", ("invalid",))] * (MAX_DISPLAYED_FAILURES + 2)
-    applied = documents(*install.demo_manifests())
+    applied = documents(*[record("A", "www")] * 5)
     UpConsole(stream).print_ready("api", "console", [DNS], Path(), applied, problems, "https://dyndns")
     for text in ("https://dyndns", "5 manifests", "not applied 2 more", "fix and save"):
         assert text in stream.getvalue()
@@ -60,12 +65,13 @@ def test_examples_fit_the_state_and_reach_this_process(tmp_path: Path, has_zones
 
 
 def test_sample_query_is_one_that_gets_an_answer() -> None:
-    _, zone, address, wildcard, text = install.demo_manifests()
+    zone = {"kind": "Zone", "metadata": {"name": "zone"}, "spec": {"domainName": "example.com"}}
+    address, wildcard, text = record("A", "www"), record("AAAA", "*.apps"), record("TXT", "@")
     unanswered = [address | {"spec": address["spec"] | each} for each in ({"type": "NS"}, {"zoneRef": {"name": "a"}})]
     assert find_sample_query(documents(zone, wildcard, *unanswered)) is None
     sample = find_sample_query(documents(zone, text, address))
     assert sample is not None
-    assert (sample.fqdn, sample.rtype) == ("www.demo.test", "A")
+    assert (sample.fqdn, sample.rtype) == ("www.example.com", "A")
 
 
 def test_query_address_falls_back_to_loopback_of_its_own_family(monkeypatch: pytest.MonkeyPatch) -> None:
