@@ -11,6 +11,7 @@ import typer
 from cli.connection import run_with_client
 from cli.write_flags import WriteFlags
 from kube.client import Client
+from kube.text import pluralize
 from operations.change.diff import format_rows
 from operations.change.plan import Plan, apply, review
 from operations.change.proposal import Proposal, WriteContext
@@ -113,17 +114,27 @@ def require_confirmation(question: str = "Apply this plan?", flag: str = "--yes"
 
 def show_plan(plan: Plan, report: Callable[[str], None]) -> None:
     """Pass a plan's text to `report`, and print its warnings. Raises CommandError if it would be rejected."""
-    if text := "\n".join(map(escape_line, _format_plan(plan))):
+    if text := format_plan(plan):
         report(text)
     for warning in plan.warnings:
         typer.echo(f"warning: {escape_line(warning)}", err=True)
     plan.require_acceptable()
 
 
-def _format_plan(plan: Plan) -> Iterator[str]:
+def format_plan(plan: Plan, max_lines: int | None = None) -> str:
+    """Return a plan without its warnings. `max_lines` limits the differences, but never cuts the totals or notes."""
     proposal = plan.proposal
+    lines = list(_format_differences(plan))
+    if max_lines is not None and len(lines) > max_lines:
+        omitted = pluralize(len(lines) - max_lines, "more line")
+        lines[max_lines:] = [f"  ... and {omitted}; --dry-run prints the whole plan"]
     if proposal.title:
-        yield f"{proposal.title}:"
+        lines = [f"{proposal.title}:", *lines, _format_totals(proposal)]
+    return "\n".join(map(escape_line, [*lines, *proposal.notes]))
+
+
+def _format_differences(plan: Plan) -> Iterator[str]:
+    proposal = plan.proposal
     for section in plan.sections:
         if section.heading:
             yield f"{section.heading}:"
@@ -131,9 +142,6 @@ def _format_plan(plan: Plan) -> Iterator[str]:
         yield from (indent + line for line in format_rows(section.rows))
     yield from (f"  skipped {each}" for each in proposal.skipped)
     yield from plan.derived
-    if proposal.title:
-        yield _format_totals(proposal)
-    yield from proposal.notes
 
 
 def _format_totals(proposal: Proposal) -> str:
@@ -141,4 +149,8 @@ def _format_totals(proposal: Proposal) -> str:
     created = sum(each.old is None for each in changes)
     deleted = sum(each.new is None for each in changes)
     totals = f"Plan: {created:,} to create, {len(changes) - created - deleted:,} to change, {deleted:,} to delete"
-    return f"{totals}, {len(proposal.skipped):,} skipped" if proposal.skipped else totals
+    if proposal.skipped:
+        totals += f", {len(proposal.skipped):,} skipped"
+    if removed := proposal.removed_values:
+        totals += f"; removes {pluralize(removed, 'value')}"
+    return totals

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from datetime import timedelta
 from typing import Final
 
 import typer
@@ -39,12 +40,21 @@ def show_progress() -> Iterator[ProgressCallback]:
 
 
 def _line_progress() -> ProgressCallback:
-    last_s = system.monotonic()
+    last_s = started_s = system.monotonic()
+    step, done_at_start = "", 0
 
     def on_progress(description: str, done: int, total: int) -> None:
-        nonlocal last_s
-        if system.monotonic() - last_s >= _LINE_PERIOD_S:
-            last_s = system.monotonic()
-            typer.echo(f"{description}: {done:,} of {total:,}", err=True)
+        nonlocal last_s, started_s, step, done_at_start
+        now_s = system.monotonic()
+        if description != step:  # Each step has its own speed.
+            step, started_s, done_at_start = description, now_s, done
+        if now_s - last_s < _LINE_PERIOD_S:
+            return
+        last_s = now_s
+        line = f"{description}: {done:,} of {total:,}"
+        if done_at_start < done < total:
+            remaining_s = (now_s - started_s) / (done - done_at_start) * (total - done)
+            line += f", {timedelta(seconds=round(remaining_s))} remaining"
+        typer.echo(line, err=True)
 
     return on_progress

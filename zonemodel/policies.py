@@ -24,6 +24,9 @@ MAX_SPF_LOOKUPS: Final = 10
 MAX_POLICY_CHARS: Final = 4096
 """Longer values are not checked. An RSA key of 4096 bits takes about 750."""
 
+_DMARC_VERSION: Final = re.compile(r"\s*v\s*=\s*DMARC1\b", re.IGNORECASE)
+_DKIM_VERSION: Final = re.compile(r"\s*v\s*=\s*DKIM1\b", re.IGNORECASE)
+_DKIM_KEY_TAG: Final = re.compile(r"(?:^|;)\s*p\s*=")
 _SPF_MODIFIER: Final = re.compile(r"([a-z][a-z0-9_.-]*)=([!-~]*)")
 _SPF_MECHANISM: Final = re.compile(r"[-+~?]?(all|include|exists|ptr|mx|a|ip4|ip6)([:/][!-~]*)?")
 _SPF_MISSING_SPACE: Final = re.compile(r"(?<=[a-z0-9])(?=[-~?+]?(?:include:|ip[46]:|redirect=)|[-~?]all$)")
@@ -60,6 +63,23 @@ _ED25519_KEY_OCTETS: Final = 32
 def quote(text: str) -> str:
     """Quote a tenant's text for a message, briefly and without control characters."""
     return ascii(text[:_MAX_QUOTED_CHARS])
+
+
+def policy_kind(name: str, text: str) -> str | None:
+    """Return "SPF", "DMARC" or "DKIM" for a TXT value at the full name `name`, or None for any other value.
+
+    A name can have only one value of each kind (RFC 7208 section 3.2, RFC 7489 section 6.6.3 and RFC 6376 section
+    3.6.2.2).
+    """
+    if SPF_POLICY.match(text):
+        return "SPF"
+    if _DMARC_VERSION.match(text):
+        return "DMARC"
+    # The version of a DKIM key is optional, but the key itself is required (RFC 6376 section 3.6.1).
+    is_unversioned_key = "._domainkey." in name and _DKIM_KEY_TAG.search(text)
+    if _DKIM_VERSION.match(text) or is_unversioned_key:
+        return "DKIM"
+    return None
 
 
 def _closest(word: str, choices: Iterable[str]) -> str:

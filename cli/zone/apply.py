@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 import typer
 
-from cli.change import show_plan
+from cli.change import format_plan
+from cli.connection import print_notice
 from cli.progress import show_progress
 from controllers.api.meta import NamespacedRef
 from controllers.providers.shared.source_zone import SourceZone
@@ -19,7 +21,10 @@ from operations.diagnose.comparison import Comparison
 from operations.diagnose.verify import VerifyRequest
 from operations.imports.apply import ImportOptions, ProposedImport, propose_import, verify_import
 from operations.imports.importer import ZoneImport, format_problems, format_summary
-from operations.output.notices import omit_repeats
+from operations.output.escaping import escape_line
+from operations.output.notices import Notice, listen, omit_repeats, warn
+from operations.output.progress import ProgressCallback
+from operations.read.apex import is_hosted
 from operations.read.providers import record_style
 from operations.read.reader import CachingReader
 from operations.read.warning_headers import defer_warnings, report_warnings
@@ -27,6 +32,52 @@ from operations.zones.lifecycle import ZoneRequest
 from zonemodel.name import owner_fqdn
 
 EXIT_SKIPPED: Final = 3
+MAX_PLAN_LINES: Final = 50
+LARGE_IMPORT: Final = 1000
+"""The number of new record sets from which an import takes long enough to mention the alternative."""
+
+
+@dataclass(slots=True)
+class ImportReport:
+    """The lines that the command prints last, so that a long plan does not push them off the screen.
+
+    Attributes:
+        problems: The warnings, the skipped and changed records, and the errors.
+        position: How far the import has come, as the end of a sentence that starts with "interrupted".
+    """
+
+    problems: list[str] = field(default_factory=list)
+    position: str = "before anything was changed"
+
+    def receive(self, notice: Notice) -> None:
+        if notice.is_warning:
+            self.problems.append(f"warning: {notice.text}")
+        else:
+            print_notice(notice)
+
+    @contextmanager
+    def for_zone(self, label: str, *, is_one_of_several: bool) -> Iterator[None]:
+        """Collect the problems of one zone. If the source has several zones, the problems get a heading."""
+        start = len(self.problems)
+        try:
+            with listen(self.receive):
+                yield
+        finally:
+            # A zone with deferred aliases is planned twice, and both plans have the same warnings.
+            found = list(dict.fromkeys(self.problems[start:]))
+            heading = [f"Zone {label}:"] if found and is_one_of_several else []
+            self.problems[start:] = [*heading, *found]
+
+    @contextmanager
+    def track_progress(self, domain: str) -> Iterator[ProgressCallback]:
+        """Show the progress, and remember it in `position`."""
+        with show_progress() as show:
+
+            def on_progress(description: str, done: int, total: int) -> None:
+                self.position = f"in {domain}, with {done:,} of {total:,} {description}"
+                show(description, done, total)
+
+            yield on_progress
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,6 +95,7 @@ async def apply_import(
     source: SourceZone,
     request: ZoneRequest,
     options: ApplyOptions,
+    report: ImportReport,
     save: Callable[[ZoneImport, NamespacedRef], None] | None = None,
 ) -> int:
     """Import a zone and return the exit code. `save` receives the manifests before anything is written.
@@ -53,8 +105,7 @@ async def apply_import(
     reader = CachingReader(client, request.namespace)
     imported = await propose_import(reader, source, request, options)
     result = imported.result
-    for line in format_problems(result):
-        typer.echo(line, err=True)
+    report.problems += format_problems(result)
     if options.strict and not result.is_exact:
         typer.echo("nothing was changed because of --strict", err=True)
         return EXIT_SKIPPED
@@ -65,29 +116,41 @@ async def apply_import(
     exit_code = EXIT_SKIPPED if result.skipped else 0
     with omit_repeats(result.warnings):
         plan = await review(reader, imported.proposal, is_thorough=options.dry_run)
-        show_plan(plan, typer.echo)
+        typer.echo(format_plan(plan, None if options.dry_run else MAX_PLAN_LINES))
+        report.problems += (f"warning: {escape_line(each)}" for each in plan.warnings)
+        plan.require_acceptable()
+        _suggest_zone_dir(imported)
         if options.dry_run:
             typer.echo("nothing was changed because of --dry-run", err=True)
             return exit_code
-        await _apply_with_progress(client, plan, options.timeout_s)
+        report.position = f"in {result.domain}, before its first record set was saved"
+        with report.track_progress(result.domain) as on_progress:
+            await _apply_and_wait(WriteContext(client, options.timeout_s, on_progress), plan)
     if imported.deferred:
-        return await apply_import(client, source, request, options)
+        return await apply_import(client, source, request, options, report)
 
-    with show_progress() as on_progress:
-        comparison = await verify_import(client, imported.zone.key, options.verify, on_progress)
+    with report.track_progress(result.domain) as on_progress:
+        comparison = await verify_import(client, imported, options.verify, on_progress)
+    report.position = f"after {result.domain} was imported"
+    for line in format_summary(result, "imported", plan.proposal.removed_values):
+        typer.echo(line, err=True)
     if comparison is None:
         return exit_code
-    for line in format_summary(result):
-        typer.echo(line, err=True)
     return _report_comparison(comparison, imported) or exit_code
 
 
-async def _apply_with_progress(client: Client, plan: Plan, timeout_s: float) -> None:
-    with defer_warnings() as headers:  # They would tear the progress bar.
+def _suggest_zone_dir(imported: ProposedImport) -> None:
+    created = sum(each.old is None for each in imported.proposal.changes)
+    if created >= LARGE_IMPORT and is_hosted(imported.zone):
+        alternative = "`dns-api up --zone-dir DIR` serves a zone file at once, read-only"
+        typer.echo(f"importing {created:,} record sets takes a while; {alternative}", err=True)
+
+
+async def _apply_and_wait(context: WriteContext, plan: Plan) -> None:
+    with defer_warnings() as headers:  # The writes are concurrent, so their warnings arrive in any order.
         try:
-            with show_progress() as on_progress:
-                outcome = await apply(WriteContext(client, timeout_s, on_progress), plan)
-                await outcome.wait(timeout_s)
+            outcome = await apply(context, plan)
+            await outcome.wait(context.timeout_s)
         finally:
             report_warnings(headers)
 
@@ -101,9 +164,12 @@ def _report_comparison(comparison: Comparison, imported: ProposedImport) -> int:
     }
     notes = [f"{name} {kind} is not verified: the provider rewrites its answers" for name, kind in sorted(rewritten)]
     for warning in (*comparison.warnings, *notes):
-        typer.echo(f"warning: {warning}", err=True)
+        warn(warning)
     rows = [row for row in comparison.rows if (row.desired.owner, row.desired.type) not in rewritten]
     comparison = replace(comparison, rows=rows)
     for line in comparison.format_lines(differences=True):
         typer.echo(line)
+    if comparison.is_sample:
+        key = imported.zone.key
+        typer.echo(f"That is a sample of each type; `dns-api verify {key.name} -n {key.namespace}` compares all.")
     return comparison.exit_code

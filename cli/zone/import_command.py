@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -15,7 +15,7 @@ from cli.connection import ContextOption, KubeconfigOption, SystemNamespaceOptio
 from cli.flags import parse_duration
 from cli.remote import RemoteFlags
 from cli.server_options import parse_server_option
-from cli.zone.apply import EXIT_SKIPPED, ApplyOptions, apply_import
+from cli.zone.apply import EXIT_SKIPPED, ApplyOptions, ImportReport, apply_import
 from cli.zone.arguments import parse_object_name, parse_provider_ref
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.providers.hosted.config import BINDING
@@ -28,6 +28,7 @@ from operations.change.builder import ImportTarget, ZoneImportError, zone_object
 from operations.diagnose.verify import VerifyRequest
 from operations.imports.apply import propose_import
 from operations.imports.formats.master_file import read_master_text, read_pasted_text
+from operations.imports.fragment import format_merge_warning
 from operations.imports.importer import (
     ZoneImport,
     format_apex,
@@ -65,10 +66,11 @@ IMPORT_HELP: Final = (
     "Reads zone files, Cloudflare exports, octoDNS zones and configurations, the output of "
     "`aws route53 list-resource-record-sets`, `gcloud dns record-sets export` and `dnscontrol print-ir`, "
     "and directories of such files.\n\n"
-    "With --apply, show a plan and make the zone equal to the source. You can repeat this whenever the source changes. "
+    "Without --apply, only print the manifests. With --apply, show a plan and make the zone equal to the source. "
+    "You can repeat this whenever the source changes. "
     "A few lines without an SOA record go into the existing zone --origin.\n\n"
-    "Unsupported records are skipped and listed on standard error. The SOA and apex NS records are configured in the ZoneClass, "
-    "so they are printed as ZoneClass parameters, on standard error and in a YAML comment.\n\n"
+    "Unsupported records are skipped and listed on standard error. "
+    "The SOA and apex NS records are configured in the ZoneClass.\n\n"
     "Exit codes: 0 success; 1 invalid source, or --apply failed; 2 usage error; 3 record sets were skipped (or changed, with --strict)."
 )
 
@@ -89,7 +91,9 @@ class SourceFlags:
     ] = None
     default_ttl: Annotated[
         int | None,
-        typer.Option(min=1, metavar="SECONDS", help="TTL of records without one, in a few lines or an octoDNS zone."),
+        typer.Option(
+            min=1, metavar="SECONDS", help="TTL of records without one: new ones in a few lines, or all in octoDNS."
+        ),
     ] = None
     allow_read: AllowReadOption = None
     axfr: Annotated[
@@ -166,7 +170,7 @@ class TargetFlags:
         str | None,
         typer.Option(
             metavar="[NAMESPACE/]NAME",
-            help="ZoneClass. Default: with --apply, as for `zone create`; otherwise the provider's short name.",
+            help="ZoneClass. Default: with --apply, as for `zone create`; otherwise a new one for a hosted zone.",
         ),
     ] = None
     zone_class_namespace: Annotated[str | None, typer.Option(help="Namespace of the ZoneClass.")] = None
@@ -243,6 +247,17 @@ class TargetFlags:
             zone_name, self.namespace, zone_class, provider, self.creates_class, servers, self.adopt_zone
         )
 
+    def build_manifest_target(self, source: SourceZone) -> ImportTarget:
+        """Like `build_target`, but give a hosted zone its own class unless the user has named one.
+
+        The manifests then work in a new installation, which has no ZoneClass.
+        """
+        target = self.build_target(source)
+        names_class = self.zone_class or self.zone_class_namespace
+        if names_class or source.is_fragment or target.provider != DEFAULT_PROVIDER:
+            return target
+        return replace(self, with_zone_class=True).build_target(source)
+
     def build_request(self, source: SourceZone, default_namespace: str) -> ZoneRequest:
         """Return what the user chose. The rest depends on the existing objects."""
         ref = self.build_target(source).zone_class
@@ -299,12 +314,15 @@ def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, 
     target.check_server_group(applies=flags.apply)
     found = source.read()
     target.require_one_zone(len(found.zones))
-    _report(*(f"warning: {each}" for each in found.notes), *(f"error: {each}" for each in found.errors))
+    report = ImportReport([*(f"warning: {each}" for each in found.notes), *(f"error: {each}" for each in found.errors)])
     if found.errors and (output.strict or not found.zones):
+        _report(*report.problems)
         raise typer.Exit(EXIT_ERROR)
     writer = _ManifestWriter(output, source.label)
     if not flags.apply:
-        raise typer.Exit(_combine(found, _convert_zones(found.zones, target, output, writer)))
+        codes = _convert_zones(found.zones, target, output, writer, report)
+        _report(*report.problems)
+        raise typer.Exit(_combine(found, codes))
 
     connection = connect(flags.kubeconfig, flags.context)
     namespace = target.namespace or connection.namespace
@@ -324,43 +342,60 @@ def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, 
             timeout_s=timeout_s,
             verify=verify,
         )
-        if output.strict and len(found.zones) > 1 and not await _are_exact(client, found.zones, target, options):
-            _report("nothing was changed because of --strict")
-            return EXIT_SKIPPED
         save = writer if output.output_file else None
-        return _combine(found, await _apply_zones(client, found.zones, target, options, save))
+        checks_all_first = output.strict and len(found.zones) > 1
+        try:
+            if checks_all_first and not await _are_exact(client, found.zones, target, options, report):
+                _report("nothing was changed because of --strict")
+                return EXIT_SKIPPED
+            codes = await _apply_zones(client, found.zones, target, options, report, save)
+        finally:
+            _report(*report.problems)
+        return _combine(found, codes)
 
-    run_with_client(connection, work)
+    try:
+        run_with_client(connection, work)
+    except KeyboardInterrupt:
+        _report(f"interrupted {report.position}; repeat the command to finish the import")
+        raise
 
 
 def _convert_zones(
-    zones: Sequence[SourceZone], target: TargetFlags, output: OutputFlags, writer: _ManifestWriter
+    zones: Sequence[SourceZone], target: TargetFlags, output: OutputFlags, writer: _ManifestWriter, report: ImportReport
 ) -> list[int]:
-    """Write the manifests, and return an exit code for each zone."""
+    """Write the manifests and then their summaries, and return an exit code for each zone."""
     codes = []
+    summaries: list[str] = []
     for zone in zones:
+        with report.for_zone(zone.label, is_one_of_several=len(zones) > 1):
+            try:
+                names = target.build_manifest_target(zone)
+                result = import_zone(zone, names, output.limit)
+            except (ZoneImportError, CommandError) as error:
+                report.problems.append(f"error: {error}")
+                codes.append(EXIT_ERROR)
+                continue
+            report.problems += (*format_derived_warning(result), *format_merge_warning(result))
+            report.problems += format_problems(result)
         if len(zones) > 1:
-            _report(f"Zone {zone.label}:")
-        try:
-            names = target.build_target(zone)
-            result = import_zone(zone, names, output.limit)
-        except (ZoneImportError, CommandError) as error:
-            _report(f"error: {error}")
-            codes.append(EXIT_ERROR)
-            continue
-        _report(*format_apex(result, names.zone_class), *format_problems(result))
-        _report(*format_derived_warning(result), *format_summary(result))
+            summaries.append(f"Zone {zone.label}:")
+        summaries += (*format_apex(result, names.zone_class), *format_summary(result, "converted"))
+        if not (names.with_class or target.zone_class or zone.is_fragment):
+            summaries.append(f"ZoneClass {names.zone_class.name} must exist; to use another, set --zone-class")
         writer.add(result, names.zone_class)
         is_incomplete = not result.is_exact if output.strict else result.skipped
         codes.append(EXIT_SKIPPED if is_incomplete else 0)
     if output.strict and any(codes):
-        _report("no manifests written because of --strict")
+        _report(*summaries, "no manifests written because of --strict")
     elif set(codes) != {EXIT_ERROR}:
         writer.write()
+        _report(*summaries, "nothing was changed; to import the records, add --apply")
     return codes
 
 
-async def _are_exact(client: Client, zones: Sequence[SourceZone], target: TargetFlags, options: ApplyOptions) -> bool:
+async def _are_exact(
+    client: Client, zones: Sequence[SourceZone], target: TargetFlags, options: ApplyOptions, report: ImportReport
+) -> bool:
     """Plan every zone, so that --strict can stop before the first one is written."""
     are_exact = True
     for zone in zones:
@@ -370,7 +405,7 @@ async def _are_exact(client: Client, zones: Sequence[SourceZone], target: Target
         except ZoneImportError as error:
             raise CommandError(str(error)) from error
         if not imported.result.is_exact:
-            _report(f"Zone {zone.label}:", *format_problems(imported.result))
+            report.problems += (f"Zone {zone.label}:", *format_problems(imported.result))
             are_exact = False
     return are_exact
 
@@ -380,22 +415,25 @@ async def _apply_zones(
     zones: Sequence[SourceZone],
     target: TargetFlags,
     options: ApplyOptions,
+    report: ImportReport,
     writer: _ManifestWriter | None,
 ) -> list[int]:
     """Import each zone, even if another one is rejected, and return their exit codes."""
     codes = []
+    save = writer.save if writer else None
     for zone in zones:
         if len(zones) > 1:
             _report(f"Zone {zone.label}:")
-        try:
-            request = target.build_request(zone, options.verify.namespace)
-            codes.append(await apply_import(client, zone, request, options, writer.save if writer else None))
-        except (ZoneImportError, CommandError) as error:
-            _report(f"error: {error}")
-            codes.append(EXIT_ERROR)
-        except (AlreadyExists, BadRequest, Forbidden, Invalid) as error:
-            _report("error: " + "\n  ".join(format_api_error(error)))
-            codes.append(EXIT_ERROR)
+        with report.for_zone(zone.label, is_one_of_several=len(zones) > 1):
+            try:
+                request = target.build_request(zone, options.verify.namespace)
+                codes.append(await apply_import(client, zone, request, options, report, save))
+            except (ZoneImportError, CommandError) as error:
+                report.problems.append(f"error: {error}")
+                codes.append(EXIT_ERROR)
+            except (AlreadyExists, BadRequest, Forbidden, Invalid) as error:
+                report.problems.append("error: " + "\n  ".join(format_api_error(error)))
+                codes.append(EXIT_ERROR)
     return codes
 
 

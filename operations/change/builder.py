@@ -227,7 +227,8 @@ def source_header(apex: Apex, domain: Fqdn) -> ZoneHeader:
     try:
         return head_from_parameters(apex.parameters, domain)
     except ApexError as error:
-        raise ZoneImportError(f"cannot build a ZoneClass from the SOA and NS records of {domain}: {error}") from error
+        problem = f"cannot build a ZoneClass from the SOA and NS records of {domain}: {error}"
+        raise ZoneImportError(f"{problem}; correct those records, or name an existing ZoneClass") from error
 
 
 def _build_zone_class(domain: Fqdn, apex: Apex, target: ImportTarget) -> Manifest:

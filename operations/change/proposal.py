@@ -122,6 +122,12 @@ class Proposal:
         return [change for effect in self.effects for change in effect.changes]
 
     @property
+    def removed_values(self) -> int:
+        """The number of values that changed and deleted record sets lose. A released zone keeps its values."""
+        effects = [effect for effect in self.effects if effect.fate is not Fate.RELEASED]
+        return sum(change.removed_values for effect in effects for change in effect.changes)
+
+    @property
     def manifests(self) -> list[Manifest]:
         return [manifest for step in self.steps for manifest in step.manifests()]
 

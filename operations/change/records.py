@@ -70,6 +70,20 @@ class Change:
         """Whether the change deletes or disables a RecordSet."""
         return self.new is None or (self.new.disabled and self.old is not None and not self.old.disabled)
 
+    @property
+    def removed_values(self) -> int:
+        """The number of values that the record set loses. The target of an alias counts as one value."""
+        old, new = self.served_before, self.new
+        if old is None:
+            return 0
+        if old.alias:
+            keeps_target = new is not None and new.alias.removesuffix(".") == old.alias.removesuffix(".")
+            return 0 if keeps_target else 1
+        if new is None:
+            return len(old.rdatas)
+        kept = {canonical_rdata(new.type.code, each) for each in new.rdatas}
+        return sum(canonical_rdata(old.type.code, each) not in kept for each in old.rdatas)
+
     def with_ptr_choice(self, choice: PtrChoice | None) -> Change:
         """Also set whether PTR records should point to the new record. None keeps that. Raises InputError."""
         if choice is None or self.new is None:

@@ -99,6 +99,8 @@ class Comparison:
     server_problems: Sequence[str] = ()
     silent_servers: frozenset[str] = frozenset()
     """The servers that have a line in `server_problems` instead of a row for each timeout."""
+    is_sample: bool = False
+    """Whether the servers were asked for only some of the zone's record sets."""
 
     @property
     def mismatches(self) -> list[ComparisonRow]:

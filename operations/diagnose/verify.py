@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -47,6 +48,7 @@ from zonemodel.name import Fqdn
 from zonemodel.records import RecordBodies
 
 MAX_LISTED_SERVERS: Final = 16
+IMPORT_SAMPLE_SIZE: Final = 100
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +60,9 @@ class VerifyRequest:
     timeout_s: int
     system_namespace: str
     is_import: bool = False
-    """The NS records of a zone that was just imported can still name the servers that it came from."""
+    """Compare only a sample. The NS records of a zone that was just imported can still name its previous servers."""
+    written: frozenset[ObjectKey] = frozenset()
+    """The RecordSets that the import has changed."""
 
 
 class _CountingClient:
@@ -98,7 +102,8 @@ async def verify_zone(
     """Ask a Zone's servers for each of its RecordSets. Raises CommandError or KubeError."""
     zone = await _get_zone(reader.client, request)
     listed = await reader.list_record_sets([zone.key], complete=True)
-    published = _select_published(listed)
+    selected = sample_record_sets(listed, request.written) if request.is_import else listed
+    published = _select_published(selected)
     claims = list(filter(has_body, published))
     desired = [desired_record_set(claim, zone) for claim in claims]
     records = await list_records(reader.client, [zone], reader.namespace, listed)
@@ -117,12 +122,29 @@ async def verify_zone(
         raise CommandError("\n  ".join([message, *map(str, servers.unasked), *found.errors]))
 
     warnings = [*_warn_about_unknown_values(zone, published), *_warn_about_unasked(servers, found)]
-    comparison = Comparison(found, list(compare(found, claims, desired)), warnings)
+    comparison = Comparison(
+        found, list(compare(found, claims, desired)), warnings, is_sample=len(selected) < len(listed)
+    )
     if request.servers:  # They need not have the same primary, as when a zone is about to move.
         return comparison
     if not servers.targets:
         servers = replace(servers, targets=_discovered_targets(found))
     return _add_server_faults(comparison, await observer.observe_servers(zone, servers))
+
+
+def sample_record_sets(listed: Sequence[Manifest], written: frozenset[ObjectKey]) -> list[Manifest]:
+    """Return evenly spaced RecordSets: of each type, at most IMPORT_SAMPLE_SIZE written ones and as many others.
+
+    An import has already waited until every RecordSet is Programmed, so a sample is enough to show that the servers
+    agree. The written RecordSets are sampled separately, so that a small change to a large zone is compared in full.
+    """
+    groups: dict[tuple[str, bool], list[Manifest]] = {}
+    for each in listed:
+        groups.setdefault((each["spec"]["type"], ObjectKey.parse(each) in written), []).append(each)
+    sample = []
+    for group in groups.values():
+        sample += group[:: math.ceil(len(group) / IMPORT_SAMPLE_SIZE)]
+    return sample
 
 
 def _uses_provider_servers(zone: StoredZone, plan: ProbePlan, request: VerifyRequest) -> bool:

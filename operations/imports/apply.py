@@ -33,6 +33,7 @@ from operations.diagnose.comparison import Comparison
 from operations.diagnose.verify import VerifyRequest, relies_on_delegation, verify_zone
 from operations.diagnose.zone_servers import list_ready_servers
 from operations.imports.convergence import Convergence, format_glue, format_header, plan_records
+from operations.imports.fragment import merge_fragment
 from operations.imports.importer import ZoneImport, import_zone
 from operations.output.errors import CommandError
 from operations.output.notices import inform, warn
@@ -217,6 +218,8 @@ async def propose_import(
     records = await list_records(client, [zone], request.namespace, listed)
     new_glue = old_glue if header.glue is None else header.glue
     editor = ZoneEditor(zone, records, request.namespace, glue=new_glue)
+    if source.is_fragment:
+        result = merge_fragment(result, source.default_ttl_sets, editor)
     planned = plan_records(result, editor, prune=options.prune)
     overridden = _find_overridden(records, planned.changes)
     rows = _compare_served(editor.records, planned.changes, old_glue, header, overridden)
@@ -498,9 +501,10 @@ def _sample_creations(changes: Sequence[Change]) -> list[Change]:
 
 
 async def verify_import(
-    client: Client, key: ObjectKey, request: VerifyRequest, on_progress: ProgressCallback
+    client: Client, imported: ProposedImport, request: VerifyRequest, on_progress: ProgressCallback
 ) -> Comparison | None:
-    """Compare an imported zone's answers with its records. Returns None if the user cannot find its servers."""
+    """Compare a sample of an imported zone's answers with its records. Returns None if its servers cannot be found."""
+    key = imported.zone.key
     zone = await fetch_zone(client, key)
     request = replace(request, zone=key.name)
     if not request.servers and is_private(zone.provider_data):
@@ -515,4 +519,6 @@ async def verify_import(
     if not request.servers and not uses_own_server(zone) and relies_on_delegation(zone.spec.provider.name):
         # During a migration, the delegation still points to the previous provider.
         request = replace(request, servers=tuple(map(parse_server, zone.status.name_servers)))
-    return await verify_zone(Reader(client, request.namespace), replace(request, is_import=True), on_progress)
+    written = frozenset(each.record.key for each in imported.proposal.changes)
+    request = replace(request, is_import=True, written=written)
+    return await verify_zone(Reader(client, request.namespace), request, on_progress)

@@ -395,8 +395,10 @@ def format_derived_warning(result: ZoneImport) -> Iterator[str]:
         )
 
 
-def format_summary(result: ZoneImport) -> Iterator[str]:
-    yield f"{result.domain}: {pluralize(len(result.record_sets), 'record set')} imported"
+def format_summary(result: ZoneImport, verb: str, removed_values: int = 0) -> Iterator[str]:
+    """Yield the totals. `verb` says what happened to the record sets, such as "converted"."""
+    removed = f", {pluralize(removed_values, 'value')} removed" if removed_values else ""
+    yield f"{result.domain}: {pluralize(len(result.record_sets), 'record set')} {verb}{removed}"
     if result.skipped:
         yield f"skipped: {pluralize(len(result.skipped), 'record set')}"
         for reason, count in sorted(Counter(each.reason for each in result.skipped).items()):
@@ -408,11 +410,13 @@ def format_summary(result: ZoneImport) -> Iterator[str]:
 
 
 def format_apex(result: ZoneImport, zone_class: NamespacedRef) -> Iterator[str]:
-    """Format the SOA and apex NS records as ZoneClass parameters."""
+    """Format the SOA and apex NS records as ZoneClass parameters. Only name the ZoneClass if the manifests include it."""
     if not result.apex.parameters["nameServers"]:
         return
     serial = "" if result.apex.serial is None else f" (serial {result.apex.serial})"
     yield f"The SOA and NS records of {result.domain}{serial} are configured in ZoneClass {zone_class.name}."
+    if any(each["kind"] == "ZoneClass" for each in result.zone_manifests):
+        return
     yield "Equivalent parameters for the hosted provider:"
     text = yaml.safe_dump({"parameters": dict(result.apex.parameters)}, sort_keys=False)
     yield from (f"  {line}" for line in text.splitlines())
@@ -420,9 +424,9 @@ def format_apex(result: ZoneImport, zone_class: NamespacedRef) -> Iterator[str]:
 
 def format_header_comment(result: ZoneImport, source: str, zone_class: NamespacedRef) -> str:
     lines = [
-        f"Zone {result.domain}, imported from {source}.",
+        f"Zone {result.domain}, converted from {source}.",
         "",
-        *format_summary(result),
+        *format_summary(result, "converted"),
         "",
         *format_apex(result, zone_class),
     ]

@@ -43,7 +43,7 @@ def test_zone_file_example_imports_completely() -> None:
     assert read_zone_file(path, None).warnings == ()
     result = CliRunner().invoke(build_zone_app(read_zone_objects), ["import", str(path)])
     assert result.exit_code == 0
-    assert "example.org: 8 record sets imported\n" in result.stderr
+    assert "example.org: 8 record sets converted\n" in result.stderr
 
 
 def test_hosted_example_passes_admission() -> None:

@@ -38,14 +38,14 @@ def test_import_supports_all_record_types() -> None:
     result = run(ZONES / "small.zone")
     assert result.code == 0
     assert "skipped" not in result.stderr
-    zone, *record_sets = documents(result)
+    _, zone, *record_sets = documents(result)
     assert zone == {
         "apiVersion": "dns.appthrust.io/v1alpha1",
         "kind": "Zone",
         "metadata": {"name": "small.example"},
         "spec": {
             "domainName": "small.example",
-            "zoneClassRef": {"name": "hosted"},
+            "zoneClassRef": {"name": "small.example"},
             "provider": {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"},
         },
     }
@@ -54,7 +54,7 @@ def test_import_supports_all_record_types() -> None:
 
 
 def test_imported_manifests_match_the_api_models() -> None:
-    zone, *record_sets = documents(run(ZONES / "small.zone"))
+    _, zone, *record_sets = documents(run(ZONES / "small.zone"))
     assert ZoneSpec.model_validate(zone["spec"]).domain_name == "small.example"
     for each in record_sets:
         spec = RecordSetSpec.model_validate(each["spec"])
@@ -63,7 +63,7 @@ def test_imported_manifests_match_the_api_models() -> None:
 
 
 def test_record_data_is_converted_to_spec_fields() -> None:
-    by_name = {each["metadata"]["name"]: each["spec"] for each in documents(run(ZONES / "small.zone"))[1:]}
+    by_name = {each["metadata"]["name"]: each["spec"] for each in documents(run(ZONES / "small.zone"))[2:]}
     assert by_name["apex-a.small.example"]["a"] == {"addresses": ["192.0.2.10", "192.0.2.11"]}
     assert by_name["ns1-aaaa.small.example"]["aaaa"] == {"addresses": ["2001:db8::53"]}
     assert by_name["apex-mx.small.example"]["mx"]["records"] == [
@@ -89,7 +89,7 @@ def test_numeric_looking_strings_are_quoted() -> None:
 
 
 def test_soa_and_apex_ns_are_printed_as_zone_class_parameters() -> None:
-    result = run(ZONES / "small.zone")
+    result = run(ZONES / "small.zone", "--zone-class", "existing")
     comment = "".join(line[2:] + "\n" for line in result.stdout.splitlines() if line.startswith("# "))
     parameters = yaml.safe_load(comment[comment.index("  parameters:") :])["parameters"]
     assert parameters == {
@@ -124,6 +124,20 @@ def test_with_zone_class_generates_a_zone_class() -> None:
     assert zone["spec"]["zoneClassRef"] == {"name": "ours"}
 
 
+def test_conversion_says_that_nothing_was_changed() -> None:
+    result = run(ZONES / "small.zone")
+    assert "imported" not in result.output
+    assert "nothing was changed; to import the records, add --apply\n" in result.stderr
+
+
+def test_manifests_include_a_class_only_for_a_hosted_zone_that_names_none() -> None:
+    assert documents(run(ZONES / "small.zone")) == documents(run(ZONES / "small.zone", "--with-zone-class"))
+    assert documents(run(ZONES / "small.zone", "--zone-class", "existing"))[0]["kind"] == "Zone"
+    at_provider = run(ZONES / "small.zone", "--provider", "route53")
+    assert documents(at_provider)[0]["kind"] == "Zone"
+    assert "ZoneClass route53 must exist" in at_provider.stderr
+
+
 def test_with_zone_class_requires_the_hosted_provider() -> None:
     result = run(ZONES / "small.zone", "--with-zone-class", "--provider", "route53.dns.appthrust.io/v1alpha1")
     assert result.code == 1
@@ -155,10 +169,10 @@ def test_skipped_records_are_listed_and_exit_with_code_3() -> None:
     assert result.code == 3
     assert "skipped: under.old A: occluded by a delegation or DNAME" in result.stderr
     assert "below the DNAME of old.odd.example" in result.stderr
-    assert "odd.example: 16 record sets imported\nskipped: 11 record sets\n" in result.stderr
+    assert "odd.example: 16 record sets converted\nskipped: 11 record sets\n" in result.stderr
     assert f"        4  {SkipReason.OCCLUDED}\n" in result.stderr
     assert f"#         4  {SkipReason.OCCLUDED}\n" in result.stdout
-    assert len(documents(result)) == 17
+    assert len(documents(result)) == 18
 
 
 def import_text(path: Path, text: str, provider: str) -> tuple[dict[str, Any], str]:
@@ -166,7 +180,8 @@ def import_text(path: Path, text: str, provider: str) -> tuple[dict[str, Any], s
     path.write_text(text)
     result = run(path, "--provider", f"{provider}.dns.appthrust.io/v1alpha1")
     assert result.code == (3 if "skipped" in result.stderr else 0), result
-    return {"{name} {type}".format(**each["spec"]): each["spec"] for each in documents(result)[1:]}, result.stderr
+    found = [each["spec"] for each in documents(result) if each["kind"] == "RecordSet"]
+    return {"{name} {type}".format(**spec): spec for spec in found}, result.stderr
 
 
 def test_cloudflare_rules_are_applied(tmp_path: Path) -> None:
@@ -286,7 +301,7 @@ async def test_transfer_decompresses_old_types_and_is_bounded(tmp_path: Path, mo
         result = await asyncio.to_thread(run, *axfr)
         monkeypatch.setattr("operations.read.zone_transfer.MAX_TRANSFER_BYTES", 500)
         too_large = await asyncio.to_thread(run, *axfr)
-    assert (result.code, len(documents(result))) == (0, 5)
+    assert (result.code, len(documents(result))) == (0, 6)
     assert (too_large.code, "would exceed" in too_large.stderr) == (1, True)
 
 
@@ -313,7 +328,7 @@ no SRV 1 2 3 a.test.
 """
     found, report = import_text(tmp_path / "t.example.yaml", text, "hosted")
     assert found == import_text(tmp_path / "z", HEAD + body, "hosted")[0]
-    assert "7 record sets imported\nskipped: 3 record sets" in report
+    assert "7 record sets converted\nskipped: 3 record sets" in report
     assert "changed: @ A: no longer proxied" in report
 
 
@@ -323,7 +338,7 @@ def test_limit_imports_the_first_record_sets_and_counts_the_rest() -> None:
     assert found.over_limit == 2
     result = run(ZONES / "small.zone", "--limit", "3")
     assert result.code == 0
-    assert len(documents(result)) == 4
+    assert len(documents(result)) == 5
     assert "omitted because of --limit: 15 record sets" in result.stderr
 
 
@@ -333,7 +348,7 @@ def test_strict_writes_nothing_when_records_are_skipped(tmp_path: Path) -> None:
     assert (result.code, result.stdout, output.exists()) == (3, "", False)
     assert "no manifests written because of --strict" in result.stderr
     assert run(ZONES / "small.zone", "--strict", "--output-file", output).code == 0
-    assert len(list(yaml.safe_load_all(output.read_text()))) == 19
+    assert len(list(yaml.safe_load_all(output.read_text()))) == 20
 
 
 def test_json_output_is_a_kubernetes_list() -> None:

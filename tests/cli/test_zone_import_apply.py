@@ -59,6 +59,21 @@ def test_repeated_import_converges(cli: Cli, up: Up, domain: str, run_import: Im
     assert resolve(up, domain, "NS") == ["300 new.example.net."]
 
 
+def test_printed_manifests_give_a_served_zone(cli: Cli, up: Up, domain: str) -> None:
+    text = f"$ORIGIN {domain}.\n$TTL 300\n@ SOA ns.example.net. admin 1 7200 900 86400 60\n@ NS ns.example.net.\n"
+    converted = cli.run("zone", "import", "-", stdin=f"{text}www A 192.0.2.1\n")
+    cli.ok("apply", "-f", "-", stdin=converted.stdout)
+    cli.ok("wait", "recordsets")
+    assert resolve(up, f"www.{domain}", "A") == ["300 192.0.2.1"]
+
+
+def test_pasted_policy_is_served_beside_other_values(cli: Cli, up: Up, served_zone: str) -> None:
+    cli.ok("record", "add", served_zone, "TXT", "site-verification=abc", "--ttl", "900")
+    for policy in ("v=spf1 a -all", "v=spf1 mx -all"):
+        cli.ok("zone", "import", "-", "--origin", served_zone, "--apply", stdin=f'@ TXT "{policy}"\n')
+        assert resolve(up, served_zone, "TXT") == ['900 "site-verification=abc"', f'900 "{policy}"']
+
+
 def test_nothing_is_written_if_the_import_cannot_succeed(cli: Cli, run_import: Import) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone_class("shared")))
     for flags, message in (

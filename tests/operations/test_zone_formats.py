@@ -444,7 +444,7 @@ def test_export_keeps_aliases_and_comments(tmp_path: Path, provider: str, aliase
 
 
 def test_comment_cannot_add_records_to_an_export(tmp_path: Path) -> None:
-    zone, record = import_files(tmp_path, {"z": f"{HEAD}www A 192.0.2.1\n"}).manifests
+    _, zone, record = import_files(tmp_path, {"z": f"{HEAD}www A 192.0.2.1\n"}).manifests
     hostile = Record(record, zone["spec"]["domainName"]).with_comment("x\nevil 1 A 192.0.2.6\r\x1b(").manifest
     exported = export_zone([zone, hostile], ExportOptions(server_names=("ns.test",)), 0)
     assert import_files(tmp_path, {"z": exported.format_file()}).lines == ["www.t.example 300 A 192.0.2.1"]

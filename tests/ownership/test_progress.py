@@ -32,6 +32,17 @@ def test_long_operation_prints_progress_lines_without_terminal(
     assert capsys.readouterr() == ("", "markers written: 1,000 of 16,384\n")
 
 
+def test_progress_line_estimates_the_remaining_time_of_its_step(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr("kube.system.monotonic", iter([0.0, 1.0, 2.0, 12.0]).__next__)
+    with show_progress() as progress:
+        progress("markers read", 500, 500)
+        progress("markers written", 0, 1000)
+        progress("markers written", 100, 1000)
+    assert capsys.readouterr().err == "markers written: 100 of 1,000, 0:01:30 remaining\n"
+
+
 def test_terminal_shows_progress_bar(monkeypatch: pytest.MonkeyPatch) -> None:
     terminal = Terminal()
     monkeypatch.setattr(sys, "stderr", terminal)

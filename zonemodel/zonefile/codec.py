@@ -14,6 +14,7 @@ import dns.rdatatype
 
 from zonemodel.name import WireName, is_within, wire_labels
 from zonemodel.rdtype import CNAME, DNAME, NS, RRSIG, SOA
+from zonemodel.records import MAX_TTL_S
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.legacy_types import format_rdata
 from zonemodel.zonefile.reader import (
@@ -29,6 +30,9 @@ from zonemodel.zonefile.reader import (
 from zonemodel.zonefile.scope import NO_FILES, ReadScope
 
 __all__ = ["ZoneFileError", "format_zone_file", "parse_zone_text", "read_zone_file"]
+
+UNSTATED_TTL_S: Final = MAX_TTL_S + 1
+"""Marks a record of a fragment that has no TTL. No text can state this TTL, and any stated TTL in the set is lower."""
 
 _SINGLETON_TYPES: Final = {SOA: "SOA", CNAME: "CNAME", DNAME: "DNAME"}
 
@@ -74,11 +78,14 @@ def parse_zone_text(
     return _build_zone(sets, wire_apex, warnings)
 
 
-def parse_fragment(text: str, origin: str, name: str, default_ttl_s: int, unparsed: list[UnparsedRecord]) -> ZoneData:
-    """Parse some records of the zone `origin` like `parse_zone_text`, but require neither an SOA record nor TTLs."""
+def parse_fragment(text: str, origin: str, name: str, unparsed: list[UnparsedRecord]) -> ZoneData:
+    """Parse some records of the zone `origin` like `parse_zone_text`, but require neither an SOA record nor TTLs.
+
+    If neither a record set's lines nor a $TTL directive give it a TTL, the record set gets UNSTATED_TTL_S.
+    """
     apex = parse_origin(origin, Location(name, 1))
     warnings: list[str] = []
-    reader = ZoneReader(text, name, apex, None, ttl=fallback_ttl(default_ttl_s), unparsed=unparsed)
+    reader = ZoneReader(text, name, apex, None, ttl=fallback_ttl(UNSTATED_TTL_S), unparsed=unparsed)
     return _build_zone(_read_sets(reader, unparsed, warnings), WireName(apex.to_digestable()), warnings)
 
 
@@ -119,7 +126,9 @@ def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedR
     if record.ttl_s == rrset.ttl_s:
         return
     min_ttl_s = min(record.ttl_s, rrset.ttl_s)
-    if record.rdtype != RRSIG:  # each signature has the TTL of the set that it covers (RFC 4034 section 3)
+    are_both_stated = UNSTATED_TTL_S not in (record.ttl_s, rrset.ttl_s)
+    # Each signature has the TTL of the set that it covers (RFC 4034 section 3).
+    if are_both_stated and record.rdtype != RRSIG:
         kind = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(record.rdtype))
         detail = f"{_format_name(record.owner)} {kind}"
         warnings.append(

@@ -101,6 +101,7 @@ class SourceZone:
         losses: How the answers of a record set change if it moves to another provider.
         view: Distinguishes several zones with the same origin in one source.
         is_fragment: Whether these are only some records for a zone that exists.
+        default_ttl_sets: The names and types in a fragment that have the default TTL, because their lines state none.
     """
 
     origin: WireName
@@ -117,6 +118,7 @@ class SourceZone:
     view: str = ""
     routed: list[RoutedSet] = field(default_factory=list)
     is_fragment: bool = False
+    default_ttl_sets: frozenset[tuple[str, str]] = frozenset()
 
     @classmethod
     def for_domain(cls, domain: str, provider: str | None = None, zone_id: str | None = None) -> SourceZone:

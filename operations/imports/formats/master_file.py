@@ -9,9 +9,9 @@ from typing import Final
 
 from controllers.api.ttl import DEFAULT_TTL_S
 from controllers.providers.cloudflare import importer as cloudflare
-from controllers.providers.shared.source_zone import SourceZone
+from controllers.providers.shared.source_zone import SourceZone, type_name
 from zonemodel import rdtype
-from zonemodel.zonefile.codec import parse_fragment, parse_zone_text
+from zonemodel.zonefile.codec import UNSTATED_TTL_S, parse_fragment, parse_zone_text
 from zonemodel.zonefile.reader import Location, UnparsedRecord
 from zonemodel.zonefile.scope import NO_FILES, ReadScope
 
@@ -33,14 +33,30 @@ def read_pasted_text(text: str, origin: str | None, name: str, default_ttl_s: in
     if origin is None:
         raise Location(name, 1).error("there is no SOA record; to add records to an existing zone, set --origin")
     unparsed: list[UnparsedRecord] = []
-    zone = parse_fragment(text, origin, name, default_ttl_s or DEFAULT_TTL_S, unparsed)
+    zone = parse_fragment(text, origin, name, unparsed)
     source = replace(SourceZone.from_zone(zone, unparsed), is_fragment=True)
     if not source.rrsets and not source.aliases:
         raise unparsed[0].error if unparsed else Location(name, 1).error(f"there are no records in {origin}")
     records = [each for each in source.rrsets if (each.owner, each.rdtype) != (source.origin, rdtype.NS)]
     if len(records) < len(source.rrsets):
         source.warnings.append("the zone's own NS records are not imported, because they are one of its settings")
-    return replace(source, rrsets=records)
+    return _with_default_ttl(replace(source, rrsets=records), default_ttl_s or DEFAULT_TTL_S)
+
+
+def _with_default_ttl(source: SourceZone, ttl_s: int) -> SourceZone:
+    """Give `ttl_s` to the record sets and aliases of a fragment that have no TTL, and remember which they are."""
+    defaulted: set[tuple[str, str]] = set()
+    rrsets, aliases = list(source.rrsets), list(source.aliases)
+    for index, rrset in enumerate(rrsets):
+        if rrset.ttl_s == UNSTATED_TTL_S:
+            rrsets[index] = replace(rrset, ttl_s=ttl_s)
+            defaulted.add((source.relative(rrset.owner), type_name(rrset.rdtype)))
+    for index, alias in enumerate(aliases):
+        if alias.ttl_s == UNSTATED_TTL_S:
+            aliases[index] = replace(alias, ttl_s=ttl_s)
+            # A provider that flattens CNAMEs stores the alias as a CNAME.
+            defaulted.update((source.relative(alias.owner), kind) for kind in (alias.type, "CNAME"))
+    return replace(source, rrsets=rrsets, aliases=aliases, default_ttl_sets=frozenset(defaulted))
 
 
 def read_master_text(

@@ -201,7 +201,7 @@ async def test_eviction_deletes_only_the_selected_records_after_confirmation(api
     assert (await run("zone evict z shop --name www --type A --dry-run")).splitlines() == [
         "Evict the A records at www of namespace shop:",
         "  - www.z.test 60 A 192.0.2.1",
-        "Plan: 0 to create, 0 to change, 1 to delete",
+        "Plan: 0 to create, 0 to change, 1 to delete; removes 1 value",
     ]
     await run("zone evict z shop", 1, "n\n")
     assert requests(api) == []

@@ -204,7 +204,7 @@ async def test_rollback_writes_only_after_confirmation(api: FakeApi, run: Run) -
     assert (await run("zone rollback z --dry-run")).splitlines()[1:4] == [
         "  - www.z.test 60 A 192.0.2.2",
         "  + www.z.test 60 A 192.0.2.1",
-        "Plan: 0 to create, 1 to change, 0 to delete",
+        "Plan: 0 to create, 1 to change, 0 to delete; removes 1 value",
     ]
     await run("zone rollback z", 1, "n\n")
     assert "revision 2" in await run("zone rollback z --to 1s")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import dropwhile
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock
@@ -13,8 +14,10 @@ from controllers.api.group import DESCRIPTION
 from controllers.api.record_set import parse_record_set
 from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
+from kube.objects import ObjectKey
 from operations.change.diff import format_rows
 from operations.diagnose.comparison import Comparison, desired_record_set
+from operations.diagnose.verify import IMPORT_SAMPLE_SIZE, sample_record_sets
 from operations.imports.apply import ImportOptions, ImportRecords, PatchHeader, ProposedImport, propose_import
 from operations.imports.convergence import _breaks_routing, _merge_fields
 from operations.imports.formats.master_file import read_master_text
@@ -32,6 +35,7 @@ from tests.operations.zone.objects import (
     INCLUDED,
     REJECTED,
     ROUTE53,
+    SERVED,
     Run,
     build,
     content,
@@ -375,6 +379,68 @@ async def test_contradictory_flags_are_refused(run: Run, file: Path, flags: str,
 async def test_flags_choose_the_class(api: FakeApi, run: Run, file: Path, flags: str, expected: str) -> None:
     store(api, zone_class(), zone_class("b/c"))
     assert expected in await run(f"zone import {file} --apply --dry-run {flags}")
+
+
+def hosts(count: int) -> str:
+    return "".join(f"h{number} 60 A 192.0.2.1\n" for number in range(count))
+
+
+@pytest.mark.usefixtures("verify")
+@pytest.mark.parametrize(("flags", "shown"), [("", 50), ("--dry-run", 53)])
+async def test_long_plan_is_cut_and_problems_come_last(api: FakeApi, run: Run, flags: str, shown: int) -> None:
+    store(api, zone(), zone_class())
+    text = f"$ORIGIN z.test.\n{SOA}{NS}{UNSUPPORTED}{hosts(53)}"
+    lines = (await run(f"zone import - --apply {flags}", 3, text)).splitlines()
+    assert sum(each.startswith("  + ") for each in lines) == shown
+    assert any("3 more lines" in each for each in lines) == (shown == 50)
+    assert "Plan: 53 to create, 0 to change, 0 to delete" in lines
+    last = list(dropwhile(lambda each: not each.startswith("warning: "), lines))
+    assert {each.partition(":")[0] for each in last} == {"warning", "skipped"}
+
+
+@pytest.mark.usefixtures("verify")
+@pytest.mark.parametrize("flags", ["", "--apply"])
+async def test_problems_of_an_earlier_zone_come_last(run: Run, file: Path, flags: str) -> None:
+    file.with_name("a.test.zone").write_text(f"$ORIGIN a.test.\n{SOA}{NS}{UNSUPPORTED}")
+    output = await run(f"zone import {file.parent} --with-zone-class {flags}", 3)
+    heading, skipped, _ = output.splitlines()[-3:]
+    assert (heading, skipped.startswith("skipped: *.sub NS")) == ("Zone a.test:", True)
+
+
+@pytest.mark.usefixtures("verify")
+async def test_both_summaries_count_removed_values(api: FakeApi, run: Run) -> None:
+    store(api, zone(), zone_class(), record_set("www"))
+    report(api, "PUT", "recordsets", SERVED)
+    output = await run("zone import - --origin z.test --apply", stdin="www A 192.0.2.2\n")
+    assert "1 to change, 0 to delete; removes 1 value\n" in output
+    assert "1 record set imported, 1 value removed\n" in output
+
+
+@pytest.mark.parametrize("count", [2, 3])
+async def test_large_import_mentions_serving_the_file(run: Run, monkeypatch: pytest.MonkeyPatch, count: int) -> None:
+    monkeypatch.setattr("cli.zone.apply.LARGE_IMPORT", 3)
+    output = await run("zone import - --apply --dry-run", stdin=f"$ORIGIN z.test.\n{SOA}{NS}{hosts(count)}")
+    assert ("up --zone-dir" in output) == (count == 3)
+
+
+async def test_interrupted_import_says_how_far_it_got(run: Run, file: Path, verify: AsyncMock) -> None:
+    verify.side_effect = KeyboardInterrupt
+    output = await run(f"zone import {file} --apply", 130)
+    assert "interrupted in z.test, with 1 of 1 record sets served; repeat the command" in output
+
+
+async def test_sampled_comparison_names_verify(run: Run, file: Path, verify: AsyncMock) -> None:
+    assert "sample" not in await run(f"zone import {file} --apply")
+    assert verify.call_args.args[1].written == {ObjectKey("own", "www-a.z.test")}
+    verify.return_value = replace(verify.return_value, is_sample=True)
+    assert "`dns-api verify z.test -n own` compares all" in await run(f"zone import {file} --apply")
+
+
+def test_sample_has_every_type_and_a_small_change() -> None:
+    addresses = [record_set(f"h{number}") for number in range(10 * IMPORT_SAMPLE_SIZE + 1)]
+    text = record_set("text", content("text", "x", "TXT"))
+    sample = sample_record_sets([*addresses, text], frozenset({ObjectKey.parse(addresses[7])}))
+    assert (len(sample), text in sample, addresses[7] in sample) == (IMPORT_SAMPLE_SIZE + 2, True, True)
 
 
 async def test_several_zones_cannot_share_a_new_class(run: Run, file: Path) -> None:
