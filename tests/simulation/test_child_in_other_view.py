@@ -166,3 +166,33 @@ def test_child_without_the_parents_consent_freezes_nothing(scene: Scene) -> None
     scene.expose("app.lab", "198.51.100.2")
     answer = scene.site.public.answers("app.lab")
     assert (answer, scene.state("app.lab"), scene.blocked()) == (only("198.51.100.2"), LIVE, "")
+
+
+def test_names_stay_with_a_child_that_is_rejected_for_a_while(scene: Scene) -> None:
+    cluster, public = scene.site.cluster, scene.site.public
+    child = scene.add(scene.child())
+    for label in ("app.lab", "db.lab"):
+        scene.expose(label, PRIVATE)
+    blocked = scene.blocked()
+
+    nobody = {"from": "Selector", "selector": {"matchLabels": {"team": "nobody"}}}
+    cluster.patch(child.zone_class(), {"spec": {"allowedZones": {"namespaces": nobody}}})
+    scene.expose("new.lab", PRIVATE)
+    assert [public.answers(each) for each in ("app.lab", "db.lab", "new.lab")] == [only(PUBLIC), only(), only()]
+    assert (child.answers("db"), scene.blocked()) == (only(PRIVATE), blocked)
+    assert scene.publication("new.lab")["reason"] == "ZoneNotAccepted"
+
+    cluster.patch(child.zone_class(), {"spec": {"allowedZones": {"namespaces": {"from": "All", "selector": None}}}})
+    scene.settle()
+    assert (public.answers("app.lab"), scene.state("app.lab"), scene.blocked()) == (only(PUBLIC), FROZEN, blocked)
+    assert (child.answers("new"), scene.state("new.lab")) == (only(PRIVATE), LIVE)
+
+
+def test_child_of_a_tenant_with_the_parents_consent_freezes_names(scene: Scene) -> None:
+    public = scene.site.public
+    consent = {"namespaces": {"from": "All"}, "records": [{"name": {"pattern": "lab"}, "types": ["NS"]}]}
+    scene.site.cluster.patch(public.zone(), {"spec": {"allowedRecordSets": [*EVERYONE, consent]}})
+    scene.add(scene.child(namespace=SHOP))
+    scene.expose("app.lab", PRIVATE)
+    assert (public.answers("app.lab"), scene.state("app.lab")) == (only(PUBLIC), FROZEN)
+    assert "add a Zone for that domain to this view" in scene.blocked()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import takewhile
 from typing import Any, Final
 
 from controllers.api.condition import Reason
@@ -28,7 +29,7 @@ from controllers.api.record_set import RecordSet, accepted_reason
 from controllers.api.server_group import group_of_class
 from controllers.api.source_history import current_settings
 from controllers.api.ttl import default_ttl_s
-from controllers.api.zone import Zone, is_usable
+from controllers.api.zone import Zone, find_zone_rejection, is_usable
 from controllers.api.zone_sources import SourceSettings
 from controllers.api.zone_tree import Servers
 from controllers.apps.endpoint.selection import Claim, Placement, deciding_zones, domain_suffixes, leave_to_child, place
@@ -169,10 +170,19 @@ class HostnameInputs:
     def find_child_in_other_view(self, zone: Zone) -> Zone | None:
         """Return the Zone that has taken the hostname from `zone`, if the clients of `zone` cannot get to it."""
         deciding = deciding_zones(self.hostname, self.zones_for_domain)
-        if any(each.key == zone.key for each in deciding):
+        is_deciding = any(each.key == zone.key for each in deciding)
+        candidates = [] if is_deciding else deciding
+        # A parent decides in place of a rejected child, but must not publish the addresses of the child's view.
+        candidates += self._rejected_below(zone)
+        if not candidates:
             return None
         children = {each.key for each in self._children_in_other_views(zone)}
-        return next((each for each in deciding if each.key in children), None)
+        return next((each for each in candidates if each.key in children), None)
+
+    def _rejected_below(self, zone: Zone) -> list[Zone]:
+        """Return the rejected Zones that are closer to the hostname than `zone`."""
+        closer = takewhile(lambda domain: domain != zone.spec.domain_name, domain_suffixes(self.hostname))
+        return [each for domain in closer for each in self.zones_for_domain(domain) if find_zone_rejection(each)]
 
     def _children_in_other_views(self, zone: Zone) -> Sequence[Zone]:
         if zone.key not in self.seen_children:

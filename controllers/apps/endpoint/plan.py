@@ -361,7 +361,8 @@ def plan_without_zone(source: ObjectKey, inputs: HostnameInputs) -> HostnamePlan
     if placements:
         zones = inputs.zones_for_domain(placements[0].zone.spec.domain_name)[:MAX_ZONES_PER_DOMAIN]
         willing = [each for each in zones if inputs.placement(each).verdicts[source].reason in PUBLISHED]
-        return _explain_unusable(willing) or _explain_refusals(placements, source)
+        children = filter(None, (inputs.find_child_in_other_view(each.zone) for each in placements))
+        return _explain_unusable([*children, *willing]) or _explain_refusals(placements, source)
     message = "No Zone matches the hostname. Create a Zone for its domain."
     not_found = _failed_plan(None, EndpointReason.ZONE_NOT_FOUND, message)
     return _explain_unusable(candidate_zones(inputs.hostname, inputs.zones_for_domain)) or not_found

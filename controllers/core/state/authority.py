@@ -170,7 +170,7 @@ class ZoneDirectory:
         """
         servers = self._servers_of(zone)
         by_domain: dict[str, list[Zone]] = {}
-        for child in filter(is_usable, self.zones_at(f".{zone.spec.domain_name}")):
+        for child in filter(self._takes_hostnames, self.zones_at(f".{zone.spec.domain_name}")):
             by_domain.setdefault(child.spec.domain_name, []).append(child)
 
         def is_separate(child: Zone) -> bool:
@@ -184,6 +184,10 @@ class ZoneDirectory:
             if all(map(is_separate, children)) and not all(covers_child(zone, each) for each in children):
                 found += (each for each in children if self._is_admitted_below(each, zone))
         return sorted(found, key=lambda each: each.key)
+
+    def _takes_hostnames(self, child: Zone) -> bool:
+        """A rejected Zone that has a ZoneUnit keeps serving its records, so its hostnames do not return to a parent."""
+        return is_usable(child) or (not child.deleting and self.unit_of(child) is not None)
 
     def _is_admitted_below(self, child: Zone, parent: Zone) -> bool:
         unit = self.unit_of(child)
