@@ -8,7 +8,6 @@ from collections.abc import Collection, Iterable, Sequence
 from controllers.api.server_group import group_in, is_private
 from controllers.api.traits import traits_of
 from controllers.api.zone_tree import is_visible
-from operations.read.location import traits_by_short_name
 from operations.read.objects import StoredZone
 from operations.read.published import is_generated
 from operations.read.reader import is_partial
@@ -44,7 +43,7 @@ class ZoneRecords:
     @property
     def is_editable(self) -> bool:
         """Whether the `record` commands change what the zone serves."""
-        return not is_generated(self.zone) and not traits_by_short_name(self.zone).is_written_by_hand
+        return not is_generated(self.zone) and not traits_of(self.zone.spec.provider.name).is_written_by_hand
 
     def declared(self, name: str) -> list[Record]:
         """Return the RecordSets with exactly this name, including rejected and disabled ones."""

@@ -5,8 +5,6 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Final
 
-from controllers.api.group import GROUP
-from controllers.api.traits import ProviderTraits, traits_of
 from controllers.api.zone_class import ZoneClass
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
@@ -25,11 +23,6 @@ _TITLES: Final = {"route53": "Route 53", "cloudflare": "Cloudflare", "rfc2136": 
 def provider_of(zone: StoredZone) -> str:
     """Return the short name of a Zone's provider, such as `hosted`."""
     return str(zone.spec.provider.name).partition(".")[0]
-
-
-def traits_by_short_name(zone: StoredZone) -> ProviderTraits:
-    """Like `traits_of`, but treat a third party's `external.example.com` as the built-in `external`, and so on."""
-    return traits_of(f"{provider_of(zone)}.{GROUP}")
 
 
 async def read_server_identity(client: Client, zone_class: ZoneClass | None) -> Manifest | None:

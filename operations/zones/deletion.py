@@ -28,7 +28,7 @@ from operations.change.waiting import as_wait
 from operations.output.errors import CommandError
 from operations.read.conditions import DeletionGoal
 from operations.read.glue import read_zone_class, retains_records
-from operations.read.location import describe_location, traits_by_short_name
+from operations.read.location import describe_location
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone, parse_conditions
 from operations.read.reader import Reader, is_partial
@@ -98,7 +98,7 @@ class Deletion(Step):
 
     @property
     def _is_still_served(self) -> bool:
-        return self.can_keep_zone and (self.keeps_records or traits_by_short_name(self.zone).is_written_by_hand)
+        return self.can_keep_zone and (self.keeps_records or traits_of(self.zone.spec.provider.name).is_written_by_hand)
 
     @property
     def can_keep_zone(self) -> bool:
@@ -235,7 +235,7 @@ def is_name_taken(zone: StoredZone) -> bool:
     """Return whether a Zone has no zone at its provider, because one with its domain exists there already."""
     is_conflict = find_refusal(zone.status.conditions) is not None
     has_zone = bool(zone.status.name_servers or zone.spec.adoption)
-    traits = traits_by_short_name(zone)
+    traits = traits_of(zone.spec.provider.name)
     creates_remote_zones = bool(traits.creates_zones) and traits.keeps_zone_after_deletion
     return creates_remote_zones and not has_zone and is_conflict
 
@@ -262,7 +262,7 @@ async def describe_effect(client: Client, zone: StoredZone, zone_class: ZoneClas
 
 
 def _find_erasure(zone: StoredZone, zone_class: ZoneClass | None, *, keep_records: bool) -> Erasure:
-    is_only_observed = traits_by_short_name(zone).is_written_by_hand
+    is_only_observed = traits_of(zone.spec.provider.name).is_written_by_hand
     if keep_records or is_only_observed or retains_records(zone_class):
         return Erasure.NOTHING
     parameters = (zone_class.spec.parameters if zone_class else None) or {}

@@ -12,6 +12,7 @@ from controllers.api.condition import AdvisoryType, ConditionStatus, Reason
 from controllers.api.delegation import DELEGATION_FINALIZER, read_delegation_ttl_s
 from controllers.api.group import ZONES
 from controllers.api.server_group import is_private
+from controllers.api.traits import traits_of
 from controllers.api.zone import MAX_DELEGATION_TTL_S
 from controllers.api.zone_tree import Servers, nearest_above, select_delegating, view_of_delegation
 from kube.client import Client
@@ -20,7 +21,6 @@ from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
 from operations.read.conditions import WaitState
 from operations.read.glue import read_zone_class, retains_records
-from operations.read.location import traits_by_short_name
 from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_conditions, servers_of
 from operations.read.published import is_generated
@@ -54,7 +54,7 @@ async def _has_parent(client: Client, zone: StoredZone, new_classes: Sequence[Ma
     if all(each.domain == zone.domain for each in zones):
         return False
     for parent in find_delegating_parents(zone, await read_future_group(client, zone, new_classes), zones):
-        is_written = not is_generated(parent) and not traits_by_short_name(parent).is_written_by_hand
+        is_written = not is_generated(parent) and not traits_of(parent.spec.provider.name).is_written_by_hand
         if is_written and not retains_records(await read_zone_class(client, parent)):
             return True
     return False

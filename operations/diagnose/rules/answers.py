@@ -8,6 +8,7 @@ from typing import Final
 from controllers.api.condition import Reason
 from controllers.api.equal_requests import is_answered_by
 from controllers.api.routing import HealthState, read_health
+from controllers.api.traits import traits_of
 from controllers.providers.external.comparison import format_answer, format_values
 from kube.text import format_list
 from operations.diagnose.comparison import compare_answer, desired_record_set
@@ -17,7 +18,6 @@ from operations.diagnose.observation import NEGATIVE, Answers, Chain, Lookup, da
 from operations.diagnose.runbook import explain_status
 from operations.diagnose.zone_servers import is_example_name
 from operations.read.apex import is_hosted
-from operations.read.location import traits_by_short_name
 from operations.read.store import ObjectStatus, Record, short_name
 
 MAX_LISTED: Final = 4
@@ -186,6 +186,6 @@ def _advise_drift(zone: ZoneRecords) -> str:
     listing = f"`dns-api verify {short_name(zone.key)} --differences` lists all differences"
     if is_hosted(zone.zone):
         return f"have that server load the current zone; {listing}"
-    if traits_by_short_name(zone.zone).is_written_by_hand:
+    if traits_of(zone.zone.spec.provider.name).is_written_by_hand:
         return f"change the record on that server; {listing}"
     return f"it was changed at the provider, so undo that there or wait for the next repair of drift; {listing}"
