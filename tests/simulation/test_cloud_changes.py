@@ -101,6 +101,13 @@ def test_weight_changes_while_another_writer_has_a_different_ttl() -> None:
         expose_blue(site, ttl_s=60, weight=0)
         expect_blue(ttl_s=300, weight=0, is_adjusted=True)
 
+        # A drift check must not take the shared TTL for drift, in the records or in their ownership entries.
+        earlier_calls = len(backend._aws.calls)
+        cluster.world.sleep(DRIFT_CHECK_S)
+        operations = {call.operation for call in backend._aws.calls[earlier_calls:]}
+        assert "ListResourceRecordSets" in operations
+        assert "ChangeResourceRecordSets" not in operations
+
         # Route 53 allows a TTL of 0, which a RecordSet cannot ask for.
         hosted_zone.apply([("UPSERT", member("green", GREEN, 50, 0)), ("UPSERT", member("blue", BLUE, 0, 0))])
         cluster.world.sleep(DRIFT_CHECK_S)

@@ -213,6 +213,14 @@ def test_unusable_zone_completes_deletions_and_defers_other_changes() -> None:
     )
 
 
+def test_unusable_zone_keeps_records_whose_replacement_is_deferred() -> None:
+    cluster = published(a())
+    cluster.service.zone = replace(ZONE, unusable=condition_false(Reason.PROVIDER_CONFLICT, "The zone has moved."))
+    cluster.apply(a(deleting=True), cname("alias", name="www"))
+    cluster.reconcile(Intervals().change_poll_s)
+    assert (cluster.names, cluster.is_deleted("www")) == (["www"], False)
+
+
 def after_lost_creation(**parameters: Any) -> Cluster:
     cluster = Cluster(**parameters)
     cluster.service.failures["create_zone"] = LostResponseError("Timed out.")
