@@ -78,6 +78,9 @@ nav:
     - guides/secondary-zones.md
     - guides/encrypted-dns.md
     - guides/name-server.md
+  - Test:
+    - guides/test-in-ci.md
+    - guides/load-test.md
   - Other installations:
     - guides/kubernetes.md
     - guides/standalone.md
@@ -87,6 +90,7 @@ nav:
   - concepts/multi-tenancy.md
   - concepts/fault-tolerance.md
   - architecture.md
+  - specification.md
   - security.md
   - concepts/comparison.md
 - Reference:
