@@ -11,6 +11,7 @@ import typer
 
 from cli.connection import AllNamespacesOption, ConnectionFlags, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
+from cli.run.help_sections import build_command_group
 from cli.zone.arguments import ZONE_HELP
 from cli.zone.lifecycle_command import disable_command, enable_command
 from controllers.api.group import DNSSEC_NAMESPACE
@@ -38,7 +39,12 @@ KeyNamespaceOption = Annotated[str, typer.Option(metavar="NAME", help="Namespace
 
 
 def register(app: typer.Typer) -> None:
-    commands = typer.Typer(name="dnssec", help="Sign zones and manage their keys.", no_args_is_help=True)
+    commands = build_command_group(
+        "dnssec",
+        "Sign zones and manage their keys.",
+        rare=("import", "export", "generate", "reset", "confirm-no-ds"),
+        rare_topics="key files and repairs",
+    )
     commands.command("enable")(with_option_groups(enable_command))
     commands.command("disable")(with_option_groups(disable_command))
     commands.command("status")(with_option_groups(status_command))

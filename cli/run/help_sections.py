@@ -1,12 +1,12 @@
-"""Help output that is short by default, and has all options in titled sections on request."""
+"""Help output that is short by default, and has all options and subcommands on request."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Annotated, Any, Final
 
 import typer
-from typer.core import TyperCommand
+from typer.core import TyperCommand, TyperGroup
 
 _META_KEY: Final = "dns-api.help-all"
 
@@ -30,6 +30,30 @@ def _print_full_help(context: typer.Context, requested: bool) -> None:
 HelpAllOption = Annotated[
     bool, typer.Option("--help-all", is_eager=True, callback=_print_full_help, help="Show the complete help and exit.")
 ]
+
+
+def build_command_group(name: str, summary: str, *, rare: Collection[str], rare_topics: str) -> typer.Typer:
+    """Build a group of subcommands, whose help lists those in `rare` only with --help-all.
+
+    The short help ends with a sentence that names `rare_topics`. Shell completion still offers every subcommand.
+    """
+
+    class Group(TyperGroup):
+        def format_commands(self, ctx: Any, formatter: Any) -> None:  # Typer's types are private.
+            if is_full_help(ctx):
+                super().format_commands(ctx, formatter)
+                return
+            rows = [(key, command.get_short_help_str()) for key, command in self.commands.items() if key not in rare]
+            with formatter.section("Commands"):
+                formatter.write_dl(rows)
+            formatter.write_paragraph()
+            formatter.write_text(f"See `dns-api {name} --help-all` for {rare_topics}.")
+
+    return typer.Typer(name=name, help=summary, cls=Group, callback=_group_options, no_args_is_help=True)
+
+
+def _group_options(help_all: HelpAllOption = False) -> None:
+    """Declare the options of a group. Their own callbacks handle them."""
 
 
 def format_sections(

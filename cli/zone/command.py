@@ -13,6 +13,7 @@ import typer
 
 from cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connect, run_with_client
 from cli.flags import with_option_groups
+from cli.run.help_sections import build_command_group
 from cli.zone.arguments import ZONE_HELP
 from kube import system
 from kube.client import Client
@@ -88,6 +89,7 @@ _MODULES: Final = {
     "import": "cli.zone.import_command",
 }
 """The module of each subcommand. It defines the function NAME_command, and may replace its docstring with NAME_HELP."""
+_RARE_SUBCOMMANDS: Final = ("sources", "include", "confirm", "convert", "retransfer", "move", "undelete", "evict")
 
 
 def register(app: typer.Typer, subcommand: str = "") -> None:
@@ -99,8 +101,11 @@ def build_zone_app(read_objects: ReadObjects, subcommand: str = "") -> typer.Typ
 
     If `subcommand` names one, the modules of the others are not imported. That of `import` loads every provider.
     """
-    commands = typer.Typer(
-        name="zone", help="Create, configure, import, export and roll back zones.", no_args_is_help=True
+    commands = build_command_group(
+        "zone",
+        "Create, configure, import, export and roll back zones.",
+        rare=_RARE_SUBCOMMANDS,
+        rare_topics="sources, views, moves, secondary zones and repairs",
     )
     is_known = subcommand in (*_MODULES, "export")
     for name, module_name in _MODULES.items():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import re
 import signal
 import subprocess
 import sys
@@ -16,7 +17,7 @@ import structlog
 import typer.main
 
 from cli.main import COMMANDS, build_app, main
-from tests.cli.command import Cli
+from tests.cli.command import Cli, load_command
 
 
 @pytest.fixture(autouse=True)
@@ -51,6 +52,24 @@ def test_short_help_leaves_out_daemons_and_repairs(capsys: pytest.CaptureFixture
     assert {"up", "zone", "record", "doctor"} <= listed
     assert listed.isdisjoint({"server", "manager", "update-gateway", "ownership", "withdrawal", "uninstall"})
     assert "--help-all" in output
+
+
+def listed_subcommands(text: str) -> list[str]:
+    return re.findall(r"^  ([a-z-]+)  ", text.partition("Commands:")[2], re.MULTILINE)
+
+
+@pytest.mark.parametrize(
+    ("group", "everyday"),
+    [
+        ("zone", ["create", "list", "show", "set", "delete", "history", "rollback", "import", "export"]),
+        ("dnssec", ["enable", "disable", "status", "rollover"]),
+    ],
+)
+def test_only_full_help_lists_rare_subcommands(group: str, everyday: list[str]) -> None:
+    short_help = Cli({}).ok(group, "--help")
+    assert listed_subcommands(short_help) == everyday
+    assert f"dns-api {group} --help-all" in short_help
+    assert listed_subcommands(Cli({}).ok(group, "--help-all")) == list(load_command(group).commands[group].commands)
 
 
 @pytest.mark.parametrize("name", COMMANDS)
