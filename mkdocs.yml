@@ -3,6 +3,7 @@ site_description: Manage DNS zones and records as Kubernetes resources.
 site_dir: build/site
 strict: true
 use_directory_urls: false # The site also works when opened from disk.
+plugins: [meta, search] # The files docs/*/.meta.yml keep their directories out of the search.
 hooks: [tools/docs_reference.py]
 watch: [cli, crds, helm/values.yaml]
 validation:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from urllib.parse import urlsplit
 
 from aiohttp import web
@@ -21,6 +22,22 @@ FIRST_RESULTS = {
     "second name server": "guides/second-server.html",
     "catalog": "guides/transfers.html",
 }
+AMONG_FIRST_THREE = {
+    "MX record": "guides/records.html",
+    "DKIM": "guides/records.html",
+    "query log": "guides/monitoring.html",
+    "REST API": "guides/update-keys.html",
+    "undo": "guides/history.html",
+    "load test": "guides/load-test.html",
+    "test zone in CI": "guides/test-in-ci.html",
+}
+
+
+def test_pages_for_contributors_are_not_searched() -> None:
+    index = json.loads((ROOT / "build/site/search/search_index.json").read_bytes())
+    directories = {entry["location"].partition("/")[0] for entry in index["docs"]}
+    assert "guides" in directories
+    assert directories.isdisjoint({"adr", "development"})
 
 
 async def test_common_searches_lead_to_the_right_page() -> None:
@@ -36,12 +53,17 @@ async def test_common_searches_lead_to_the_right_page() -> None:
         page = await browser.new_page()
         page.set_default_timeout(60_000)
         await page.goto(str(server.make_url("/index.html")))
-        box, first = page.get_by_role("textbox", name="Search"), page.locator(".md-search-result__link").first
-        for query in FIRST_RESULTS:
+        box = page.get_by_role("textbox", name="Search")
+        # Each result is one page. Its first link leads to the page, and the others to sections.
+        links = page.locator(".md-search-result__item > .md-search-result__link:first-child")
+        for query in FIRST_RESULTS | AMONG_FIRST_THREE:
             await box.fill(query)
             await box.press("End")  # The search starts when a key is released.
-            found[query] = urlsplit(await first.get_attribute("href") or "").path.removeprefix("/")
+            await links.first.wait_for()
+            targets = [await link.get_attribute("href") or "" for link in (await links.all())[:3]]
+            found[query] = [urlsplit(target).path.removeprefix("/") for target in targets]
             await box.clear()
             await box.press("End")
-            await first.wait_for(state="detached")
-    assert found == FIRST_RESULTS
+            await links.first.wait_for(state="detached")
+    assert {query: found[query][0] for query in FIRST_RESULTS} == FIRST_RESULTS
+    assert {query: found[query] for query, wanted in AMONG_FIRST_THREE.items() if wanted not in found[query]} == {}

@@ -11,7 +11,7 @@ import pytest
 from tests.readme.shell import code_blocks, read_section
 from tests.readme.test_readme import run_up
 
-PAGE = read_section("docs/guides/update-keys.md", "Scripts")
+PAGE = read_section("docs/guides/update-keys.md", "Scripts and the REST API")
 
 
 @pytest.mark.slow
