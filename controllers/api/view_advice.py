@@ -60,7 +60,10 @@ def advise_on_children(zone: Zone, children: Sequence[Zone]) -> str:
     if any(each.meta.namespace != zone.meta.namespace for each in children):
         # `coverChildZones` has no effect on another tenant's Zone.
         return f"{cause} To keep the names, add a Zone for that domain to this view. Otherwise, confirm their deletion."
-    return f"{cause} To keep the names, set spec.sources.coverChildZones in Zone {zone.key}. Otherwise, confirm their deletion."
+    return (
+        f"{cause} To keep the names, set spec.sources.coverChildZones in Zone {zone.key}, which then also publishes "
+        "the internal sources that it selects there. Otherwise, confirm their deletion."
+    )
 
 
 def _has_taken_sources(view: Zone, earlier: SourceSettings) -> bool:

@@ -188,7 +188,7 @@ def test_names_stay_with_a_child_that_is_rejected_for_a_while(scene: Scene) -> N
     assert (child.answers("new"), scene.state("new.lab")) == (only(PRIVATE), LIVE)
 
 
-def test_child_of_a_tenant_with_the_parents_consent_freezes_names(scene: Scene) -> None:
+def test_child_of_a_tenant_with_the_parents_consent_freezes_names_until_that_is_revoked(scene: Scene) -> None:
     public = scene.site.public
     consent = {"namespaces": {"from": "All"}, "records": [{"name": {"pattern": "lab"}, "types": ["NS"]}]}
     scene.site.cluster.patch(public.zone(), {"spec": {"allowedRecordSets": [*EVERYONE, consent]}})
@@ -196,3 +196,7 @@ def test_child_of_a_tenant_with_the_parents_consent_freezes_names(scene: Scene) 
     scene.expose("app.lab", PRIVATE)
     assert (public.answers("app.lab"), scene.state("app.lab")) == (only(PUBLIC), FROZEN)
     assert "add a Zone for that domain to this view" in scene.blocked()
+
+    scene.site.cluster.patch(public.zone(), {"spec": {"allowedRecordSets": EVERYONE}})
+    scene.expose("app.lab", "198.51.100.2")
+    assert (public.answers("app.lab"), scene.state("app.lab"), scene.blocked()) == (only("198.51.100.2"), LIVE, "")

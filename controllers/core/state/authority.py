@@ -186,8 +186,14 @@ class ZoneDirectory:
         return sorted(found, key=lambda each: each.key)
 
     def _takes_hostnames(self, child: Zone) -> bool:
-        """A rejected Zone that has a ZoneUnit keeps serving its records, so its hostnames do not return to a parent."""
-        return is_usable(child) or (not child.deleting and self.unit_of(child) is not None)
+        """Return whether the hostnames in a Zone's domain stay out of its parents."""
+        if is_usable(child):
+            return True
+        if child.deleting or self.unit_of(child) is None:
+            return False
+        # A rejected Zone keeps serving its records, and may be accepted again. But an owner who revokes the consent
+        # to a tenant's Zone wants the names back.
+        return self.evaluate(child).result.status is not ConditionStatus.FALSE
 
     def _is_admitted_below(self, child: Zone, parent: Zone) -> bool:
         unit = self.unit_of(child)

@@ -12,6 +12,7 @@ from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION, OWNER_NAME_LABE
 from controllers.api.record_set import RecordSet
 from controllers.api.source_history import NO_SETTINGS, removal_hash
 from controllers.api.zone import Zone
+from controllers.core.state.authority import ZoneDirectory
 from controllers.core.state.inputs import SourceInputs, settings_keys_of
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
@@ -20,6 +21,9 @@ from tests.controllers.core.zoneunit.test_guard import GUARDED, claims, confirme
 
 GENERATED = {OWNER_NAME_LABEL: "web"}
 FROZEN = {SELECTED_BY_ANNOTATION: "earlier", FROZEN_BY_ANNOTATION: NO_SETTINGS.digest}
+NO_OTHER_ZONES = ZoneDirectory(
+    lambda _: (), lambda _: (), lambda _: None, lambda _: None, lambda _: None, lambda _: None
+)
 CONFIRMED = confirmed(removal_hash(zone(), NO_SETTINGS))
 
 
@@ -28,7 +32,9 @@ def compose_with(edited: Zone, **metadata: Any) -> Composition:
     existing = claims(10)
     changed = [record_set(each.meta.name, each.spec.name, metadata=metadata) for each in existing[:5]]
     after: list[RecordSet] = [*changed, *existing[5:]]
-    sources = SourceInputs.read(edited, (), lambda key: [each.key for each in after if key in settings_keys_of(each)])
+    sources = SourceInputs.read(
+        edited, NO_OTHER_ZONES, lambda key: [each.key for each in after if key in settings_keys_of(each)]
+    )
     given = inputs(*after, units=programmed_units(existing), zone_class=GUARDED, zone=edited)
     return compose(replace(given, sources=sources))
 
