@@ -32,6 +32,7 @@ nav:
   - guides/production.md
   - Try it on your machine: getting-started.md
   - Tutorials:
+    - tutorials/kubectl.md
     - tutorials/ingress.md
     - tutorials/public-and-internal.md
     - tutorials/home-lab.md

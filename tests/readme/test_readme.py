@@ -51,7 +51,13 @@ def test_getting_started(tmp_path: Path) -> None:
     page = read_page("docs/getting-started.md")
     with run_up(tmp_path, *EXAMPLE) as (shell, banner):
         assert matches(code_blocks(page, "text")[0], banner), banner
-        shell.follow(page)
+        follow_with_signing(shell, page)
+
+
+@pytest.mark.slow
+def test_kubectl(tmp_path: Path) -> None:
+    with run_up(tmp_path, *EXAMPLE) as (shell, _):
+        shell.follow(read_page("docs/tutorials/kubectl.md"))
 
 
 def test_readme_shows_the_first_steps_of_getting_started() -> None:
@@ -60,8 +66,12 @@ def test_readme_shows_the_first_steps_of_getting_started() -> None:
 
 
 def follow_home_lab(shell: Shell) -> None:
-    """Follow the tutorial, but keep the queries for the parent's DS records on loopback."""
-    before, after = read_page("docs/tutorials/home-lab.md").split("## Sign the zone")
+    follow_with_signing(shell, read_page("docs/tutorials/home-lab.md"))
+
+
+def follow_with_signing(shell: Shell, page: str) -> None:
+    """Follow a page that signs home.example, but keep the queries for the parent's DS records on loopback."""
+    before, after = page.split("## Sign the zone")
     shell.follow(before)
     patch = '{"spec": {"parameters": {"resolvers": ["127.0.0.1:5353"]}}}'
     shell.ok(f"kubectl patch zoneclass home.example --type merge -p '{patch}'")
