@@ -6,7 +6,7 @@ import asyncio
 import base64
 import binascii
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -127,6 +127,7 @@ class KeyStore:
         self._paths = tuple(paths)
         self._last_stamps: object = None
         self.keyring: Keyring = {}
+        self.reload_handlers: list[Callable[[], None]] = []
 
     def load(self) -> None:
         """Load all keys. On KeyFileError, the previous keys remain in use."""
@@ -147,6 +148,8 @@ class KeyStore:
             log.error("Cannot reload TSIG keys; keeping the previous ones.", reason=str(error))
         else:
             log.info("Reloaded TSIG keys.", keys=len(self.keyring))
+            for handler in self.reload_handlers:
+                handler()
 
     async def run(self) -> None:
         """Poll the key files for changes until cancelled."""

@@ -40,6 +40,7 @@ from server.transfer.message_writer import TransferEncoder, pack
 from server.transfer.policy import TransferPolicies
 from server.transfer.quota import QuotaExceededError, TransferQuota
 from server.transfer.record import soa_record, zone_serial
+from server.transfer.warning_log import RefusalLog
 from server.zone.catalog import Catalog
 from server.zone.index import ZoneIndex
 from zonemodel import rdtype
@@ -176,7 +177,14 @@ _QR_AA_FLAGS: Final = 0x84
 _HISTORY_TIMEOUT_S: Final = 5.0
 """How long an IXFR request waits for the journal to catch up before falling back to AXFR."""
 
-_LOG_INTERVAL_S: Final = 1.0
+_REFUSAL_REASONS: Final = {
+    Rcode.REFUSED: "no transfer rule allows the client's address or key",
+    Rcode.NOTAUTH: "this name server does not have the zone",
+    Rcode.SERVFAIL: "the zone is not loaded",
+}
+_INVALID_SIGNATURE: Final = (
+    "the TSIG signature is invalid; compare the key's name, algorithm and secret, and the clocks"
+)
 
 _YIELD_AFTER_BYTES: Final = 64 * 1024
 """A transfer yields to the event loop each time it has sent this much."""
@@ -231,29 +239,20 @@ class TransferSender:
         self._quota = quota
         self._counters = counters
         self._encoder = encoder
-        self._next_log_s = 0.0
+        self.refusals = RefusalLog()
 
     def answer(self, request: TransferRequest, limit_bytes: int) -> bytes | StreamedReply:
         """Answer a transfer request. A UDP response is one message of at most `limit_bytes`."""
         rcode = self._authorize(request)
         if rcode is not None:
-            self._record_rejection(request, rcode)
+            self._counters.refused += 1
+            self.refusals.record(request.question.name, request.query.client, _REFUSAL_REASONS[rcode])
             return request.error_reply(rcode)
         if request.question.qtype == rdtype.AXFR:
             if not request.query.transport:
                 return request.error_reply(Rcode.FORMERR)  # AXFR requires TCP (RFC 5936 section 4.2).
             return StreamedReply(self._stream(request, None))
         return self._answer_ixfr(request, limit_bytes)
-
-    def _record_rejection(self, request: TransferRequest, rcode: Rcode) -> None:
-        """Count a rejected request. Log at most one per second, because any client can trigger them."""
-        self._counters.refused += 1
-        now_s = system.monotonic()
-        if now_s < self._next_log_s:
-            return
-        self._next_log_s = now_s + _LOG_INTERVAL_S
-        zone = format_name(request.question.name)
-        log.info("Refused zone transfer.", zone=zone, client=request.query.client, rcode=rcode.name)
 
     def _authorize(self, request: TransferRequest) -> Rcode | None:
         apex = request.question.name
@@ -407,6 +406,8 @@ class TransferDelegate:
             # accepted, so one that cannot be verified is no less trustworthy. The error reply is still due.
             if opcode(query.packet) == NOTIFY:
                 self.relay_notify(question.name, query.client)
+            elif question.qtype in _TRANSFER_TYPES:
+                self._outgoing.refusals.record(question.name, query.client, _INVALID_SIGNATURE)
             return signed
         reply = self._answer(query, question, signed.unsigned, signed)
         if isinstance(reply, Declined):

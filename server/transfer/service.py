@@ -20,6 +20,7 @@ from server.transfer.message_writer import TransferEncoder
 from server.transfer.notifier import Notifier, SourceAddresses
 from server.transfer.policy import TransferPolicies
 from server.transfer.quota import TransferQuota
+from server.transfer.warning_log import UnknownKeyLog
 from server.zone.catalog import Catalog
 
 _SUBDIRECTORY: Final = "transfer"
@@ -49,6 +50,9 @@ class TransferService:
         self.keys = KeyStore(config.key_files)
         self._tasks: list[asyncio.Task[None]] = []
         policies = TransferPolicies(catalog, config)
+        unknown_keys = UnknownKeyLog(catalog, policies, self.keys)
+        catalog.change_handlers.append(unknown_keys.on_zone_change)
+        self.keys.reload_handlers.append(unknown_keys.on_keys_change)
         self._notifier = Notifier(catalog, policies, self.keys, SourceAddresses(listen), self.counters)
         self._histories = HistoryManager(
             catalog, self._storage, lambda apex: bool(policies.for_zone(apex).acl), self._notifier.notify

@@ -141,7 +141,7 @@ def test_records_keep_their_owners_and_point_to_the_question() -> None:
     assert (read_message(message).answer, message.count(name)) == (tuple(records), 1)
 
 
-async def test_refusals_are_logged_once_a_second(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_refusals_are_logged_with_a_rate_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     service = build_service(Catalog())
     with monkeypatch.context() as patch, capture_logs() as logs:
         patch.setattr("kube.system.monotonic", lambda: 1.0)
