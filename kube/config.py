@@ -17,13 +17,17 @@ from kube.context import CLUSTER_FIELDS, USER_FIELDS, ResolvedContext, validate_
 from kube.errors import ConfigError
 from kube.proxy import select_proxy
 from kube.text import describe_type
-from kube.transport import ClientConfig, WarningHandler
+from kube.transport import ClientConfig, WarningHandler, log_warning
 
 HOME_KUBECONFIG: Final = Path(".kube/config")
 _IN_CLUSTER_ENV: Final = ("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT")
 _PATH_KEYS: Final = frozenset({"certificate-authority", "client-certificate", "client-key", "tokenFile"})
 _STATIC_CLUSTER_KEYS: Final = frozenset({"server", "certificate-authority-data"})
 _STATIC_USER_KEYS: Final = frozenset({"token"})
+_CREDENTIALS_WITHHELD: Final = (
+    "The kubeconfig's credentials are not sent, because HTTP_PROXY could read them. "
+    "Use an https:// server, or add the server to NO_PROXY."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +68,7 @@ def connect(
 
     async def load() -> ClientConfig:
         if files is not None:
-            return await _load_context(files, context, environ)
+            return await _load_context(files, context, environ, warn)
         from kube.credentials import load_in_cluster
 
         return await load_in_cluster(environ)
@@ -180,12 +184,20 @@ def _resolve_paths(entry: dict[str, Any], directory: Path) -> dict[str, Any]:
     return resolved
 
 
-async def _load_context(files: KubeconfigFiles, context: str | None, environ: Mapping[str, str]) -> ClientConfig:
+async def _load_context(
+    files: KubeconfigFiles, context: str | None, environ: Mapping[str, str], warn: WarningHandler | None
+) -> ClientConfig:
     initial = read_context(files, context)
     with naming_kubeconfig(files.origin):
         impersonation = initial.impersonation()
         # A discovered server is on this machine, even if its address is not a loopback address.
         proxy = select_proxy(initial.server, initial.cluster.get("proxy-url"), {} if files.discovered else environ)
+    is_environment_proxy = proxy is not None and not initial.cluster.get("proxy-url")
+    if is_environment_proxy and initial.server.startswith("http:"):
+        # Without TLS, the proxy reads every header, and the kubeconfig has not named it as trusted.
+        if initial.user:
+            (warn or log_warning)(_CREDENTIALS_WITHHELD)
+        return ClientConfig(initial.server, proxy=proxy, headers=impersonation)
 
     def read_user() -> dict[str, Any]:
         try:

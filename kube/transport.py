@@ -75,7 +75,7 @@ class Transport(ABC):
     def __init__(self, url: str, ssl_context: ssl.SSLContext | None, warn: WarningHandler | None) -> None:
         self.base_url = url.rstrip("/")
         self.ssl_context = ssl_context
-        self._report_warning = warn or _log_warning
+        self._report_warning = warn or log_warning
         self._warned: set[str] = set()
 
     @abstractmethod
@@ -129,7 +129,7 @@ async def read_body(chunks: AsyncIterator[bytes], max_bytes: int | None, operati
     return received.getvalue()
 
 
-def _log_warning(text: str) -> None:
+def log_warning(text: str) -> None:
     import structlog  # Imported lazily to keep CLI startup fast.
 
     structlog.get_logger(__name__).warning("API server warning", text=text)

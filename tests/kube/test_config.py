@@ -144,6 +144,19 @@ async def test_kubeconfig_env_files_are_merged(api: FakeApi, tmp_path: Path) -> 
     assert request.headers["Authorization"] == "Bearer secret"
 
 
+@pytest.mark.parametrize("variable", ["HTTP_PROXY", "http_proxy"])
+@pytest.mark.parametrize("user", [{"token": "secret"}, {"username": "me", "password": "secret"}])
+async def test_proxy_from_the_environment_gets_no_credentials_in_clear_text(
+    api: FakeApi, tmp_path: Path, variable: str, user: dict[str, str]
+) -> None:
+    file = kubeconfig(tmp_path / "config", "http://api.invalid:8080", user)
+    warnings: list[str] = []
+    request = await seen(api, kubeconfig=file, environ={variable: api.url}, warn=warnings.append)
+    assert request.headers["Host"] == "api.invalid:8080"
+    assert "Authorization" not in request.headers
+    assert ["NO_PROXY" in each for each in warnings] == [True]
+
+
 async def test_requests_use_the_cluster_proxy_url(api: FakeApi, tmp_path: Path) -> None:
     file = kubeconfig(tmp_path / "config", "http://api.invalid:8080", {"token": "secret"}, **{"proxy-url": api.url})
     request = await seen(api, kubeconfig=file)
