@@ -487,19 +487,24 @@ def _check_caa(values: Iterable[str]) -> Iterator[Problem]:
 
 def _guess_typos(record: CheckedRecord, domain: str) -> Iterator[tuple[str, str]]:
     """Yield a message and a fix for each sign that the author meant something else."""
-    doubled = f"{domain}.{domain}"
-    if is_at_or_below(record.name, doubled):
+    if _repeats_domain(record.name, domain):
+        doubled = f"{domain}.{domain}"
         meant = record.name.removesuffix(doubled).removesuffix(".") or "@"
         yield f"spec.name is relative to the zone, so this declares {record.name}", f'did you mean "{meant}"?'
     targets = record.targets
     if record.type == "CNAME" and targets and "." not in targets[0]:
         fix = f'did you mean "{targets[0]}.{domain}"?' if domain else "give the full name"
         yield f'spec.cname.target is absolute, so "{targets[0]}" is a top-level domain', fix
-    if repeated := next((each for each in targets if is_at_or_below(each, doubled)), None):
+    if repeated := next((each for each in targets if _repeats_domain(each, domain)), None):
         meant = repeated.removesuffix(f".{domain}")
         yield f"the target {repeated} repeats the domain, as if a trailing dot was missing", f'did you mean "{meant}"?'
     if record.type == "TXT":
         yield from _guess_pasting_mistakes(record)
+
+
+def _repeats_domain(name: str, domain: str) -> bool:
+    """Return whether a name ends with the domain twice. `domain` is empty while the record's Zone does not exist."""
+    return bool(domain) and is_at_or_below(name, f"{domain}.{domain}")
 
 
 def _guess_pasting_mistakes(record: CheckedRecord) -> Iterator[tuple[str, str]]:

@@ -84,3 +84,16 @@ def test_mail_policy_needs_one_record(name: str) -> None:
 )
 def test_target(spec: dict[str, object], expected: str | None) -> None:
     assert [str(expected) in each for each in warnings(**spec)] == ([True] if expected else [])
+
+
+@pytest.mark.parametrize("domain", [None, "t.example"])
+@pytest.mark.parametrize(
+    "spec",
+    [
+        {"type": "MX", "mx": {"records": [{"preference": 0, "exchange": "."}]}},
+        {"type": "SRV", "name": "_imap._tcp", "rdata": ["0 0 0 ."]},
+        {"type": "HTTPS", "rdata": ["1 . alpn=h2"]},
+    ],
+)
+def test_root_as_target_is_no_typo(spec: dict[str, object], domain: str | None) -> None:
+    assert record_set_warnings({"spec": {"name": "www", **spec}}, domain) == []
