@@ -63,6 +63,9 @@ CHANGED_BY_ANNOTATION: Final = f"{GROUP}/changed-by"
 
 IMMUTABLE_MESSAGE: Final = "is immutable; to change it, create a new object and delete this one"
 
+OTHER_FAMILY_ADDRESS: Final = f"{GROUP}/other-family-address"
+"""The annotation of an EndpointSlice of `dns-api up` whose name server listens on both IPv4 and IPv6."""
+
 DNSSEC_LABEL: Final = f"{GROUP}/dnssec"
 """Marks the Secrets that hold DNSSEC keys, and generated DS RecordSets."""
 DNSSEC_NAMESPACE: Final = "dns-api-keys"

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import ssl
 from contextlib import suppress
+from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Final
 
-from controllers.api.group import ENDPOINT_SLICES, GROUP, PROVIDERS
+from controllers.api.group import ENDPOINT_SLICES, GROUP, OTHER_FAMILY_ADDRESS, PROVIDERS
 from kube.client import Client
 from kube.errors import Forbidden, KubeError
 
@@ -16,6 +17,14 @@ NAME_SERVER_LABEL: Final = f"{GROUP}/name-server"
 """The label of the Secret that stands for a name server's credential."""
 NAME_SERVER_ADDRESS: Final = f"{GROUP}/name-server-address"
 _MAX_AUTHORITIES: Final = 10
+
+
+@dataclass(frozen=True, slots=True)
+class UpServer:
+    """A name server of `dns-api up`. `hosts` has one IP address for each family, and `port` is that of the first."""
+
+    hosts: list[str]
+    port: int
 
 
 async def installed_name(client: Client, default: str) -> str:
@@ -40,11 +49,20 @@ def trusted_authorities(client: Client) -> str:
 
 async def find_up_address(client: Client, group: str = "") -> tuple[str, int] | None:
     """Return the DNS address of a server group of `dns-api up`, or None in a cluster."""
-    server = f"dns-api-up-{group}" if group else "dns-api-up"
+    server = await find_up_server(client, group)
+    return None if server is None else (server.hosts[0], server.port)
+
+
+async def find_up_server(client: Client, group: str = "") -> UpServer | None:
+    """Return the name server of a server group of `dns-api up`, or None in a cluster."""
+    name = f"dns-api-up-{group}" if group else "dns-api-up"
     with suppress(Forbidden):
         for found in (await client.list(ENDPOINT_SLICES, namespace="dns-api-system")).items:
             for endpoint in found.get("endpoints") or ():
-                if endpoint.get("targetRef", {}).get("name") == server:
+                if endpoint.get("targetRef", {}).get("name") == name:
                     host = endpoint["addresses"][0]
-                    return "127.0.0.1" if ip_address(host).is_unspecified else host, found["ports"][0]["port"]
+                    hosts = ["127.0.0.1" if ip_address(host).is_unspecified else host]
+                    if other := found["metadata"].get("annotations", {}).get(OTHER_FAMILY_ADDRESS):
+                        hosts.append(other)
+                    return UpServer(hosts, found["ports"][0]["port"])
     return None

@@ -31,7 +31,7 @@ from operations.output.errors import CommandError
 from operations.read.connection import RFC2136
 from operations.read.glue import read_zone_class
 from operations.read.identity import has_role
-from operations.read.installation import NAME_SERVER_LABEL, find_up_address
+from operations.read.installation import NAME_SERVER_LABEL, find_up_address, find_up_server
 from operations.read.manifests import Manifest
 from operations.read.moves import classes_in_use
 from operations.read.objects import StoredZone, parse_each, parse_required
@@ -453,27 +453,28 @@ async def _default_name_servers(client: Client, request: ZoneRequest, visible: S
     domain, group = request.domain, request.server_group
     classes = [each for each in visible if (each.meta.namespace, group_of_class(each)) == (request.namespace, group)]
     classes = list(filter(_has_real_name_servers, classes))
-    address, is_reverse = await find_up_address(client, group), domain.endswith(REVERSE_SUFFIXES)
-    if borrowed := _borrow_name_servers(domain, classes, can_have_own=bool(address) and not is_reverse):
+    server = await find_up_server(client, group)
+    is_reverse = domain.endswith(REVERSE_SUFFIXES)
+    if borrowed := _borrow_name_servers(domain, classes, can_have_own=bool(server) and not is_reverse):
         return borrowed
-    if not address and group:
+    if not server and group:
         raise CommandError(
             f"the address of server group {group} is not known",
             "start its servers, or give a name server as NAME=ADDRESS",
             cli_fix="start its servers, or set --name-server NAME=ADDRESS",
         )
-    if not address and await has_role(client):  # No role can create the class that name servers would go into.
+    if not server and await has_role(client):  # No role can create the class that name servers would go into.
         raise CommandError(
             f"no ZoneClass in namespace {request.namespace} allows {domain}",
             "ask the owner of the installation to create the zone in that namespace",
         )
-    if not address:
+    if not server:
         raise CommandError(
             f"no ZoneClass that you can read allows {domain}",
             "name one as NAMESPACE/NAME, or give a name server as NAME=ADDRESS",
             cli_fix="set --zone-class NAMESPACE/NAME, or use the built-in name server with --name-server NAME=ADDRESS",
         )
-    first: Manifest = {"name": "localhost"} if is_reverse else {"name": f"ns1.{domain}", "addresses": [address[0]]}
+    first: Manifest = {"name": "localhost"} if is_reverse else {"name": f"ns1.{domain}", "addresses": server.hosts}
     return [
         first,
         *(each for each in await _added_name_servers(client, classes, group) if each["name"] != first["name"]),

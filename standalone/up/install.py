@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Mapping, Sequence
+from ipaddress import ip_address
 from typing import Final
 
-from controllers.api.group import CRDS, DNSSEC_NAMESPACE, ENDPOINT_SLICES, NAMESPACES
+from controllers.api.group import CRDS, DNSSEC_NAMESPACE, ENDPOINT_SLICES, NAMESPACES, OTHER_FAMILY_ADDRESS
 from controllers.manifests import manifests
 from kube.client import Client
 from kube.discovery import Discovery
@@ -51,9 +53,27 @@ def query_address(listen: Address, api_url: str) -> Address:
         return Address("::1" if ":" in listen.host else "127.0.0.1", listen.port)
 
 
-async def publish_server_endpoint(client: Client, address: str, port: int) -> None:
+def other_family_annotation(listeners: Sequence[Address], api_url: str) -> dict[str, str]:
+    """Return the annotation with a server's address in the family that its first listener lacks, if it has one.
+
+    An EndpointSlice has addresses of only one family, but `zone create` gives a name server an address of each.
+    """
+    first, *others = (ip_address(query_address(each, api_url).host) for each in listeners)
+    for other in others:
+        # Clients that reach the first address from another machine cannot use such an address.
+        is_local_only = other.is_link_local or (other.is_loopback and not first.is_loopback)
+        if other.version != first.version and not is_local_only:
+            return {OTHER_FAMILY_ADDRESS: str(other)}
+    return {}
+
+
+async def publish_server_endpoint(
+    client: Client, address: str, port: int, annotations: Mapping[str, str] | None = None
+) -> None:
     """Publish the default group's name server as the ready endpoint of the server Service, as a cluster would."""
     slice_ = build_endpoint_slice(SERVER_SERVICE, SERVER_NAME, address, port)
+    if annotations:
+        slice_["metadata"]["annotations"] = dict(annotations)
     await client.apply(ENDPOINT_SLICES, slice_, manager=FIELD_MANAGER, force=True)
 
 

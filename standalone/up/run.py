@@ -26,7 +26,7 @@ from standalone.up.console import SampleQuery, UpConsole, find_sample_query
 from standalone.up.controllers import Controllers, publish_switches, run_in_background
 from standalone.up.degraded import DegradedMode
 from standalone.up.example import Example
-from standalone.up.install import install, publish_server_endpoint, query_address
+from standalone.up.install import install, other_family_annotation, publish_server_endpoint, query_address
 from standalone.up.instances import register_instance
 from standalone.up.kubeconfig import write_kubeconfig
 from standalone.up.manifest_source import ManifestDocument, ManifestSource
@@ -244,11 +244,12 @@ async def _blame_failing_writes(api: ApiServer) -> AsyncIterator[None]:
 async def _publish_endpoints(client: Client, servers: NameServers) -> dict[str, tuple[Address, ...]]:
     """Publish each name server as the endpoint of its group, and return the addresses of the additional groups."""
     address = query_address(servers.default.addresses[0], client.url)
-    await publish_server_endpoint(client, address.host, address.port)
+    annotations = other_family_annotation(servers.default.addresses, client.url)
+    await publish_server_endpoint(client, address.host, address.port, annotations)
     groups = [group for group in servers.settings.configs if group != DEFAULT_SERVER_GROUP]
     await remove_other_group_endpoints(client, groups)
     for group in groups:
-        await publish_group_endpoint(client, servers.settings.configs[group], servers.running[group].addresses[0])
+        await publish_group_endpoint(client, servers.settings.configs[group], servers.running[group].addresses)
     return {group: servers.running[group].addresses for group in groups}
 
 

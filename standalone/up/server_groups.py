@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import Final
 
 from controllers.api.group import ENDPOINT_SLICES
@@ -10,18 +10,20 @@ from kube.client import Client
 from server.config import Address, ServerConfig
 from server.registration import build_endpoint_slice
 from standalone.up.config import FIELD_MANAGER, SERVER_SERVICE, SYSTEM_NAMESPACE
-from standalone.up.install import query_address
+from standalone.up.install import other_family_annotation, query_address
 from zonemodel.hosted_zone import SERVER_GROUP_LABEL, group_labels, group_service
 
 _SLICE_PREFIX: Final = "up-"
 
 
-async def publish_group_endpoint(client: Client, config: ServerConfig, listen: Address) -> None:
+async def publish_group_endpoint(client: Client, config: ServerConfig, listeners: Sequence[Address]) -> None:
     """Publish a name server as the ready endpoint of its group's Service."""
-    address = query_address(listen, client.url)
+    address = query_address(listeners[0], client.url)
     name = _SLICE_PREFIX + group_service(SERVER_SERVICE, config.group)
     manifest = build_endpoint_slice(name, config.name, address.host, address.port, config.group)
     manifest["metadata"]["labels"] |= group_labels(config.group)
+    if annotations := other_family_annotation(listeners, client.url):
+        manifest["metadata"]["annotations"] = annotations
     await client.apply(ENDPOINT_SLICES, manifest, manager=FIELD_MANAGER, force=True)
 
 

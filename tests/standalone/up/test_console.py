@@ -79,6 +79,21 @@ def test_query_address_falls_back_to_loopback_of_its_own_family(monkeypatch: pyt
     assert [install.query_address(Address(each, 53), "").host for each in ("::", "0.0.0.0")] == ["::1", "127.0.0.1"]
 
 
+@pytest.mark.parametrize(
+    ("hosts", "expected"),
+    [
+        ("192.0.2.53 192.0.2.54 2001:db8::53", ["2001:db8::53"]),
+        ("2001:db8::53 192.0.2.53", ["192.0.2.53"]),
+        ("0.0.0.0 ::", ["::1"]),
+        ("192.0.2.53 192.0.2.54", []),
+        ("192.0.2.53 ::1 fe80::1%eth0", []),
+    ],
+)
+def test_address_of_the_other_family_is_one_that_the_same_clients_reach(hosts: str, expected: list[str]) -> None:
+    listeners = [Address(host, 53) for host in hosts.split()]
+    assert list(install.other_family_annotation(listeners, "https://127.0.0.1:6443").values()) == expected
+
+
 @pytest.mark.parametrize(("address", "host"), [("127.0.0.1", "127.0.0.1"), ("192.0.2.1", "dns.example.com")])
 def test_console_url_has_a_name_in_the_certificate(tmp_path: Path, address: str, host: str) -> None:
     create_server_context(load_or_create_ca(tmp_path), tmp_path, ["127.0.0.1", "dns.example.com"])
