@@ -145,7 +145,7 @@ def test_secondaries_follow_at_once_and_keep_their_data_in_a_rebuild(reader: Rea
     install_as_in_the_readme(reader)
     create_key, create_secret = code_blocks(read_section(GUIDE, "Create a key"), "sh")[0].splitlines()
     shell.ok(f"{create_key}; {create_secret}")
-    algorithm, key_name, secret = (shell.folder / "transfer.key").read_text().strip().split(":")
+    algorithm, key_name, secret = (shell.folder / "keys/transfer.key").read_text().strip().split(":")
     (values,) = code_blocks(read_section(GUIDE, "Allow transfers"), "yaml")
     target = f'"{SECONDARIES["knot"]}#{key_name}"'
     reader.save_values(values.replace(target, f'{target}, "{SECONDARIES["bind"]}#{key_name}"'))
