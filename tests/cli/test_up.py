@@ -255,12 +255,13 @@ def test_sighup_reloads_zone_files(tmp_path: Path, environment: dict[str, str]) 
 
 @pytest.mark.slow
 def test_health_checks_pass_on_a_wildcard_address(tmp_path: Path, environment: dict[str, str]) -> None:
-    args = ["up", EXAMPLE, "--api", "127.0.0.1:0", "--dns", f":{free_port()}", "--data-dir", str(tmp_path / "d")]
+    args = ["up", "--api", "127.0.0.1:0", "--dns", f":{free_port()}", "--data-dir", str(tmp_path / "d")]
     with spawn(*args, environment=environment) as process:
         assert "dig @127.0.0.1 " in process.stdout.read_until("dig @")
         cli = Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")})
-        cli.ok("wait", "zone,rrset")
-        cli.ok("verify", "example.com")
+        cli.ok("zone", "create", "home.test")
+        cli.ok("record", "add", "www.home.test", "A", "192.0.2.10")
+        cli.ok("verify", "home.test")
         cli.ok("doctor")
 
 
