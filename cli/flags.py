@@ -10,16 +10,17 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import is_dataclass
 from enum import StrEnum
-from typing import Annotated, Any, Final, TypeVar, get_type_hints
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeVar, get_type_hints
 
 import orjson
 import typer
-from pydantic import ValidationError
 from typer.core import TyperArgument, TyperCommand, TyperGroup, TyperOption
 
 from cli.output import escaped_output
 from operations.read.arguments import FALSE_VALUES, TRUE_VALUES
-from operations.read.manifests import dump_yaml
+
+if TYPE_CHECKING:
+    from pydantic import ValidationError
 
 _Result = TypeVar("_Result")
 _EXPECTED_VALUES: Final = {
@@ -111,6 +112,8 @@ def _describe_repetition(option: TyperOption, args: set[str]) -> str:
 
 def describe_bad_parameter(error: typer.BadParameter) -> str:
     """Return what is wrong with an option's value, without Python type names."""
+    from pydantic import ValidationError  # Slow to import, and `dns-api --help` does not need it.
+
     return _format_validation_error(error.__cause__) if isinstance(error.__cause__, ValidationError) else error.message
 
 
@@ -218,6 +221,8 @@ def print_objects(objects: Sequence[Mapping[str, Any]], output: str) -> None:
 
 def print_data(data: object, output: str) -> None:
     """Print the same document for `-o json` and `-o yaml`."""
+    from operations.read.manifests import dump_yaml  # Slow to import, and `dns-api --help` does not need it.
+
     text = orjson.dumps(data, option=orjson.OPT_INDENT_2 | orjson.OPT_NON_STR_KEYS).decode() + "\n"
     typer.echo(dump_yaml([orjson.loads(text)]) if output == OutputFormat.YAML else text, nl=False)
 

@@ -106,6 +106,12 @@ def test_record_add_stays_light_until_the_record_is_served(products: Products) -
     assert 0 < state["requests"] <= 12
 
 
+def test_main_help_imports_no_parsers() -> None:
+    command = [sys.executable, "-X", "importtime", "-m", "cli.main", "--help"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True)
+    assert {"cli.flags", "pydantic", "yaml"}.intersection(done.stderr.split()) == {"cli.flags"}
+
+
 def test_entry_point_imports_no_models() -> None:
     """They would be built at once, before a command can defer that."""
     script = "import sys, cli.main; assert 'zonemodel.model' not in sys.modules"

@@ -137,6 +137,9 @@ def _load_rdata(code: int, wire: bytes) -> Any:
 
 def format_rdata(code: int, wire: bytes) -> str:
     """Format rdata, using the generic syntax if the type's own syntax does not round-trip."""
+    # Most records of a large zone are A records. Every address round-trips, so the slow check is not needed.
+    if code == dns.rdatatype.A and len(wire) == 4:
+        return ".".join(map(str, wire))
     with suppress(ValueError):
         text: str = load_rdata(code, wire).to_text(chunksize=0).strip()
         if text and parse_rdata(code, text) == wire:
