@@ -149,6 +149,16 @@ async def test_unusual_forms(url: str, namespace: str, served_zone: str) -> None
         assert "2 record sets will change" in (await session.send(f"/zones/{namespace}/zone/import", form))[1]
 
 
+async def test_pasted_lines_are_merged_and_removed_values_are_counted(
+    url: str, cli: Cli, namespace: str, served_zone: str
+) -> None:
+    for value in ("site-verification=abc", "v=spf1 a -all"):
+        await asyncio.to_thread(cli.ok, "record", "add", served_zone, "TXT", value)
+    async with sign_in(url) as session:
+        _, page = await session.send(f"/zones/{namespace}/zone/import", {"text": '@ TXT "v=spf1 mx -all"'})
+    assert "1 record set will change. 1 value will be removed." in page
+
+
 @pytest.mark.slow
 async def test_edits_use_current_records_and_the_context_namespace(
     up: Up, cli: Cli, namespace: str, served_zone: str, monkeypatch: pytest.MonkeyPatch
