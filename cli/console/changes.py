@@ -50,6 +50,7 @@ from operations.read.values import (
     parse_type,
     parse_value,
 )
+from operations.records.rename import UnfinishedRenameError, propose_rename
 from operations.records.withdrawal import create_waiver, create_withdrawal, parse_reservation
 from operations.zones import lifecycle
 from operations.zones.approval import propose_approval
@@ -220,11 +221,15 @@ async def edit_record(request: Request) -> Page | Redirect:
         return await _review_records(request, zone, editor.delete(old.name, old.type))
 
     overridden = _find_overridden(request, records)
-    form, errors = _record_form(request, old or overridden), dict[str, str]()
+    form, errors = _record_form(request, old, overridden), dict[str, str]()
     conflict = _was_changed_meanwhile(request, old)
     is_submitted = request.is_post and "back" not in form
-    if is_submitted and not conflict and (fields := _parse_record_form(form, zone, errors)):
+    if is_submitted and not conflict and (fields := _parse_record_form(form, zone, old or overridden, errors)):
         with collect_errors(errors):
+            if old and fields.name != old.name:
+                edited = _build_changes(editor, fields._replace(name=old.name), old, None)[0].record
+                renamed = ZoneEditor(zone, records, namespace, glue=glue).copy_to(fields.name, edited)
+                return await _review_rename(request, zone, old, renamed)
             return await _review_records(request, zone, _build_changes(editor, fields, old, overridden))
 
     status = 422 if errors else 200
@@ -250,18 +255,22 @@ def _find_overridden(request: Request, records: Sequence[Record]) -> Record | No
     return next((each for each in derived if str(each.key) == request.field("override")), None)
 
 
-def _record_form(request: Request, old: Record | None) -> dict[str, str]:
-    """Return the values of the form's fields. The name and type of an existing record cannot be edited."""
-    form = {"type": "A", **request.form}
-    if old:
-        form |= {"name": old.name, "type": ALIAS if old.alias else old.type}
-    if old and not request.is_post:
+def _record_form(request: Request, old: Record | None, overridden: Record | None) -> dict[str, str]:
+    """Return the values of the form's fields. An existing record keeps its type, and an override also keeps the name."""
+    form, shown = {"type": "A", **request.form}, old or overridden
+    if shown is None:
+        return form
+    form["type"] = ALIAS if shown.alias else shown.type
+    if old is None or "name" not in form:
+        form["name"] = shown.name
+    if not request.is_post:
         form |= {
-            "ttl": str(old.ttl or ""),
-            "values": old.alias or "\n".join(old.values),
-            "comment": single_line(old.comment),
-            "ptr": old.ptr_choice,
-            **routing_form(old.manifest["spec"]),
+            "name": shown.name,
+            "ttl": str(shown.ttl or ""),
+            "values": shown.alias or "\n".join(shown.values),
+            "comment": single_line(shown.comment),
+            "ptr": shown.ptr_choice,
+            **routing_form(shown.manifest["spec"]),
         }
     return form
 
@@ -303,11 +312,15 @@ def _build_changes(
     return changes if is_untouched else [each.with_comment(comment) for each in changes]
 
 
-def _parse_record_form(form: Mapping[str, str], zone: StoredZone, errors: dict[str, str]) -> _RecordFields | None:
+def _parse_record_form(
+    form: Mapping[str, str], zone: StoredZone, existing: Record | None, errors: dict[str, str]
+) -> _RecordFields | None:
     """Parse the form, or return None after adding an error for each invalid field."""
     values = [line.strip() for line in form.get("values", "").split("\n") if line.strip()]
     with collect_errors(errors):
-        name = relative_name(form.get("name", "").strip() or APEX, zone)
+        # A stored name can end with the domain, as in www.example.com.example.com. Parsing it again would rename it.
+        text = form.get("name", "").strip() or APEX
+        name = existing.name if existing and text == existing.name else relative_name(text, zone)
     with collect_errors(errors):
         ttl = parse_ttl(form["ttl"]) if form.get("ttl", "").strip() else None
     with collect_errors(errors):
@@ -354,12 +367,25 @@ async def _review_records(
     proposal = replace(propose_edit(zone, changes, FIELD_MANAGER), warnings=warnings)
     subject, path = pluralize(len(changes), "record set"), zone_path(zone)
     if len(changes) == 1:
-        subject = str(changes[0].record)
-        if len(await request.cluster.records(zone)) > PAGE_SIZE:  # The record may not be on the first page.
-            path += f"?q={changes[0].record.fqdn}"
+        subject, path = str(changes[0].record), await _path_showing(request, zone, changes[0].record)
     verb, result = ("Delete", "Deleted") if "delete" in request.form else ("Apply", "Saved")
     dialog = Dialog(Redirect(path, f"{result} {subject}."), zone, verb=verb, has_form="values" in request.form)
     return await review_change(request, proposal, dialog)
+
+
+async def _review_rename(request: Request, zone: StoredZone, old: Record, new: Record) -> Page | Redirect:
+    proposal, path = propose_rename(zone, old, new, FIELD_MANAGER), await _path_showing(request, zone, new)
+    dialog = Dialog(Redirect(path, f"Renamed {old} to {new.fqdn}."), zone, verb="Rename", has_form=True)
+    try:
+        return await review_change(request, proposal, dialog)
+    except UnfinishedRenameError as error:  # The form would say that nothing was saved.
+        return Redirect(path, f"{error.plain}.", is_warning=True)
+
+
+async def _path_showing(request: Request, zone: StoredZone, record: Record) -> str:
+    """Return the path of the record table, with a search for `record` if that may not be on the first page."""
+    has_several_pages = len(await request.cluster.records(zone)) > PAGE_SIZE
+    return f"{zone_path(zone)}?q={record.fqdn}" if has_several_pages else zone_path(zone)
 
 
 async def import_records(request: Request) -> Page | Redirect:

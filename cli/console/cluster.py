@@ -14,7 +14,7 @@ from cli.console.traffic import Traffic
 from controllers.api.condition import STALLED, Reason
 from controllers.api.endpoint import EndpointReason, HostnameState
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
-from controllers.api.group import RECORD_SETS, ZONE_UNITS
+from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_UNITS
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.zone import BlockCause
 from kube.errors import KubeError
@@ -26,6 +26,7 @@ from operations.diagnose.runbook import explain_reason, load_runbook
 from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.hostnames import RequestedHostname, list_endpoints, requested_hostnames
 from operations.read.identity import Identity, read_identity
+from operations.read.installation import is_embedded_api
 from operations.read.manifests import Manifest, zone_ref_key
 from operations.read.objects import StoredZone, parse_conditions
 from operations.read.orphans import tracked_places
@@ -33,9 +34,11 @@ from operations.read.reader import Reader
 from operations.read.selection import ListRequest, in_zones
 from operations.read.store import ObjectStatus, Record, list_records, summarize_status
 from operations.read.switches import describe_denied_checks
+from operations.read.views import list_other_views
 from operations.zones.secondary import secondary_status
-from standalone.tokens import Role
+from standalone.tokens import RESERVED_NAMESPACES, Role
 from zonemodel.name import is_at_or_below
+from zonemodel.reverse import is_reverse_domain
 
 IN_PROGRESS: Final = frozenset(
     {ObjectStatus.PENDING, ObjectStatus.DELETING, Reason.RECONCILING, Reason.PROVIDER_CHANGE_PENDING}
@@ -48,6 +51,7 @@ _WITHOUT_FAILURE: Final = IN_PROGRESS | {
 }
 MAX_WATCHES_PER_KIND: Final = 4
 """Each watch holds a connection. Someone who visits more zones gets one watch for all of them."""
+_SYSTEM_NAMESPACES: Final = RESERVED_NAMESPACES | {"kube-public"}
 _WATCHED: Final = (RECORD_SETS, ZONE_UNITS, ENDPOINT_RECORD_SETS)
 
 
@@ -118,6 +122,31 @@ class Cluster(Reader):
             with suppress(KubeError):
                 self.note_zones(await self.list_zones())
         return len(self._zone_namespaces or ()) > 1
+
+    async def has_sources_or_teams(self) -> bool:
+        """Return whether the installation has a source or a second namespace. Until then, pages omit their settings."""
+        if await self.has_several_namespaces():
+            return True
+        with suppress(KubeError):
+            if not await is_embedded_api(self.client):  # Every Kubernetes cluster has Services and several namespaces.
+                return True
+        with suppress(KubeError):
+            names = {each["metadata"]["name"] for each in (await self.client.list(NAMESPACES)).items}
+            if len(names - _SYSTEM_NAMESPACES) > 1:
+                return True
+        with suppress(KubeError):
+            return bool(await list_endpoints(self))
+        return False
+
+    async def has_source_settings(self, zone: StoredZone) -> bool:
+        """Return whether a Zone needs its Sources page in any installation. That page also has views and PTR records."""
+        if not zone.is_readable:
+            return False
+        if zone.spec.sources or zone.included_name or is_reverse_domain(zone.domain):
+            return True
+        with suppress(KubeError):
+            return bool(await list_other_views(self.client, zone))
+        return False
 
     async def highest_role(self) -> Role | None:
         """Return the user's highest role in `dns-api up`, or None for its owner and on Kubernetes.

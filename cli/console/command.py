@@ -15,7 +15,7 @@ import orjson
 import typer
 
 from cli.connection import ContextOption, KubeconfigOption, SystemNamespaceOption, connect, print_error, run_with_client
-from cli.console import audit, changes, dnssec, keys, move, pages, search, secondary, settings, tokens, views
+from cli.console import changes, diagnostics, dnssec, keys, move, pages, search, secondary, settings, tokens, views
 from cli.console.cluster import Cluster
 from cli.console.proxy import Proxy
 from cli.console.server import LIMITS, Console, View
@@ -32,8 +32,7 @@ from standalone.up.web_console import DEFAULT_PORT, Sample, bind, origin_of
 _ZONE: Final = "/zones/{namespace:[a-z0-9-]+}/{zone:[a-z0-9][a-z0-9.-]*}"
 VIEWS: Final[dict[str, View]] = {
     "/": pages.zones,
-    "/audit": audit.audit,
-    "/doctor": pages.doctor,
+    "/doctor": diagnostics.diagnostics,
     "/search": search.search,
     "/servers": secondary.name_servers,
     "/tokens": tokens.tokens,

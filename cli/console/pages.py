@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
@@ -15,8 +14,6 @@ from cli.console.server import Page, Redirect, Request
 from controllers.api.group import RECORD_SETS, ZONES
 from kube import system
 from kube.errors import Forbidden, NotFound
-from operations.diagnose.doctor.checks import build_checks, run_check
-from operations.diagnose.doctor.report import RESULTS
 from operations.diagnose.trace.run import TraceRequest, trace_name
 from operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
 from operations.imports.gather import gather, missing_settings
@@ -154,16 +151,6 @@ async def history(request: Request) -> Page:
     revisions = select_revisions(found.revisions, manual="manual" in request.form)
     rows = [(revision, change) for revision in reversed(revisions) for change in revision.changes or [None]]
     return Page("history", zone=zone, history=found, page=paginate(request, rows), content=format_content)
-
-
-async def doctor(request: Request) -> Page:
-    cluster = request.cluster
-    await cluster.client.get_raw("/version")
-    checks = await build_checks(cluster, cluster.system_namespace)
-    results = await asyncio.gather(*(run_check(name, check) for name, check in checks.items()))
-    findings = [each for found in results for each in found]
-    by_result = {result: [each for each in findings if each.status is status] for status, result in RESULTS.items()}
-    return Page("doctor", 200, labels=RESULTS, **by_result)
 
 
 async def traffic(request: Request) -> Page:

@@ -29,6 +29,7 @@ from kube.text import pluralize
 from kube.untrusted import DocumentError, decode_form
 from operations.diagnose.doctor.storage import find_storage_problem
 from operations.output.errors import CommandError, format_api_error
+from operations.output.notices import Notice
 from operations.read.moves import is_moving
 from operations.read.objects import parse_conditions
 from operations.read.published import is_generated
@@ -88,6 +89,7 @@ class Redirect:
 
     path: str
     message: str
+    is_warning: bool = False
 
 
 View = Callable[[Request], Awaitable[Page | Redirect | web.Response]]
@@ -213,13 +215,16 @@ class Console:
         result = await view(Request(cluster, request.match_info, form, is_post, session.user))
         if isinstance(result, Redirect):
             root = f"/{session.login.root}"
-            session.messages = {root + URL(result.path).path: result.message}
+            session.messages = {root + URL(result.path).path: Notice(result.message, result.is_warning)}
             return web.Response(status=303, headers={"Location": root + result.path})
         if isinstance(result, Page):
-            message = session.messages.pop(request.path, "")
+            message = session.messages.pop(request.path, None)
             storage_problem = await _find_storage_problem(cluster)
             if zone := result.context.get("zone"):
                 result.context["has_withdrawals"] = await cluster.has_withdrawals(zone)
+                is_in_use = await cluster.has_sources_or_teams()
+                result.context["has_sources_or_teams"] = is_in_use
+                result.context["shows_sources"] = is_in_use or await cluster.has_source_settings(zone)
             if zone and "health" not in result.context:
                 with suppress(KubeError):  # The heading then shows only what the Zone's conditions say.
                     result.context["health"] = await cluster.health([zone])

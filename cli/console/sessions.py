@@ -15,6 +15,7 @@ from cli.console.proxy import Proxy
 from kube import system
 from kube.client import Client
 from kube.errors import Unauthorized
+from operations.output.notices import Notice
 from operations.read.identity import read_identity
 from standalone.tokens import name_of_token, token_user
 from standalone.up.console_login import Login, LoginStore
@@ -41,7 +42,7 @@ class Session:
     login: Login
     user: str = ""
     credential: object = field(default=None, repr=False)
-    messages: dict[str, str] = field(default_factory=dict)
+    messages: dict[str, Notice] = field(default_factory=dict)
     used_at: float = field(default_factory=system.monotonic)
     requests: int = 0
 

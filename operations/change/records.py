@@ -10,7 +10,7 @@ from itertools import count
 from typing import Any, Final
 
 from controllers.api.condition import Reason
-from controllers.api.group import DELETED_BY_ANNOTATION, RECORD_SETS, with_core_finalizer
+from controllers.api.group import CHANGED_BY_ANNOTATION, DELETED_BY_ANNOTATION, RECORD_SETS, with_core_finalizer
 from controllers.api.include import COPY_PREFIX, overrides
 from controllers.api.reverse import PtrChoice
 from controllers.api.routing import ROUTING
@@ -42,6 +42,11 @@ REPLACEMENT_TIMEOUT_S: Final = 60
 ALIAS_GRACE_S: Final = 15
 MAX_CONCURRENT_WRITES: Final = 16
 ADDRESSES: Final = (RecordType.A, RecordType.AAAA)
+_UNCOPIED_ANNOTATIONS: Final = (
+    CHANGED_BY_ANNOTATION,
+    DELETED_BY_ANNOTATION,
+    "kubectl.kubernetes.io/last-applied-configuration",
+)
 _INTERCHANGEABLE: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME})
 
 
@@ -385,6 +390,39 @@ class ZoneEditor:
         while ObjectKey.parse(manifest) in self._keys:  # Its predecessor may still be terminating.
             manifest["metadata"]["name"] = f"{usual}-{next(numbers)}"
         return Change(None, Record(manifest, self._domain), self.find_served(name, kind))
+
+    def copy_to(self, name: OwnerName, record: Record) -> Record:
+        """Return a new RecordSet with the content, labels and annotations of `record`, at a name that is free for it."""
+        require_writable(self._zone)
+        self._refuse_setting(name, record.type)
+        self._require_free(name, record)
+        fqdn = owner_fqdn(name, self._domain)
+        targets = record.values if record.type is RecordType.CNAME else [record.alias]
+        if fqdn in (each.removesuffix(".") for each in targets):
+            raise InputError("name", f"{record} leads to {fqdn}, so it cannot have that name")
+
+        created = self.put(name, record.type, {}).record
+        # The adoption applies to the provider's records at the old name.
+        spec = {field: value for field, value in record.manifest["spec"].items() if field != "adoption"}
+        annotations = {key: text for key, text in record.meta.annotations.items() if key not in _UNCOPIED_ANNOTATIONS}
+        metadata = created.manifest["metadata"] | {"labels": dict(record.meta.labels), "annotations": annotations}
+        return replace(created, manifest=created.manifest | {"metadata": metadata, "spec": spec | {"name": name}})
+
+    def _require_free(self, name: OwnerName, record: Record) -> None:
+        """Raise InputError if a copy of `record` at `name` would replace another record, or conflict with one."""
+        if same_type := self.find_served(name, record.type):
+            fix = "choose another name, or delete that record first"
+            if (set(same_type.rdatas), same_type.alias) == (
+                set(record.rdatas),
+                record.alias,
+            ):  # An interrupted rename leaves both records.
+                fix = f"it has the same values, so to finish a rename, delete {record} once {same_type} is Live"
+            raise InputError("name", f"{same_type} already exists", fix)
+        derived = (each for each in self._derived.values() if each.name == name)
+        overridden = [each for each in derived if overrides(record.type, each.type)]
+        if excluded := self.excluded_by(name, record.type) or overridden:
+            problem = f"{excluded[0]} already exists, and cannot share its name with this {record.type} record"
+            raise InputError("name", problem, "choose another name")
 
     def set_ttl(self, record: Record, ttl: int) -> Change:
         """Change only the TTL, also of an alias."""

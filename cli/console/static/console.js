@@ -22,12 +22,15 @@ async function refresh() {
   for (const region of document.querySelectorAll("[data-live]")) {
     const fresh = page.getElementById(region.id);
     $("#stale").hidden = Boolean(fresh);
+    for (const each of region.querySelectorAll("details[id][open]")) page.getElementById(each.id)?.setAttribute("open", "");
     if (!fresh || fresh.isEqualNode(region)) continue;
+    const hadFocusOnSummary = region.querySelector("summary:focus");
     const focused = region.querySelector("a:focus")?.href;
     const checked = new Set([...region.querySelectorAll("input:checked")].map((box) => box.name));
     for (const box of fresh.querySelectorAll("[type=checkbox]")) box.checked = checked.has(box.name);
     region.replaceWith(fresh);
     [...fresh.querySelectorAll("a")].find((link) => link.href === focused)?.focus();
+    if (hadFocusOnSummary) fresh.querySelector("summary")?.focus();
   }
   showSelection();
 }

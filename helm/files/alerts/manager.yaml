@@ -165,7 +165,7 @@
     annotations:
       summary: Namespace {{ $labels.owner }} has records that do not work, such as a CNAME whose target does not exist.
       description: >-
-        Run `dns-api doctor`, or open the console's Audit page. Each finding has a command that repairs it. If the record is
+        Run `dns-api doctor`, or open the console's Diagnostics page. Each finding has a command that repairs it. If the record is
         intended, dismiss the finding with `dns-api record set NAME TYPE --dismiss CAUSE`.
   - alert: DnsApiSignaturesExpiring
     expr: min by (zone) (dns_api_dnssec_signature_expiry_seconds) < 604800

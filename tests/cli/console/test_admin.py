@@ -27,7 +27,6 @@ from operations.read.values import InputError
 from tests.cli.command import TIMEOUT_S, Cli
 from tests.cli.console.test_server import Session, form_value, sign_in
 from tests.cli.test_record import resolve
-from tests.product.claim import claim
 from tests.product.product import Up
 from tests.server.transfer.daemon import Role, run_daemon
 from tests.support.objects import manifest, record_set, to_yaml, zone, zone_class
@@ -279,26 +278,6 @@ async def test_secondary_zone_is_created_and_converted(
 def is_listening(port: int) -> bool:
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
-async def test_finding_is_listed_dismissed_and_restored(url: str, cli: Cli, served_zone: str) -> None:
-    dangling = claim("www", "CNAME", f"gone.{served_zone}")
-    await asyncio.to_thread(cli.ok, "apply", "-f", "-", stdin=to_yaml(dangling.manifest()))
-    form = {"namespace": str(cli.namespace), "name": dangling.name, "cause": "TargetMissing"}
-    command = f"dns-api record delete www.{served_zone} CNAME"
-    async with sign_in(url) as session:
-        assert command in (await session.send("/audit"))[1]
-        assert command not in (await session.send("/audit", form))[1]
-        assert command in (await session.send("/audit?dismissed"))[1]
-        assert command in (await session.send("/audit", form | {"restore": ""}))[1]
-        assert (await session.send("/audit", form | {"name": "../zones"}))[0] == 422
-
-
-async def test_audit_lists_hidden_records(url: str, cli: Cli, served_zone: str) -> None:
-    await asyncio.to_thread(cli.ok, "record", "add", f"db.lab.{served_zone}", "A", "192.0.2.1")
-    await asyncio.to_thread(cli.ok, "record", "add", f"lab.{served_zone}", "NS", "ns.example.net.")
-    async with sign_in(url) as session:
-        assert f"lab.{served_zone} answers for that name" in (await session.send("/audit"))[1]
 
 
 async def test_key_shows_its_other_zones(url: str, cli: Cli, served_zone: str) -> None:

@@ -16,6 +16,7 @@ from playwright.async_api import Browser, Page, async_playwright, expect
 
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from tests.cli.command import Cli, spawn
+from tests.product.claim import claim
 from tests.product.product import Product, Up
 from tests.support.objects import manifest, record_set, to_yaml, zone_class
 from tests.support.requirements import require
@@ -123,7 +124,11 @@ async def test_first_zone_and_api_outage(page: Page, tmp_path: Path) -> None:
             await user.fill(zone="Home.Example.")
             await user.click("Create zone")
             await user.sees("Live", "#zone")
-            await user.click("Add the first record")
+            await user.click("Settings")
+            await user.sees("Move this zone")
+            for unused in ("Sources", "Other namespaces"):
+                await expect(page.locator("main")).not_to_contain_text(unused)
+            await user.click("Records", "Add the first record")
             await user.fill(name="NAS", values="192.0.2.500", ttl="soon")
             await user.click("Preview")
             await user.sees("192.0.2.500", "#values-hint")
@@ -211,7 +216,9 @@ async def test_import_search_export_and_approval(user: User, cli: Cli) -> None:
     await user.fill(values="198.51.100.1")
     await user.click("Preview")
     await user.sees("The change guard will block")
-    await user.click("Apply", "Review")
+    await user.click("Apply")
+    await user.page.click("#problem-list summary")
+    await user.click("Review")
     await user.sees("192.0.2.42", "del")
     await user.resolves("h42", "192.0.2.42")
     await user.click("Approve")
@@ -239,6 +246,7 @@ async def test_markup_is_inert(user: User, cli: Cli) -> None:
     await run(cli, "apply", "-f", "-", stdin=to_yaml(source, flux, record_set("copy", owner="git")))
     for text in ("Read-only", "Flux", "RecordSetConflict"):
         await user.sees(text, "#records")
+    await user.page.click("#problem-list summary")
     await user.audit("Fix:")
 
 
@@ -301,6 +309,30 @@ async def test_unchecked_and_included_records_at_desktop_and_phone_width(user: U
     await user.click("Preview")
     await expect(page.locator("del")).to_contain_text("2001:db8::1")
     await expect(page.locator("ins")).to_contain_text("2001:db8::2")
+
+
+async def test_problems_take_one_line_until_a_rename_repairs_them(user: User, cli: Cli) -> None:
+    page = user.page
+    aliases = [claim(name, "CNAME", f"nas.{user.domain}").manifest() for name in "abcd"]
+    await run(cli, "apply", "-f", "-", stdin=to_yaml(*aliases, record_set("nsa")))
+    await user.sees("4 problems", "#problems")
+    for width in (390, 1280):
+        await page.set_viewport_size({"width": width, "height": 720})
+        assert await page.evaluate("document.querySelector('#problem-list').offsetHeight") < 50
+    await page.click("#problem-list summary")
+    await run(cli, "record", "delete", f"d.{user.domain}", "CNAME")
+    await user.sees("3 problems", "#problems")
+    await expect(page.get_by_text("Fix:").first).to_be_visible()  # The refresh has left the list open.
+
+    await user.click("Edit nsa A")
+    await user.fill(name="a")
+    await user.click("Preview")
+    await user.sees("already exists", "#name-hint")
+    await user.fill(name="nas")
+    await user.click("Preview", "Rename")
+    await user.resolves("nas", "192.0.2.1")
+    await user.resolves("nsa")
+    await expect(page.locator("#problem-list")).to_have_count(0, timeout=TIMEOUT_MS)
 
 
 async def test_broken_record_is_marked_until_it_is_repaired(user: User, cli: Cli) -> None:

@@ -51,8 +51,7 @@ class Row:
 
 TABLE: Final = {
     "/": Row(),
-    "/audit": Row(changes="edit", form={"cause": "Loop", "namespace": "{namespace}", "name": "classified"}),
-    "/doctor": Row(),
+    "/doctor": Row(changes="edit", form={"cause": "Loop", "namespace": "{namespace}", "name": "classified"}),
     "/trace": Row(),
     "/traffic": Row("owner"),
     "/servers": Row("owner"),
