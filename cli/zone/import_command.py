@@ -66,7 +66,8 @@ IMPORT_HELP: Final = (
     "Reads zone files, Cloudflare exports, octoDNS zones and configurations, the output of "
     "`aws route53 list-resource-record-sets`, `gcloud dns record-sets export` and `dnscontrol print-ir`, "
     "and directories of such files.\n\n"
-    "Without --apply, only print the manifests. With --apply, show a plan and make the zone equal to the source. "
+    "Without --apply, only print the manifests. With --apply, show a plan and write the source's records. "
+    "Other record sets are kept, unless you add --prune. "
     "You can repeat this whenever the source changes. "
     "A few lines without an SOA record go into the existing zone --origin.\n\n"
     "Unsupported records are skipped and listed on standard error. "
@@ -104,6 +105,8 @@ class SourceFlags:
 
     @property
     def label(self) -> str:
+        if self.file == STDIN:
+            return "standard input"
         return self.file.name if self.file else self.axfr or self.remote.zones[0].zone_id
 
     def read(self) -> FoundZones:
@@ -115,7 +118,7 @@ class SourceFlags:
             return read_zones(self.file, self.origin, self.default_ttl, self.allow_read or ())
         try:
             if self.file:
-                return FoundZones([read_pasted_text(sys.stdin.read(), self.origin, "standard input", self.default_ttl)])
+                return FoundZones([read_pasted_text(sys.stdin.read(), self.origin, self.label, self.default_ttl)])
             return FoundZones([self._transfer(self.axfr) if self.axfr else self._read_remote()])
         except (ZoneFileError, TransferError, BackendError, UnicodeDecodeError) as error:
             return FoundZones(errors=[str(error)])

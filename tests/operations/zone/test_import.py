@@ -416,6 +416,11 @@ async def test_both_summaries_count_removed_values(api: FakeApi, run: Run) -> No
     assert "1 record set imported, 1 value removed\n" in output
 
 
+async def test_manifests_name_standard_input_as_their_source(run: Run) -> None:
+    output = await run("zone import - --origin z.test", stdin="www A 192.0.2.2\n")
+    assert "# Zone z.test, converted from standard input.\n" in output
+
+
 @pytest.mark.parametrize("count", [2, 3])
 async def test_large_import_mentions_serving_the_file(run: Run, monkeypatch: pytest.MonkeyPatch, count: int) -> None:
     monkeypatch.setattr("cli.zone.apply.LARGE_IMPORT", 3)
