@@ -58,11 +58,11 @@ class RenameRecord(Step):
     async def write(self, context: WriteContext) -> Wait:
         """Raise UnfinishedRenameError if both RecordSets remain. After any other error, only the old one exists."""
         (created,) = await apply_changes(context.client, [Change(None, self.new)], self.manager)
-        deletion = WriteRecords([Effect(self.zone, [Change(self.old, None)])], self.manager)
         try:
             problems = await self._await_programmed(context, created.record)
             if not problems:
-                return await deletion.write(context)
+                deletion = Effect(self.zone, [Change(self.old, None)])
+                return await WriteRecords([deletion], self.manager).write(context)
             is_refused = _is_refused(await context.client.get(RECORD_SETS, **self.new.key._asdict()))
             if is_refused:  # The new RecordSet would otherwise take the name at some later time.
                 await apply_changes(context.client, [Change(created.record, None)], self.manager)
