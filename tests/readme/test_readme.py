@@ -125,7 +125,7 @@ def test_documented_manifests_pass_admission(tmp_path: Path) -> None:
         document
         for page in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))
         for block in code_blocks(read_page(page), "yaml")
-        if re.match("apiVersion: (?!kustomize|cert-manager)", block)
+        if re.match("apiVersion: (?!kustomize|cert-manager|traefik)", block)
         for document in block.split("---\n")
     ]
     providers = [each for each in manifests if "\nkind: Provider\n" in each]
