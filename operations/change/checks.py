@@ -147,7 +147,7 @@ async def hidden_records(evidence: Evidence) -> AsyncIterator[Concern]:
         if all(each.removes_records for each in effect.changes):
             continue
         after = ZoneAfterChanges(await evidence.read_records(effect.zone), effect.changes)
-        for record, occlusion in after.written_in_vain(await _read_children(evidence, effect)):
+        for record, occlusion in after.written_but_hidden(await _read_children(evidence, effect)):
             text = f"{record} is not served, because it is {occlusion}; add it to the zone that answers for it"
             yield Concern(text, Severity.HIDDEN)
         if hidden := after.newly_hidden():

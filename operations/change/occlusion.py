@@ -67,7 +67,7 @@ class ZoneAfterChanges:
         after = [*self._kept, *self._written]
         self._before, self._after = _index(records), _index(after)
 
-    def written_in_vain(self, children: Sequence[StoredZone]) -> Iterator[tuple[Record, str]]:
+    def written_but_hidden(self, children: Sequence[StoredZone]) -> Iterator[tuple[Record, str]]:
         """Yield each written record that is hidden, with a text such as "below the delegation of sub.example.com".
 
         `children` are the zones below this one that the same servers have. They answer even without a delegation.

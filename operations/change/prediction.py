@@ -44,7 +44,7 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
         return Prediction()
     # These are slow to import, and most commands do not predict.
     from controllers.core.preview.dry_run import make_plan
-    from operations.change.predict.derived import has_followers, predict_derived
+    from operations.change.predict.derived import can_affect_derived, predict_derived
     from operations.change.predict.dry_run import parse_state
     from operations.change.predict.name_servers import reject_name_server_redirects
     from operations.change.predict.report import PlanReport
@@ -63,7 +63,7 @@ async def predict_changes(reader: Reader, changes: Sequence[Change]) -> Predicti
     plan = make_plan(before, after, [each.new.key for each in changes if each.new])
 
     derived = []
-    if has_followers(before, plan):
+    if can_affect_derived(before, plan):
         everything = parse_state({RECORD_SETS: stored}).record_sets
         old, new = replace(before, record_sets=everything), replace(before, record_sets={**everything, **written})
         derived = predict_derived(old, new, plan)

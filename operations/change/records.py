@@ -646,7 +646,7 @@ async def wait_for_changes(
 ) -> list[str]:
     """Wait until the result of `apply_changes` is served. Returns a message for each RecordSet that is not."""
     deleted = [each.record.manifest for each in changes if not each.new]
-    vacated = {name for each in changes if each.removes_records for name in _claimed_names(each.record.manifest)}
+    vacated = {name for each in changes if each.removes_records for name in _name_and_hostnames(each.record.manifest)}
 
     unresolved: list[Manifest] = []
 
@@ -656,7 +656,9 @@ async def wait_for_changes(
             return WaitState(True)
         # A replacement is in conflict until its predecessor is deleted.
         waiting = (
-            obj and not vacated.isdisjoint(_claimed_names(obj)) and summarize_status(obj) == Reason.RECORD_SET_CONFLICT
+            obj
+            and not vacated.isdisjoint(_name_and_hostnames(obj))
+            and summarize_status(obj) == Reason.RECORD_SET_CONFLICT
         )
         return replace(is_served(obj), terminal=False) if waiting else is_served(obj)
 
@@ -673,6 +675,6 @@ def _is_unresolved_alias(obj: Manifest) -> bool:
     return is_alias and summarize_status(obj) == Reason.PROVIDER_UNAVAILABLE
 
 
-def _claimed_names(obj: Manifest) -> tuple[str, ...]:
+def _name_and_hostnames(obj: Manifest) -> tuple[str, ...]:
     spec = obj["spec"]
     return spec["name"], *hostnames_of(spec["name"], spec["type"])

@@ -152,12 +152,12 @@ class Relatives:
         if cut not in self._holders:
             holders = defaultdict(set)
             for unit in self.parents if cut == APEX else self._units_of_child(cut):
-                for name, tenant in self._read_claims(unit):
+                for name, tenant in self._read_holders(unit):
                     holders[name].add(tenant)
             self._holders[cut] = holders
         return self._holders[cut]
 
-    def _read_claims(self, unit: ZoneUnit) -> Iterator[tuple[str, str]]:
+    def _read_holders(self, unit: ZoneUnit) -> Iterator[tuple[str, str]]:
         """Yield the names that a ZoneUnit's items claim, relative to this zone, each with its holder."""
         items = list(self._select_items(unit))
         if not items:

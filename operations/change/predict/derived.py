@@ -46,14 +46,14 @@ class DerivedChange:
         return {"zone": str(self.zone), "origin": self.origin, **lines}
 
 
-def has_followers(state: ClusterState, plan: DryRunPlan) -> bool:
+def can_affect_derived(state: ClusterState, plan: DryRunPlan) -> bool:
     """Return whether a change can affect derived records. Only then does `predict_derived` need all RecordSets."""
-    return bool(_followers(state, plan) or find_delegated(state, state, plan))
+    return bool(_deriving_zones(state, plan) or find_delegated(state, state, plan))
 
 
 def predict_derived(before: ClusterState, after: ClusterState, plan: DryRunPlan) -> list[DerivedChange]:
     """Return the changes to derived records that `plan` causes directly, without those that are already due."""
-    zones = {*_followers(before, plan), *_followers(after, plan)}
+    zones = {*_deriving_zones(before, plan), *_deriving_zones(after, plan)}
     domains = find_delegated(before, after, plan)
     changes = set(_predict(after, zones, domains, plan))
     return sorted(changes.difference(_predict(before, zones, domains))) if changes else []
@@ -70,7 +70,7 @@ def _predict(
         yield from _describe(parent, old, new)
 
 
-def _followers(state: ClusterState, plan: DryRunPlan) -> list[ObjectKey]:
+def _deriving_zones(state: ClusterState, plan: DryRunPlan) -> list[ObjectKey]:
     namespaces = {each.key.namespace for each in plan.zones}
     zones = (zone for zone in state.zones.values() if zone.meta.namespace in namespaces)
     return [zone.key for zone in zones if zone.spec.include is not None or zone.spec.reverse is not None]

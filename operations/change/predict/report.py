@@ -124,7 +124,7 @@ class PlanReport:
     @property
     def counts(self) -> Counter[str]:
         """Object counts by outcome. A Zone is counted only if the Zone object itself is affected."""
-        found = Counter({"rejected": len(self.rejections) + len(self._refusals)})
+        found = Counter({"rejected": len(self.rejections) + len(self._check_rejections)})
         for zone in self.plan.zones:
             parts: list[ZoneDiff | RecordSetDiff] = [zone, *zone.record_sets]
             found.update(_state_of(each) or each.action.value for each in parts)
@@ -170,7 +170,7 @@ class PlanReport:
         for manifest in self.ignored:
             yield f"ignored: {manifest.document.location}, {manifest.document.kind}: this kind does not affect zones"
         yield from (f"warning: {each}" for each in self._warnings)
-        yield from (f"rejected: {each}" for each in self._refusals)
+        yield from (f"rejected: {each}" for each in self._check_rejections)
         yield _format_summary(self.counts)
 
     def format_derived(self) -> Iterator[str]:
@@ -186,7 +186,7 @@ class PlanReport:
             entry = {"location": error.location, "object": error.display_name, "errors": list(error.messages)}
             owner = zones.get(rejection.zone) if rejection.zone is not None else None
             (owner["rejected"] if owner is not None else rejected).append(entry)
-        rejected += ({"location": "", "object": "", "errors": [each]} for each in self._refusals)
+        rejected += ({"location": "", "object": "", "errors": [each]} for each in self._check_rejections)
         names = ("create", "change", "delete", "rejected", "pending", "unchanged")
         return {
             "objects": [_object_to_json(each) for each in self._other_objects()],
@@ -206,7 +206,7 @@ class PlanReport:
         return [each.text for each in self.concerns if each.severity is not Severity.REJECTION]
 
     @property
-    def _refusals(self) -> list[str]:
+    def _check_rejections(self) -> list[str]:
         return [each.text for each in self.concerns if each.severity is Severity.REJECTION]
 
     def _other_objects(self) -> list[AdmittedManifest]:

@@ -33,7 +33,7 @@ async def review_plan(
     writes |= dry_run.writes
     concerns = await check_writes(reader, [each for key, each in writes.items() if key not in rejected], prediction)
 
-    plan = _with_refusals(plan, concerns)
+    plan = _with_check_rejections(plan, concerns)
     shown = summarize_plan(plan).rejections
     return plan, [each for each in concerns if each.rejected not in shown]
 
@@ -61,14 +61,14 @@ def _as_manifest(record_set: RecordSet | None) -> Manifest | None:
     return {"metadata": metadata, "spec": record_set.spec.dump()}
 
 
-def _with_refusals(plan: DryRunPlan, concerns: Sequence[Concern]) -> DryRunPlan:
+def _with_check_rejections(plan: DryRunPlan, concerns: Sequence[Concern]) -> DryRunPlan:
     """Mark the changes that the core controller would accept, but the provider would not make."""
-    refusals = {each.rejected: each.text for each in concerns if each.rejected}
+    messages = {each.rejected: each.text for each in concerns if each.rejected}
 
     def mark(diff: RecordSetDiff) -> RecordSetDiff:
-        if diff.key not in refusals or _is_rejection(diff.result):
+        if diff.key not in messages or _is_rejection(diff.result):
             return diff
-        result = condition_false(Reason.PROVIDER_INVALID_REQUEST, refusals[diff.key])
+        result = condition_false(Reason.PROVIDER_INVALID_REQUEST, messages[diff.key])
         return replace(diff, action=PlanAction.NONE, changes=(), result=result)
 
     zones = (replace(zone, record_sets=tuple(map(mark, zone.record_sets))) for zone in plan.zones)
