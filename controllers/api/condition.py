@@ -127,7 +127,7 @@ def find_unmet(conditions: Iterable[Condition]) -> list[Condition]:
     return [each for each in primary if each.status is not ConditionStatus.TRUE]
 
 
-def find_refusal(conditions: Iterable[Condition]) -> Condition | None:
+def find_provider_conflict(conditions: Iterable[Condition]) -> Condition | None:
     """Return the Programmed condition if it says that the provider has someone else's records in the way."""
     programmed = find_condition(conditions, ConditionType.PROGRAMMED)
     return programmed if programmed is not None and programmed.reason == Reason.PROVIDER_CONFLICT else None

@@ -23,7 +23,7 @@ from controllers.api.condition import (
     ProgrammedCause,
     Reason,
     find_condition,
-    find_refusal,
+    find_provider_conflict,
     is_condition_true,
 )
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
@@ -390,9 +390,9 @@ class UnitRecordSetStatus(CompactModel):
         return bool(self.provider.state or about_records)
 
     @property
-    def is_refusal(self) -> bool:
+    def is_refused(self) -> bool:
         """Whether the item has no records, because the provider has someone else's."""
-        return find_refusal(self.conditions) is not None and not self.has_records
+        return find_provider_conflict(self.conditions) is not None and not self.has_records
 
     def describes(self, item: UnitRecordSet) -> bool:
         """Return whether this is the result of `item`, and not of an earlier generation or a deleted predecessor."""
@@ -550,7 +550,9 @@ def is_rejected(conditions: Conditions) -> bool:
     return programmed is not None and programmed.reason in _REJECTIONS
 
 
-def holds_nothing(result: UnitRecordSetStatus, units: Sequence[ZoneUnit], at_name: Sequence[UnitRecordSet]) -> bool:
+def is_rejected_without_records(
+    result: UnitRecordSetStatus, units: Sequence[ZoneUnit], at_name: Sequence[UnitRecordSet]
+) -> bool:
     """Return whether a result proves that a request was refused, and that no records would go with it.
 
     A problem of the whole zone or of its ownership records proves nothing: the records may be the item's own.
@@ -563,8 +565,8 @@ def holds_nothing(result: UnitRecordSetStatus, units: Sequence[ZoneUnit], at_nam
     status = next((unit.status for unit in units if unit.spec.part == 0), None)
     if status is None or status.zone is None or _has_predecessor(result.key, at_name):
         return False
-    if result.is_refusal:  # The provider keeps this result while it cannot list the zone.
-        return find_refusal(status.zone.conditions) is None
+    if result.is_refused:  # The provider keeps this result while it cannot list the zone.
+        return find_provider_conflict(status.zone.conditions) is None
     # A provider that keeps no state of an item's records reports these reasons for live ones too.
     if not traits_of(units[0].spec.provider.name).reports_owned_records:
         return False

@@ -9,7 +9,7 @@ from enum import StrEnum
 from functools import partial
 from typing import Final
 
-from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, find_refusal
+from controllers.api.condition import AdvisoryType, ConditionStatus, ConditionType, find_provider_conflict
 from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, PROVIDERS, RECORD_SETS, ZONES
 from controllers.api.provider import parse_provider
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
@@ -233,7 +233,7 @@ def _find_delegation_warnings(deletion: Deletion) -> Iterator[str]:
 
 def is_name_taken(zone: StoredZone) -> bool:
     """Return whether a Zone has no zone at its provider, because one with its domain exists there already."""
-    is_conflict = find_refusal(zone.status.conditions) is not None
+    is_conflict = find_provider_conflict(zone.status.conditions) is not None
     has_zone = bool(zone.status.name_servers or zone.spec.adoption)
     traits = traits_of(zone.spec.provider.name)
     creates_remote_zones = bool(traits.creates_zones) and traits.keeps_zone_after_deletion

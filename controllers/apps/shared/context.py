@@ -15,7 +15,14 @@ from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import RecordWithdrawal
 from controllers.api.zone import Zone, other_place
 from controllers.api.zone_class import ZoneClass
-from controllers.api.zone_unit import ZoneUnit, holds_nothing, is_published, is_rejected, items_of, results_of
+from controllers.api.zone_unit import (
+    ZoneUnit,
+    is_published,
+    is_rejected,
+    is_rejected_without_records,
+    items_of,
+    results_of,
+)
 from controllers.apps.shared.backlog import SourceBacklog
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.generated.writes import Admit, leave_to_api_server
@@ -90,7 +97,10 @@ class AppContext:
         if other_place(zone) is not None:
             return False  # A moving zone may have the records at its other place.
         at_name = [item for item in items_of(units) if item.name == record_set.spec.name]
-        return any(each.key == record_set.key and holds_nothing(each, units, at_name) for each in results_of(units))
+        return any(
+            each.key == record_set.key and is_rejected_without_records(each, units, at_name)
+            for each in results_of(units)
+        )
 
     def invalid_zones_by_domain(self) -> dict[str, ObjectKey]:
         """Return the Zones that hold a domain and cannot be decoded. After a restart, only their ZoneUnits are cached."""

@@ -16,11 +16,11 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import NamedTuple
 
-from controllers.api.condition import Cause, ConditionType, find_refusal, is_condition_true
+from controllers.api.condition import Cause, ConditionType, find_provider_conflict, is_condition_true
 from controllers.api.derived import gives_way
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet, holds_nothing, with_deletion_request
+from controllers.api.zone_unit import UnitRecordSet, is_rejected_without_records, with_deletion_request
 from controllers.core.state.parts import MergedZoneUnit
 from kube.objects import ObjectKey
 
@@ -64,7 +64,7 @@ class Refusals:
     def is_refused(self, key: ObjectKey) -> bool:
         """Return whether the provider has refused an item, which has no records at any place."""
         result, copied = self.active.results.get(key), self.standby.results.get(key)
-        if key not in self.active.items or result is None or not result.is_refusal:
+        if key not in self.active.items or result is None or not result.is_refused:
             return False
         return copied is None or not copied.has_records
 
@@ -75,18 +75,18 @@ class Refusals:
         if key not in active.items or result is None or (copied is not None and copied.has_records):
             return False
         at_name = [active.items[each] for each in active.keys_at[active.items[key].name]]
-        return holds_nothing(result, active.units, at_name)
+        return is_rejected_without_records(result, active.units, at_name)
 
     def is_giving_way(self, claim: RecordSet, item: UnitRecordSet) -> bool:
         """Return whether a refused item is being deleted. The item cannot return, because the name may have a new holder."""
         if not item.deletion_requested:
             return False
-        return self.is_refused(item.key) or find_refusal(claim.status.conditions) is not None
+        return self.is_refused(item.key) or find_provider_conflict(claim.status.conditions) is not None
 
     def rank(self, claim: RecordSet, item: UnitRecordSet) -> Rank:
         """Return the precedence of a RecordSet, whose stored or proposed item is `item`."""
         conditions = self.active.results[item.key].conditions if self.is_refused(item.key) else claim.status.conditions
-        condition = find_refusal(conditions)
+        condition = find_provider_conflict(conditions)
         if condition is None and claim.key not in self.gave_way:
             return Rank(Refusal.NONE, False, False, claim.meta.creation_timestamp, claim.key)
         is_current = condition is not None and condition.observed_generation == claim.meta.generation

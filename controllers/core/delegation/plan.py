@@ -342,7 +342,7 @@ class _ParentPlanner:
             return True
         results = results_of(self._family.lookups.units_of(parent.key))
         # A refusal means that the provider has unmanaged NS records at the name.
-        return any(each.key == cut.key and (each.has_records or each.is_refusal) for each in results)
+        return any(each.key == cut.key and (each.has_records or each.is_refused) for each in results)
 
     def _evaluate_unmet_request(self, child: Child, target: Child | None) -> ConditionResult:
         if obstacle := self._find_obstacle():

@@ -10,7 +10,7 @@ from controllers.api.condition import (
     Condition,
     ConditionType,
     Reason,
-    find_refusal,
+    find_provider_conflict,
     is_condition_true,
 )
 from controllers.api.zone import Zone
@@ -30,7 +30,11 @@ def zone_conditions_at(place: MergedZoneUnit, zone: Zone) -> list[Condition]:
 def is_in_conflict(active: MergedZoneUnit, item: UnitRecordSet) -> bool:
     """Return whether someone else may have an item's name. Records shared with another owner do not count."""
     result = result_at(active, item)
-    return result is not None and find_refusal(result.conditions) is not None and result.cause is not Cause.SHARED
+    return (
+        result is not None
+        and find_provider_conflict(result.conditions) is not None
+        and result.cause is not Cause.SHARED
+    )
 
 
 def is_blocked_by_tracking(active: MergedZoneUnit, item: UnitRecordSet) -> bool:

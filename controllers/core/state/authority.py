@@ -379,7 +379,7 @@ class ZoneDirectory:
 
     def _refused_keys(self, unit: ZoneUnit) -> set[ObjectKey]:
         parts = (each for each in self.units_at(unit.spec.zone.domain_name) if _zone_key(each) == _zone_key(unit))
-        return {result.key for part in parts for result in part.status.record_sets if result.is_refusal}
+        return {result.key for part in parts for result in part.status.record_sets if result.is_refused}
 
     def _is_pending(self, zone: Zone) -> bool:
         """Return whether a Zone is about to acquire its domain. One that cannot be accepted reserves nothing."""

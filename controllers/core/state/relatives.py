@@ -173,7 +173,7 @@ class Relatives:
                 yield from ((each, holder) for each in claimed_names(name, item.type))
 
     def _holders_of(self, item: UnitRecordSet, result: UnitRecordSetStatus | None, unit: ZoneUnit) -> Iterator[str]:
-        if result is None or not result.is_refusal:
+        if result is None or not result.is_refused:
             yield item.tenant
         # While the provider retries a refused item, its result shows no refusal. So only records are proof.
         has_records = result is not None and result.has_records
@@ -190,7 +190,7 @@ class Relatives:
         for unit in self.parents:
             cut = self.zone.spec.domain_name.removesuffix(f".{unit.spec.zone.domain_name}")
             cuts = {item.key for item in unit.spec.record_sets if (item.name, item.type) == (cut, RecordType.NS)}
-            if cuts and any(each.key in cuts and each.is_refusal for each in unit.status.record_sets):
+            if cuts and any(each.key in cuts and each.is_refused for each in unit.status.record_sets):
                 return True
         return False
 

@@ -23,7 +23,7 @@ from controllers.api.condition import (
     condition_false,
     condition_unknown,
     find_condition,
-    find_refusal,
+    find_provider_conflict,
     find_unmet,
     is_condition_true,
     is_progress,
@@ -143,7 +143,7 @@ def _find_lasting_refusal(
     claim: RecordSet, acceptance: ConditionResult, in_unit: _StoredRecords | None
 ) -> Condition | None:
     """Return the provider's last refusal of a RecordSet that has given way to another. See `declaration.refusal`."""
-    refusal = find_refusal(claim.status.conditions)
+    refusal = find_provider_conflict(claim.status.conditions)
     if refusal is None or not is_active(claim):
         return None
     has_live_item = in_unit is not None and not in_unit.item.deletion_requested

@@ -469,8 +469,8 @@ def _is_still_valid(spec: ZoneUnitSpec, composed_from: ZoneUnit, latest: ZoneUni
 
 def _withdraws_accepted_item(spec: ZoneUnitSpec, composed_from: ZoneUnit, latest: ZoneUnit) -> bool:
     """Return whether `spec` deletes an item that was refused when it was composed, and no longer is."""
-    were_refused = {result.key for result in composed_from.status.record_sets if result.is_refusal}
-    are_refused = {result.key for result in latest.status.record_sets if result.is_refusal}
+    were_refused = {result.key for result in composed_from.status.record_sets if result.is_refused}
+    are_refused = {result.key for result in latest.status.record_sets if result.is_refused}
     accepted_since = were_refused - are_refused
     return any(item.deletion_requested and item.key in accepted_since for item in spec.record_sets)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from controllers.api.condition import AdvisoryType, ConditionStatus, find_condition, find_refusal
+from controllers.api.condition import AdvisoryType, ConditionStatus, find_condition, find_provider_conflict
 from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, is_usable
 from controllers.api.zone_tree import nearest_above, select_on_path
@@ -51,7 +51,7 @@ def _may_lead_to(parent: Zone, child: Zone, inputs: HostnameInputs) -> bool:
     # If the provider refuses our NS records, someone else maintains the delegation.
     cut = child.spec.domain_name.removesuffix(f".{parent.spec.domain_name}")
     at_cut = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, (parent.key, cut))
-    return any(each.spec.type is RecordType.NS and find_refusal(each.status.conditions) for each in at_cut)
+    return any(each.spec.type is RecordType.NS and find_provider_conflict(each.status.conditions) for each in at_cut)
 
 
 def _may_share_servers(child: Zone, parent: Zone, inputs: HostnameInputs) -> bool:

@@ -81,7 +81,7 @@ def is_heir(draft: Draft, claim: RecordSet, item: UnitRecordSet) -> bool:
     for key in draft.stored.keys_at.get(item.name, ()):
         old, result = draft.items.get(key) or draft.stored.items[key], draft.stored.results.get(key)
         # Copying a request that was evicted or refused gives no precedence.
-        was_rightful = old.allowed and not (result is not None and result.is_refusal)
+        was_rightful = old.allowed and not (result is not None and result.is_refused)
         if old.deletion_requested and was_rightful and is_answered_by(item, old):
             return True
     return False

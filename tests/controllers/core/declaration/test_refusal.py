@@ -7,10 +7,17 @@ from typing import Any
 
 import pytest
 
-from controllers.api.condition import Reason, find_refusal
+from controllers.api.condition import Reason, find_provider_conflict
 from controllers.api.group import EXTERNAL
 from controllers.api.record_set import RecordSetStatus
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, ZoneUnitStatus, holds_nothing, items_of
+from controllers.api.zone_unit import (
+    UnitRecordSet,
+    ZoneUnit,
+    ZoneUnitSpec,
+    ZoneUnitStatus,
+    is_rejected_without_records,
+    items_of,
+)
 from controllers.core.move.progress import live_items
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose
@@ -69,7 +76,7 @@ class ContestedZone(SharedZone):
         self.claims[text] = replace(claim, meta=replace(claim.meta, generation=claim.meta.generation + 1))
 
     def is_refused(self, text: str) -> bool:
-        return find_refusal(self.claims[text].status.conditions) is not None
+        return find_provider_conflict(self.claims[text].status.conditions) is not None
 
     def _write_statuses(self, composition: Composition) -> None:
         for text, claim in self.claims.items():
@@ -298,7 +305,7 @@ def test_denied_request_holds_nothing_only_if_the_provider_knows_its_records(
     zone.settle()
 
     unit = _unit_at(provider, zone)
-    assert holds_nothing(unit.status.record_sets[0], [unit], unit.spec.record_sets) is expected
+    assert is_rejected_without_records(unit.status.record_sets[0], [unit], unit.spec.record_sets) is expected
 
 
 def _unit_at(provider: str, zone: ContestedZone) -> ZoneUnit:
@@ -326,13 +333,13 @@ def _refused_unit(**result: Any) -> ZoneUnit:
 )
 def test_request_that_may_have_records_holds_them(result: dict[str, Any]) -> None:
     unit = _refused_unit(**result)
-    assert not holds_nothing(unit.status.record_sets[0], [unit], unit.spec.record_sets)
+    assert not is_rejected_without_records(unit.status.record_sets[0], [unit], unit.spec.record_sets)
 
 
 def test_refusal_proves_nothing_without_the_status_of_the_zone() -> None:
     unit = _refused_unit()
     unit = replace(unit, status=unit.status.model_copy(update={"zone": None}))
-    assert not holds_nothing(unit.status.record_sets[0], [unit], unit.spec.record_sets)
+    assert not is_rejected_without_records(unit.status.record_sets[0], [unit], unit.spec.record_sets)
 
 
 @pytest.mark.parametrize("is_same_tenant", [True, False])
@@ -342,4 +349,4 @@ def test_refused_request_holds_the_records_that_it_replaces(is_same_tenant: bool
     namespace = item.key.namespace if is_same_tenant else "other"
     fields = {"recordSetNamespace": namespace, "recordSetName": "earlier", "deletionRequested": True}
     leaving = UnitRecordSet.model_validate(item.model_dump(by_alias=True, exclude_none=True) | fields)
-    assert holds_nothing(unit.status.record_sets[0], [unit], [item, leaving]) is not is_same_tenant
+    assert is_rejected_without_records(unit.status.record_sets[0], [unit], [item, leaving]) is not is_same_tenant

@@ -99,7 +99,7 @@ def test_adoption_of_a_move_does_not_open_the_gate() -> None:
     assert (cluster.condition("v6").reason, listed(cluster)) == (Reason.PROVIDER_CONFLICT, set())
     result = cluster.entry("v6")
     assert result is not None
-    assert result.is_refusal, "it reserves nothing"
+    assert result.is_refused, "it reserves nothing"
 
 
 def test_live_name_stays_live_after_someone_adds_a_record() -> None:
