@@ -146,10 +146,10 @@ class HostnameEvents:
 
     def _announce(self, regarding: ObjectReference, event: _StateEvent, live: States, *, ends_problem: bool) -> None:
         # A new leader must not announce every hostname in the cluster again.
-        is_news = any(self._age_s(each) < min(ORDINARY_CHANGE_S, self._term_age_s()) for each in live.values())
+        is_recent = any(self._age_s(each) < min(ORDINARY_CHANGE_S, self._term_age_s()) for each in live.values())
         if ends_problem:
             self._context.recorder.event(regarding, EventType.NORMAL, event.reason, event.message)
-        elif is_news:
+        elif is_recent:
             self._context.recorder.routine_event(regarding, event.reason, event.message)
 
     def _remaining_wait_s(self, publication: Publication) -> float:

@@ -98,11 +98,11 @@ class RoutePlanner:
     def _find_gateway(self, parent: ParentRef) -> Gateway | None:
         """Return the Gateway that a reference leads to, if any. Raises _MalformedError."""
         if parent.kind == GATEWAYS.kind:
-            return _get_live(self._gateways, parent.key)
-        listener_set = _get_live(self._listener_sets, parent.key)
+            return _get_parent(self._gateways, parent.key)
+        listener_set = _get_parent(self._listener_sets, parent.key)
         if listener_set is None:
             return None
-        gateway = _get_live(self._gateways, listener_set.gateway)
+        gateway = _get_parent(self._gateways, listener_set.gateway)
         if gateway is None:
             return None
         labels, now = self._labels_of(parent.key.namespace), self._context.app.wall_clock()
@@ -129,7 +129,7 @@ class RoutePlanner:
             yield from routes.keys_by_index(_LISTENER_SET_INDEX, key)
 
 
-def _get_live(informer: Informer[P], key: ObjectKey) -> P | None:
+def _get_parent(informer: Informer[P], key: ObjectKey) -> P | None:
     """Return a parent unless it is missing or terminating. Raises _MalformedError."""
     found = informer.get(key)
     if found is None and key in informer.undecodable:

@@ -461,15 +461,15 @@ class _Parent:
         return name in self.hostnames and self.hostnames[name].acceptance is RouteAcceptance.UNKNOWN
 
     def find_origin(self, published: HostnameSpec) -> Origin | None:
-        return next(filter(self.is_behind, published.origins or ()), None)
+        return next(filter(self.matches_origin, published.origins or ()), None)
 
-    def is_behind(self, origin: Origin) -> bool:
+    def matches_origin(self, origin: Origin) -> bool:
         """Return whether an origin stands for this parent. A ListenerSet on another Gateway is another parent."""
         if _parent_of(origin) != str(self.ref):
             return False
         return self.gateway is None or origin.gateway == str(self.gateway.meta.key)
 
-    def is_awaited(self, name: str, published: HostnameSpec) -> bool:
+    def may_serve_soon(self, name: str, published: HostnameSpec) -> bool:
         """Return whether the parent gives a hostname no address, but may be about to."""
         if self.gateway is None:
             return True
@@ -667,7 +667,7 @@ class _RoutePlan:
         is_moving = self._is_moving(published)
         for origin in published.origins or ():
             parent = self._parents.get(_parent_of(origin))
-            if parent is not None and parent.is_behind(origin):
+            if parent is not None and parent.matches_origin(origin):
                 if lost := self._find_loss(parent, origin, published):
                     yield lost
             elif is_moving:
@@ -680,7 +680,7 @@ class _RoutePlan:
         parents = [
             each for each in self._parents.values() if each.evaluation.acceptance is not RouteAcceptance.REJECTED
         ]
-        if any(each.is_awaited(name, published) for each in parents):
+        if any(each.may_serve_soon(name, published) for each in parents):
             return True
         # A Gateway accepts a route as soon as it has a listener for one of the hostnames.
         lacks_listener = bool(parents) and not any(name in each.hostnames for each in parents)

@@ -198,7 +198,7 @@ def _merge_hostnames(requests: Sequence[DesiredHostname]) -> DesiredHostname:
     return replace(merged, discovered=merge_targets([each.discovered or each.targets for each in requests]))
 
 
-def _is_served(informer: Informer[Any]) -> bool:
+def _kind_exists(informer: Informer[Any]) -> bool:
     """Return whether the API server has a built-in kind. The embedded one has no Nodes or Pods."""
     return not isinstance(informer.persistent_error, NotFound | ResourceNotServed)
 
@@ -233,7 +233,7 @@ class ServicePlanner:
 
     def plan(self, service: Service, published: Published) -> DesiredEndpoint:
         """Compute a Service's endpoint from its `hostname` and `internal-hostname` annotations."""
-        related = [each for each in self._related.get(service.source, ()) if _is_served(each)]
+        related = [each for each in self._related.get(service.source, ()) if _kind_exists(each)]
         if service.has_hostnames and (kept := keep_while_unknown(related, published)):
             return kept
         annotations = service.annotations

@@ -154,7 +154,7 @@ class EndpointWriter:
             return Requeue(REJECTED_RETRY_S)
         key = endpoint_key(self._ref, owner.key)
         warnings = [*desired.warnings, *_target_warnings(desired, hostnames), *_status_warnings(existing)]
-        if (warnings or key in self._awaiting_targets) and self._zones.leave_out(key, spec, hostnames.requested):
+        if (warnings or key in self._awaiting_targets) and self._zones.is_left_out(key, spec, hostnames.requested):
             # The object is someone else's business. It will not take over the records of another one either.
             self._awaiting_targets.pop(key, None)
         else:

@@ -79,7 +79,7 @@ class SourceZones:
                 results[key] = previous[key]
         return results
 
-    def leave_out(self, endpoint: ObjectKey, spec: EndpointRecordSetSpec, hostnames: Iterable[str]) -> bool:
+    def is_left_out(self, endpoint: ObjectKey, spec: EndpointRecordSetSpec, hostnames: Iterable[str]) -> bool:
         """Return whether Zones contain some of a source's hostnames, and deliberately publish none of them."""
         inside = [each for each in hostnames if candidate_zones(each, self._of_domain)]
         claims = (Claim.from_spec(endpoint, spec, each) for each in inside)

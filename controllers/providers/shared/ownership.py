@@ -190,8 +190,8 @@ class ZoneOwners:
         the ID, for example after a restore, the oldest owns it.
         """
         same_domain = self._units.by_index(DOMAIN_INDEX, unit.spec.zone.domain_name)
-        holders = (each for each in same_domain if self._holds(each, zone_id))
-        if min(holders, key=_precedence, default=unit).key != unit.key:
+        candidates = (each for each in same_domain if self._has_zone(each, zone_id))
+        if min(candidates, key=_precedence, default=unit).key != unit.key:
             return False
         self._reserved[unit.key] = unit.meta.uid, zone_id
         return True
@@ -200,7 +200,7 @@ class ZoneOwners:
         """Drop the reservation of a deleted ZoneUnit."""
         self._reserved.pop(key, None)
 
-    def _holds(self, unit: ZoneUnit, zone_id: str) -> bool:
+    def _has_zone(self, unit: ZoneUnit, zone_id: str) -> bool:
         return self._recorded_id(unit) == zone_id or self._reserved.get(unit.key) == (unit.meta.uid, zone_id)
 
 

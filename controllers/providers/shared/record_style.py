@@ -36,7 +36,7 @@ class AliasRequest:
     settings: Mapping[str, Any] = field(default_factory=dict)
 
 
-def _refuse_alias(request: AliasRequest) -> dict[str, Any]:
+def _reject_alias(request: AliasRequest) -> dict[str, Any]:
     raise UnsupportedAliasError(f"the provider has no aliases; use a CNAME, or the addresses of {request.target}")
 
 
@@ -51,7 +51,7 @@ class RecordStyle:
         rewrites_answers: Whether DNS answers differ from the values in a RecordSet's spec.
     """
 
-    build_alias: Callable[[AliasRequest], dict[str, Any]] = _refuse_alias
+    build_alias: Callable[[AliasRequest], dict[str, Any]] = _reject_alias
     min_ttl_s: int = 0
     max_ttl_s: int = MAX_TTL_S
     automatic_ttl_options: Mapping[str, Any] = field(default_factory=dict)

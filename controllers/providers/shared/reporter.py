@@ -140,7 +140,7 @@ class StatusReporter:
         """Return a part's status, including the writes of this reconcile."""
         return self._get_stored(part).status
 
-    def is_echo(self, old: ZoneUnit, new: ZoneUnit) -> bool:
+    def is_own_status_write(self, old: ZoneUnit, new: ZoneUnit) -> bool:
         """Return whether a part has only received the status that was last computed for it."""
         state = self._states.get(new.spec.zone.place_key)
         if state is None or state.update is None or old.status == new.status:

@@ -143,7 +143,11 @@ class ZoneUnitReconciler:
 
     def is_own_status(self, change: Change[ZoneUnit]) -> bool:
         """Return whether an event only shows a status that this reconciler has written."""
-        return change.old is not None and change.new is not None and self._reporter.is_echo(change.old, change.new)
+        return (
+            change.old is not None
+            and change.new is not None
+            and self._reporter.is_own_status_write(change.old, change.new)
+        )
 
     async def report_error(self, key: ObjectKey, message: str) -> None:
         """Report on the zone that its reconciles keep failing. Raises KubeError."""
@@ -324,7 +328,7 @@ class ZoneUnitReconciler:
             outcome.rollout,
             outcome.publication.manifest,
             outcome.decision.unknown_ttl_s,
-            self._health[view.key].standby_values,
+            self._health[view.key].unserved_values,
         )
 
     async def _report(self, view: HostedView, main: ZoneUnit, outcome: _Outcome) -> None:

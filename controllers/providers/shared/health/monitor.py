@@ -149,7 +149,7 @@ class HealthMonitor:
         denial = self._checker.denial(subscription.target)
         if denial is not None:
             subscription.state, subscription.message = HealthState.NOT_CHECKED, denial.message
-        elif not self._has_room(subscription):
+        elif not self._fits_namespace_limit(subscription):
             self._over_limit[subscription.namespace][subscription] = None
             message = f"{LIMIT_REACHED} {self._config.namespace_limit} checks"
             subscription.state, subscription.message = HealthState.NOT_CHECKED, message
@@ -168,7 +168,7 @@ class HealthMonitor:
         in_use[target] -= 1
         if not in_use[target]:
             del in_use[target]
-            self._admit_waiting(namespace)
+            self._start_over_limit(namespace)
 
     def clear(self) -> None:
         """Drop all subscriptions at the end of a leadership term. The next leader reads the states from the status."""
@@ -198,7 +198,7 @@ class HealthMonitor:
             each.on_update()
         return Requeue(max(started_s + interval_s - self._clock(), 0.0))
 
-    def _has_room(self, subscription: Subscription) -> bool:
+    def _fits_namespace_limit(self, subscription: Subscription) -> bool:
         in_use = self._targets_by_namespace[subscription.namespace]
         return subscription.target in in_use or len(in_use) < self._config.namespace_limit
 
@@ -207,7 +207,7 @@ class HealthMonitor:
         others = self._subscriptions.setdefault(target, {})
         if subscription.state in (HealthState.PENDING, HealthState.NOT_CHECKED):
             # A new or renamed RecordSet must not send traffic to a server that is already known to be down.
-            known = self._find_neighbor(subscription)
+            known = self._find_same_target(subscription)
             subscription.state = known.state if known else HealthState.PENDING
             subscription.message = known.message if known else ""
             subscription.is_silent = known is not None and known.is_silent
@@ -216,7 +216,7 @@ class HealthMonitor:
         others[subscription] = None
         self._targets_by_namespace[subscription.namespace][target] += 1
 
-    def _find_neighbor(self, subscription: Subscription) -> Subscription | None:
+    def _find_same_target(self, subscription: Subscription) -> Subscription | None:
         """Return the oldest subscription to the same target from the same namespace.
 
         Another tenant's state cannot be trusted: its interval and thresholds can keep a value unhealthy for hours.
@@ -226,9 +226,9 @@ class HealthMonitor:
             return None
         return next(each for each in self._subscriptions[target] if each.namespace == namespace)
 
-    def _admit_waiting(self, namespace: str) -> None:
+    def _start_over_limit(self, namespace: str) -> None:
         for subscription in list(self._over_limit.get(namespace, ())):
-            if self._has_room(subscription):
+            if self._fits_namespace_limit(subscription):
                 del self._over_limit[namespace][subscription]
                 self._start(subscription)
                 subscription.on_update()

@@ -143,7 +143,7 @@ class ZoneHealth(Generic[ItemT]):
                     part_results[index] = replace(part_results[index], health=self.health_of(part.declared[index].key))
         return reported
 
-    def standby_values(self) -> dict[tuple[str, RecordType], list[str]]:
+    def unserved_values(self) -> dict[tuple[str, RecordType], list[str]]:
         """Return the values, by name and type, that are not served now but will be if the health changes."""
         return {
             (item.declared.source.name, item.policy.type): [
