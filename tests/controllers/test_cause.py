@@ -23,7 +23,7 @@ from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.record_set import RecordSet, RecordSetStatus
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnitStatus
 from controllers.apps.endpoint.status.state import _record_set_state
-from controllers.core.declaration.refusal import Refusals
+from controllers.core.declaration.refused import RefusedItems
 from controllers.core.delegation.plan import _find_failure
 from controllers.core.move.progress import Backlog, is_blocked_by_tracking, is_in_conflict
 from controllers.core.state.parts import MergedZoneUnit, build_item
@@ -83,7 +83,7 @@ def decide(programmed: ConditionResult) -> set[str]:
     backlog.update(zone(), place_of(CLAIM), place)
 
     rival = record_set("rival", namespace="blog")
-    refusals = Refusals(ZONE.namespace, place, MergedZoneUnit.empty(), lambda _: claim, ())
+    refused_items = RefusedItems(ZONE.namespace, place, MergedZoneUnit.empty(), lambda _: claim, ())
 
     desired: Any = SimpleNamespace(spec=claim.spec, existing=claim, up_to_date=True, programmed=False)
     no_zone: Any = SimpleNamespace(zone_for=lambda _: None, context=None)
@@ -96,7 +96,7 @@ def decide(programmed: ConditionResult) -> set[str]:
         "name is contested": is_in_conflict(place, ITEM),
         "move awaits tracking": is_blocked_by_tracking(place, ITEM),
         "delegation fails": bool(_find_failure(claim)),
-        "gives way": bool(refusals.select_outranked(rival, build_item(rival), [ITEM.key])),
+        "gives way": bool(refused_items.select_outranked(rival, build_item(rival), [ITEM.key])),
         "request is refused": Plan(cast("Any", None), NO_RECORDS, blocked=programmed).is_refused,
         "hostname is frozen": hostname.state is HostnameState.FROZEN,
         "hostname names tracking": hostname.message == f"{TRACKING_BLOCKED}.",

@@ -6,7 +6,7 @@ IPv6 clients of `shop`. By adding `_acme-challenge.www`, `blog` would get a cert
 
 So a hostname belongs to the tenant with the oldest such record in the ZoneUnit. The Zone's namespace holds the names
 of the zone's name servers, and can add records to any hostname. Records that were published before they violated the
-rule stay, with a warning. For items that have no records, see `refusal`.
+rule stay, with a warning. For items that have no records, see `refused`.
 """
 
 from __future__ import annotations
@@ -33,16 +33,16 @@ MAX_LISTED_RECORD_SETS: Final = 5
 
 
 @dataclass(frozen=True, slots=True, order=True)
-class _Holder:
+class _HoldingItem:
     """A record set that claims a hostname. The oldest sorts first, and one without a RecordSet last."""
 
-    is_orphan: bool
+    lacks_claim: bool
     created: str
     key: ObjectKey
     tenant: str
     description: str
     is_terminating: bool
-    source: str | None
+    included_zone: str | None
 
 
 class HostnameIndex:
@@ -70,7 +70,7 @@ class HostnameIndex:
         self._inputs = inputs
         self._claim_of = claim_of
         self._name_servers = name_server_names(zone, inputs.zone_class)
-        self._holders: dict[str, list[_Holder]] = defaultdict(list)
+        self._holders: dict[str, list[_HoldingItem]] = defaultdict(list)
         self._last_tenants: dict[str, set[str]] = defaultdict(set)
         claims = (claim for claim in inputs.record_sets if self._needs_holders(claim, items))
         self._hostnames = {name for claim in claims for name in hostnames_of(claim.spec.name, claim.spec.type)}
@@ -88,31 +88,31 @@ class HostnameIndex:
     def add(self, item: UnitRecordSet) -> None:
         """Add an admitted record set."""
         claim = self._claim_of(item.key)
-        holder = _Holder(
-            is_orphan=claim is None,
+        holder = _HoldingItem(
+            lacks_claim=claim is None,
             created=claim.meta.creation_timestamp if claim is not None else "",
             key=item.key,
             tenant=item.tenant,
             description=f"RecordSet {item.key} ({item.type} at {item.name})",
             is_terminating=item.deletion_requested and item.key not in self._reserved,
-            source=included_from(claim),
+            included_zone=included_from(claim),
         )
-        for hostname in self._hostnames.intersection(self._claimed_hostnames(item)):
+        for hostname in self._hostnames.intersection(self._held_hostnames(item)):
             self._holders[hostname].append(holder)
 
     def add_deleted(self, item: UnitRecordSet) -> None:
         """Add a record set that has just gone. The item blocks nothing, and counts only for `is_newcomer`."""
-        for hostname in self._claimed_hostnames(item):
+        for hostname in self._held_hostnames(item):
             self._last_tenants[hostname].add(item.tenant)
 
     def find_conflicting(self, item: UnitRecordSet) -> list[ObjectKey]:
         """Return the items that other tenants have for the hostnames of a new one."""
-        holders = (holder for hostname in self._claimed_hostnames(item) for holder in self._current_holders(hostname))
+        holders = (holder for hostname in self._held_hostnames(item) for holder in self._current_holders(hostname))
         return [holder.key for holder in holders if holder.tenant != item.tenant]
 
     def remove(self, item: UnitRecordSet) -> None:
         """Remove a record set that has given way."""
-        for hostname in self._hostnames.intersection(self._claimed_hostnames(item)):
+        for hostname in self._hostnames.intersection(self._held_hostnames(item)):
             self._holders[hostname] = [holder for holder in self._holders[hostname] if holder.key != item.key]
 
     def is_newcomer(self, item: UnitRecordSet) -> bool:
@@ -122,7 +122,7 @@ class HostnameIndex:
         waiting for `www`. By age alone, `blog` would get the hostname.
         """
         # A challenge has two hostnames. Holding one of them gives no precedence for the other.
-        for hostname in self._claimed_hostnames(item):
+        for hostname in self._held_hostnames(item):
             tenants = {holder.tenant for holder in self._holders.get(hostname, ()) if not self._is_refused(holder.key)}
             tenants.update(self._last_tenants.get(hostname, ()))
             if tenants and item.tenant not in tenants:
@@ -159,36 +159,38 @@ class HostnameIndex:
         tenant, zone_owner = item.tenant, self._zone.meta.namespace
         if tenant == zone_owner:
             return
-        hostnames = self._claimed_hostnames(item)
+        hostnames = self._held_hostnames(item)
         if server := find_name_server(self._name_servers, item.name, item.type, hostnames):
             yield f"{server} is a name server of the zone, so it belongs to namespace {zone_owner}"
         for hostname in hostnames:
-            owner = min(self._current_holders(hostname), default=None)
-            if owner is None or owner.tenant == tenant:
+            oldest = min(self._current_holders(hostname), default=None)
+            if oldest is None or oldest.tenant == tenant:
                 continue
             # Copies can arrive in any order, and the included Zone has already checked the originals for conflicts.
-            is_same_source = owner.source is not None and owner.source == included_from(self._claim_of(item.key))
-            if not is_same_source:
-                yield f"The hostname {hostname} belongs to namespace {owner.tenant}, which has {owner.description}"
+            is_same_zone = oldest.included_zone is not None and oldest.included_zone == included_from(
+                self._claim_of(item.key)
+            )
+            if not is_same_zone:
+                yield f"The hostname {hostname} belongs to namespace {oldest.tenant}, which has {oldest.description}"
 
-    def _intruders(self, item: UnitRecordSet) -> Iterator[_Holder]:
+    def _intruders(self, item: UnitRecordSet) -> Iterator[_HoldingItem]:
         """Yield the records that other granted namespaces have for an item's hostname."""
         tenant = item.tenant
         if tenant == self._zone.meta.namespace:
             return  # The Zone's own condition warns its owner.
         welcome = (tenant, self._zone.meta.namespace)
-        for hostname in self._claimed_hostnames(item):
+        for hostname in self._held_hostnames(item):
             holders = sorted(self._current_holders(hostname))
             if holders and holders[0].tenant == tenant:
                 yield from (holder for holder in holders if holder.tenant not in welcome)
 
-    def _current_holders(self, hostname: str) -> list[_Holder]:
+    def _current_holders(self, hostname: str) -> list[_HoldingItem]:
         holders = self._holders.get(hostname, [])
         if self._inputs.has_atomic_replacement:  # A terminating item can be replaced at once.
             return [holder for holder in holders if not holder.is_terminating]
         return holders
 
-    def _claimed_hostnames(self, item: UnitRecordSet) -> tuple[str, ...]:
+    def _held_hostnames(self, item: UnitRecordSet) -> tuple[str, ...]:
         """Return the hostnames that an item claims.
 
         The challenges of the Zone's owner and of a central ACME client claim none. Otherwise, `cert-manager` could not

@@ -7,7 +7,7 @@ belong to. In the examples, namespace `platform` owns the Zone, and `shop` and `
   even if that RecordSet is older. Otherwise, a new grant for `blog` could take a live name from `shop`. Age decides
   only between RecordSets that have no item yet.
 - Two kinds of items can be displaced: a derived record that gives way, such as an automatic PTR record, and an item
-  that the provider has refused (see `refusal`).
+  that the provider has refused (see `refused`).
 - A CNAME excludes other types at its name (RFC 1034 section 3.6.2), unless the Provider disables that rule.
 - A new record must not hide, or be hidden by, another namespace's records through a zone cut (RFC 1034 section
   4.2.1) or an empty non-terminal that masks a wildcard (RFC 4592 section 2.2.2). For example, if `blog` could
@@ -243,8 +243,8 @@ class OcclusionIndex:
         Suppose that the Zone `public` admitted the `x.www` of `blog`, and later the `*` of `shop`. The copies can reach
         the Zone `internal` in the opposite order, in which a second check would reject `x.www`.
         """
-        source = included_from(self._claim_of(item.key))
-        return source is not None and source == included_from(self._claim_of(other.key))
+        origin = included_from(self._claim_of(item.key))
+        return origin is not None and origin == included_from(self._claim_of(other.key))
 
     def _is_from_zone_owner(self, item: UnitRecordSet) -> bool:
         return item.tenant == self._zone.meta.namespace

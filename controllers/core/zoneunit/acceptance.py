@@ -28,7 +28,7 @@ from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.conversion import migrate_storage_version
 from controllers.core.zoneunit.deletion import can_undelete, zone_deleting
 from controllers.core.zoneunit.draft import Draft, ZoneState
-from controllers.core.zoneunit.single_unit import MERGING, find_merge_obstacle
+from controllers.core.zoneunit.single_unit import MERGING, merge_blocked_reason
 
 
 def with_pending_claims(inputs: ZoneInputs, cache: CompositionCache) -> ZoneInputs:
@@ -118,12 +118,12 @@ def _start_terminating(draft: Draft) -> Draft:
 
 def _start_merging(draft: Draft, migrated: MergedZoneUnit, payloads: Converted) -> Draft:
     """Merge the parts of a zone that must have one ZoneUnit. Until that is possible, the Zone is rejected."""
-    obstacle = find_merge_obstacle(draft.inputs, draft.current)
+    blocked_reason = merge_blocked_reason(draft.inputs, draft.current)
     # A provider that takes each part for the whole zone reports records as Programmed that it has since removed.
     draft.stale_results.update(draft.current.items)
-    draft.write_error = condition_unknown(Reason.RECONCILING, (obstacle or MERGING).message)
-    if obstacle is not None:
-        return _start_rejected(draft, obstacle)
+    draft.write_error = condition_unknown(Reason.RECONCILING, (blocked_reason or MERGING).message)
+    if blocked_reason is not None:
+        return _start_rejected(draft, blocked_reason)
     draft.state = ZoneState.MERGING
     draft.zone_result = MERGING
     draft.report_on_all(MERGING)

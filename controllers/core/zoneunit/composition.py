@@ -74,7 +74,7 @@ class Composition:
             parts=draft.parts,
             delete_units=draft.delete_units,
             zone_needs_finalizer=draft.zone_needs_finalizer,
-            needs_finalizer=draft.owners.union(key for key in terminating if key in draft.record_holds),
+            needs_finalizer=draft.keys_with_item.union(key for key in terminating if key in draft.record_holds),
             holds=(*draft.zone_holds, *draft.record_holds.values()),
             change_set=draft.change_set,
             inventory=draft.inventory,

@@ -536,7 +536,7 @@ class CoreReconciler:
         regarding = ObjectReference.from_meta(ref, claim.meta)
         related = ObjectReference.from_key(ZONES, inputs.key) if ref is not ZONES else None
         is_dynamic = DYNAMIC_LABEL in claim.meta.labels  # The client of a dynamic update has had its answer.
-        for condition in _find_news(claim.status, status):
+        for condition in _conditions_for_events(claim.status, status):
             message = summarize_condition(condition)
             if ref is not RECORD_SETS or not _is_routine(condition, claim.status.conditions):
                 self._recorder.event(regarding, _event_type(condition), condition.reason, message, related)
@@ -798,7 +798,7 @@ def _finalizer_retry_s(rejection: str) -> float:
     return POLL_S if rejection else BATCH_DELAY_S
 
 
-def _find_news(old: ClaimStatus, new: ClaimStatus) -> list[Condition]:
+def _conditions_for_events(old: ClaimStatus, new: ClaimStatus) -> list[Condition]:
     """Return the conditions that deserve an Event."""
     before: Sequence[Condition] = old.conditions
     if _block_cause(new) not in (None, _block_cause(old)):

@@ -50,7 +50,7 @@ def delete_items(draft: Draft) -> None:
             del draft.items[key]
     if draft.state is ZoneState.KEEPING_RECORDS:
         return
-    for key in draft.owners - draft.record_holds.keys():
+    for key in draft.keys_with_item - draft.record_holds.keys():
         if not is_active(draft.claims[key]):
             draft.request_deletion(key)
     if draft.state is ZoneState.TERMINATING:
@@ -58,27 +58,27 @@ def delete_items(draft: Draft) -> None:
 
 
 def _empty_terminating_zone(draft: Draft) -> None:
-    owners = _find_stored_owners(draft)
-    _accept_remaining(draft, owners)
-    if not owners or is_ready_for_parent(draft):
+    remaining = _find_with_stored_item(draft)
+    _accept_remaining(draft, remaining)
+    if not remaining or is_ready_for_parent(draft):
         # The remaining items go with the ZoneUnits, so deletion protection must see them as deletions.
         for key in draft.items:
             draft.request_deletion(key)
 
 
-def _find_stored_owners(draft: Draft) -> list[RecordSet]:
+def _find_with_stored_item(draft: Draft) -> list[RecordSet]:
     return [claim for key, claim in draft.claims.items() if key in draft.stored.items]
 
 
-def _accept_remaining(draft: Draft, owners: Sequence[RecordSet]) -> None:
+def _accept_remaining(draft: Draft, remaining: Sequence[RecordSet]) -> None:
     """Set the results of the RecordSets that have items in a terminating Zone.
 
     The endpoint controller deletes a generated RecordSet that is no longer accepted. So generated RecordSets are
     rejected only once all other RecordSets are terminating. If the Zone's deletion is cancelled before then, an Ingress
     of `shop` still holds `www`.
     """
-    is_kept_by_others = any(not claim.deleting and not is_kept_by_source(draft, claim.key) for claim in owners)
-    for claim in owners:
+    is_kept_by_others = any(not claim.deleting and not is_kept_by_source(draft, claim.key) for claim in remaining)
+    for claim in remaining:
         is_from_source = is_kept_by_source(draft, claim.key)
         if is_from_source and not is_kept_by_others:
             continue
@@ -105,7 +105,7 @@ def can_delete_units(draft: Draft) -> bool:
     if draft.zone_holds:
         return False
     if draft.state is ZoneState.TERMINATING:
-        return not _find_stored_owners(draft) or is_ready_to_switch(draft)
+        return not _find_with_stored_item(draft) or is_ready_to_switch(draft)
     return draft.state is ZoneState.KEEPING_RECORDS
 
 

@@ -12,7 +12,7 @@ from controllers.api.endpoint_group import LEAVING_ANNOTATION, RELEASED
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, with_deletion_request, with_disabled, with_released
-from controllers.core.declaration.refusal import Refusals
+from controllers.core.declaration.refused import RefusedItems
 from controllers.core.providercontract.conversion import Converted
 from controllers.core.state.inputs import ZoneInputs
 from controllers.core.state.parts import MergedZoneUnit
@@ -101,9 +101,9 @@ class Draft:
         return {unit.spec.part: unit.spec for unit in self.inputs.units}
 
     @property
-    def refusals(self) -> Refusals:
+    def refused_items(self) -> RefusedItems:
         cache = self.cache
-        return Refusals(
+        return RefusedItems(
             self.inputs.key.namespace,
             self.current,
             cache.standby,
@@ -113,7 +113,7 @@ class Draft:
         )
 
     @property
-    def owners(self) -> frozenset[ObjectKey]:
+    def keys_with_item(self) -> frozenset[ObjectKey]:
         """The RecordSets that have an item."""
         return frozenset(key for key in self.claims if key in self.items)
 
@@ -172,7 +172,7 @@ class Draft:
 
     def new_deletions(self) -> Iterator[UnitRecordSet]:
         """Yield the items whose deletion this draft requests. Unlike stored requests, these can still be undone."""
-        for key in self.owners:
+        for key in self.keys_with_item:
             item = self.items[key]
             if item.deletion_requested and not self.stored.items[key].deletion_requested:
                 yield item

@@ -15,7 +15,7 @@ from controllers.core.declaration.eviction import EVICTED, is_claim_evicted
 from controllers.core.declaration.hostname import HostnameIndex
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
 from controllers.core.declaration.record_rule import with_adoption_right
-from controllers.core.declaration.refusal import Rank
+from controllers.core.declaration.refused import Rank
 from controllers.core.state.empty_part import build_empty_part, with_main_fields
 from controllers.core.state.grant import GrantUsage
 from controllers.core.state.parts import WITHDRAWAL_BYTES, assign_parts
@@ -59,7 +59,7 @@ class ItemComposer:
         draft.additions = sort_by_age(claim for claim in draft.find_without_item() if is_active(claim))
         reserved = find_reserved(draft)
         hostnames = HostnameIndex(
-            self.zone, draft.inputs, draft.items, draft.find_claim, reserved, draft.refusals.is_refused
+            self.zone, draft.inputs, draft.items, draft.find_claim, reserved, draft.refused_items.is_refused
         )
         for item in find_vacated(draft, self._pending):
             hostnames.add_deleted(item)
@@ -77,9 +77,9 @@ class ItemComposer:
         """Return the keys of the existing items that are not converged."""
         items, converged = self.current.items, self.cache.converged
         claimed = [key for key in self.draft.claims if key in items]
-        has_orphans = len(claimed) + len(converged) < len(items)
+        has_items_without_claim = len(claimed) + len(converged) < len(items)
         # Only items without a RecordSet require a scan of the whole zone.
-        return [key for key in items if key not in converged] if has_orphans else claimed
+        return [key for key in items if key not in converged] if has_items_without_claim else claimed
 
     def _reconcile_item(self, key: ObjectKey) -> None:
         """Drop an existing item, request its deletion or evaluate its RecordSet."""
@@ -98,15 +98,15 @@ class ItemComposer:
             return
         # The name and type are immutable, so they differ only if the RecordSet was re-created.
         is_other_record = (claim.spec.name, claim.spec.type) != (item.name, item.type)
-        if is_other_record or may_be_replaced(draft, item) or self.draft.refusals.is_giving_way(claim, item):
+        if is_other_record or may_be_replaced(draft, item) or self.draft.refused_items.is_giving_way(claim, item):
             draft.request_deletion(key)
             message = f"Waiting for the previous {item.type} record set at {item.name} to be deleted."
             waiting = condition_unknown(Reason.RECONCILING, message)
             draft.results[key] = EVICTED if is_claim_evicted(claim, self.zone, draft.inputs.include.zone) else waiting
             return
-        self._evaluate_owner(claim, item)
+        self._evaluate_with_item(claim, item)
 
-    def _evaluate_owner(self, claim: RecordSet, item: UnitRecordSet) -> None:
+    def _evaluate_with_item(self, claim: RecordSet, item: UnitRecordSet) -> None:
         """Evaluate a RecordSet that already has an item. If it is rejected, the item keeps any records."""
         evaluated = self.cache.evaluate(claim, self.zone, self.draft.inputs)
         if isinstance(evaluated, ConditionResult):
@@ -114,8 +114,8 @@ class ItemComposer:
             if evaluated.reason is Reason.NOT_ALLOWED_BY_ZONE:
                 item = item.model_copy(update={"allowed": False})
                 # Any other rejection becomes a refusal once the provider has seen that the grant is gone.
-                if self.draft.refusals.is_refused(claim.key) and self.draft.refusals.holds_nothing(claim.key):
-                    item = self.draft.refusals.withdraw(item)
+                if self.draft.refused_items.is_refused(claim.key) and self.draft.refused_items.holds_nothing(claim.key):
+                    item = self.draft.refused_items.give_way(item)
             self.draft.items[claim.key] = with_adoption_right(item, claim, self.zone, self.draft.inputs)
             return
         self.draft.results[claim.key] = ACCEPTED
@@ -162,7 +162,7 @@ class ItemComposer:
                 self.draft.hold(Hold(claim.key, taken, POLL_S))
             else:
                 valid.append((claim, evaluated))
-        rank = self.draft.refusals.rank
+        rank = self.draft.refused_items.rank
         heirs = rank_heirs(self.draft, valid)
 
         def precedence(pair: tuple[RecordSet, UnitRecordSet]) -> tuple[bool, bool, float, Rank]:
@@ -215,13 +215,13 @@ class ItemComposer:
         )
         children = draft.inputs.authority.children
         usage = GrantUsage(self.zone, draft.inputs.labels_of, draft.items.values(), children, draft.inputs.include.zone)
-        refusals = self.draft.refusals
+        refused_items = self.draft.refused_items
         all_displaced = []
         for claim, evaluated in self._order_valid(additions, hostnames):
             conflicting = [] if gives_way(claim) else owners.find_conflicting(evaluated)
             derived = [key for key in conflicting if gives_way(self.draft.find_claim(key))]
             blocking = [*conflicting, *hostnames.find_conflicting(evaluated), *occlusion.find_conflicting(evaluated)]
-            refused = refusals.select_outranked(claim, evaluated, blocking)
+            refused = refused_items.select_outranked(claim, evaluated, blocking)
             displaced = [*derived, *refused]
             for key in refused:
                 hostnames.remove(draft.items[key])
@@ -235,7 +235,7 @@ class ItemComposer:
                     occlusion.add(draft.items[key])
                 continue
             for key in refused:
-                draft.items[key] = refusals.withdraw(draft.items[key])
+                draft.items[key] = refused_items.give_way(draft.items[key])
                 self.cache.progress.gave_way.add(key)
             for key in displaced:
                 draft.request_deletion(key)

@@ -86,16 +86,16 @@ def find_backlog(inputs: ZoneInputs, waiting: Sequence[ObjectKey], items: Collec
             backlog[claim.key] = tenant
 
     # The RecordSets that wait have been accepted together, so only the others can conflict with them.
-    rivals: dict[str, set[str]] = defaultdict(set)
+    tenants_by_subtree: dict[str, set[str]] = defaultdict(set)
     for key in claims.keys() - waiting:
-        rivals[_subtree_of(claims[key])].add(inputs.tenant_of(claims[key]))
+        tenants_by_subtree[_subtree_of(claims[key])].add(inputs.tenant_of(claims[key]))
     composed_names = {claim.spec.name for key, claim in claims.items() if key not in backlog}
 
     def is_independent(claim: RecordSet, tenant: str) -> bool:
         subtree = _subtree_of(claim)
         if subtree == APEX or claim.spec.name in composed_names:
             return False
-        return all(other == tenant for each in (subtree, APEX) for other in rivals.get(each, ()))
+        return all(other == tenant for each in (subtree, APEX) for other in tenants_by_subtree.get(each, ()))
 
     return {key for key, tenant in backlog.items() if is_independent(claims[key], tenant)}
 

@@ -124,8 +124,8 @@ def _record_set_conditions(
     generation = claim.meta.generation
     provider_conditions = _current_record_conditions(claim, acceptance, in_unit) if in_unit is not None else ()
     accepted = _accepted_condition(acceptance, provider_conditions, generation)
-    if not provider_conditions and (refusal := _find_lasting_refusal(claim, acceptance, in_unit)) is not None:
-        return accepted, refusal, claim.status.cause
+    if not provider_conditions and (conflict := _find_lasting_conflict(claim, acceptance, in_unit)) is not None:
+        return accepted, conflict, claim.status.cause
     if in_unit is None and not acceptance.accepted:
         return accepted, None, None
     if in_unit is None and claim.spec.disabled:  # No provider will see it, so the core controller's result is final.
@@ -139,19 +139,19 @@ def _record_set_conditions(
     return accepted, programmed, in_unit.cause if in_unit is not None and is_from_provider else None
 
 
-def _find_lasting_refusal(
+def _find_lasting_conflict(
     claim: RecordSet, acceptance: ConditionResult, in_unit: _StoredRecords | None
 ) -> Condition | None:
-    """Return the provider's last refusal of a RecordSet that has given way to another. See `declaration.refusal`."""
-    refusal = find_provider_conflict(claim.status.conditions)
-    if refusal is None or not is_active(claim):
+    """Return the provider's last refusal of a RecordSet that has given way to another. See `declaration.refused`."""
+    conflict = find_provider_conflict(claim.status.conditions)
+    if conflict is None or not is_active(claim):
         return None
     has_live_item = in_unit is not None and not in_unit.item.deletion_requested
     if not has_live_item and not acceptance.accepted:
-        return refusal
+        return conflict
     # It has its turn again. The provider is expected to give the same answer, unless the request has changed.
-    is_same_request = acceptance.accepted and refusal.observed_generation == claim.meta.generation
-    return refusal if is_same_request else None
+    is_same_request = acceptance.accepted and conflict.observed_generation == claim.meta.generation
+    return conflict if is_same_request else None
 
 
 def adds_only_progress(claim: RecordSet, status: RecordSetStatus) -> bool:

@@ -63,7 +63,7 @@ class UnitCapacity:
         return self._used_bytes
 
 
-def find_merge_obstacle(inputs: ZoneInputs, stored: MergedZoneUnit) -> ConditionResult | None:
+def merge_blocked_reason(inputs: ZoneInputs, stored: MergedZoneUnit) -> ConditionResult | None:
     """Return why a zone's unsupported parts must stay as they are, or None if they can be merged into part 0."""
     problem = (
         f"The zone has {len(inputs.units)} ZoneUnits, but {contracts_of(inputs)[1].label} does not set zoneUnit.parts."

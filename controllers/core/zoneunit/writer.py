@@ -464,10 +464,10 @@ def _is_still_valid(spec: ZoneUnitSpec, composed_from: ZoneUnit, latest: ZoneUni
     kept = {item.key for item in spec.record_sets}
     dropped = [item.key for item in latest.spec.record_sets if item.deletion_requested and item.key not in kept]
     merged, _ = MergedZoneUnit.empty().updated([latest])
-    return all(map(merged.is_deleted, dropped)) and not _withdraws_accepted_item(spec, composed_from, latest)
+    return all(map(merged.is_deleted, dropped)) and not _deletes_accepted_item(spec, composed_from, latest)
 
 
-def _withdraws_accepted_item(spec: ZoneUnitSpec, composed_from: ZoneUnit, latest: ZoneUnit) -> bool:
+def _deletes_accepted_item(spec: ZoneUnitSpec, composed_from: ZoneUnit, latest: ZoneUnit) -> bool:
     """Return whether `spec` deletes an item that was refused when it was composed, and no longer is."""
     were_refused = {result.key for result in composed_from.status.record_sets if result.is_refused}
     are_refused = {result.key for result in latest.status.record_sets if result.is_refused}

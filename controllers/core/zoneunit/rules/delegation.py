@@ -51,5 +51,5 @@ def hold_delegated_zone(draft: Draft) -> Iterator[Hold]:
     else:
         return
     # The provider's deletion policy decides later about the items that have no RecordSet.
-    for key in draft.items.keys() - draft.owners:
+    for key in draft.items.keys() - draft.keys_with_item:
         yield Hold(key)

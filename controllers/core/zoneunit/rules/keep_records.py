@@ -18,7 +18,7 @@ def hold_for_sources(draft: Draft) -> Iterator[Hold]:
     """Hold a child Zone until its sources have moved to the parent. The child's items show who holds each name."""
     if draft.state is not ZoneState.KEEPING_RECORDS or not draft.inputs.authority.parent_refs:
         return
-    if any(is_kept_by_source(draft, key) for key in draft.owners):
+    if any(is_kept_by_source(draft, key) for key in draft.keys_with_item):
         draft.report_on_all(zone_deleting(draft))  # A source gives up a RecordSet that is no longer accepted.
         yield Hold(ZONE)
 

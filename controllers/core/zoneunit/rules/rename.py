@@ -179,7 +179,7 @@ def hold_replaced_zone(draft: Draft) -> Iterator[Hold]:
     if replacement is None or draft.state is not ZoneState.TERMINATING or draft.delete_units:
         return
     needs_confirmation = any(hold.blocked_change is not None for hold in draft.zone_holds)
-    if not needs_confirmation and not draft.owners.isdisjoint(draft.record_holds):
+    if not needs_confirmation and not draft.keys_with_item.isdisjoint(draft.record_holds):
         message = f"Their records stay until Zone {replacement.key} has accepted them and takes over."
         yield Hold(ZONE, condition_unknown(Reason.RECONCILING, message))
 
@@ -195,7 +195,9 @@ def is_ready_to_switch(draft: Draft) -> bool:
     replacement = draft.inputs.replacement.zone
     if replacement is None:
         return False
-    return all(draft.claims[key].deleting and _is_covered(draft.items[key], replacement.stored) for key in draft.owners)
+    return all(
+        draft.claims[key].deleting and _is_covered(draft.items[key], replacement.stored) for key in draft.keys_with_item
+    )
 
 
 def _is_covered(item: UnitRecordSet, types_by_name: Mapping[str, set[RecordType]]) -> bool:

@@ -142,7 +142,7 @@ def _awaits_only_deletions(draft: Draft, claim: RecordSet) -> bool:
 
 
 def _can_be_displaced(draft: Draft, key: ObjectKey) -> bool:
-    return gives_way(draft.find_claim(key)) or draft.refusals.is_refused(key)
+    return gives_way(draft.find_claim(key)) or draft.refused_items.is_refused(key)
 
 
 def find_reserved(draft: Draft) -> set[ObjectKey]:
@@ -209,22 +209,22 @@ def _may_be_admitted_later(draft: Draft, claim: RecordSet) -> bool:
 
 def _match_deletions(draft: Draft, waiting: Iterable[RecordSet]) -> dict[ObjectKey, ObjectKey]:
     """Map each new deletion to a `waiting` RecordSet from the same source that would replace it."""
-    by_source: dict[_Source, list[RecordSet]] = defaultdict(list)
+    by_requester: dict[_Requester, list[RecordSet]] = defaultdict(list)
     for claim in waiting:
-        by_source[_source_of(claim)].append(claim)
+        by_requester[_requester_of(claim)].append(claim)
     matches = {}
     for item in draft.new_deletions():
         if not item.allowed:  # Without a grant, a namespace has no right to keep the name.
             continue
         if not draft.inputs.has_atomic_replacement and not is_generated(draft.claims[item.key]):
             continue
-        for claim in by_source[_source_of(draft.claims[item.key])]:
+        for claim in by_requester[_requester_of(draft.claims[item.key])]:
             if can_replace(claim.spec.type, item.type):
                 matches[item.key] = claim.key
     return matches
 
 
-class _Source(NamedTuple):
+class _Requester(NamedTuple):
     """The party that declares a name. A rejected RecordSet of `blog` must not delay a deletion by `shop`."""
 
     namespace: str
@@ -232,8 +232,8 @@ class _Source(NamedTuple):
     tenants: frozenset[str]
 
 
-def _source_of(claim: RecordSet) -> _Source:
-    return _Source(claim.meta.namespace, claim.spec.name, frozenset(possible_tenants(claim)))
+def _requester_of(claim: RecordSet) -> _Requester:
+    return _Requester(claim.meta.namespace, claim.spec.name, frozenset(possible_tenants(claim)))
 
 
 def _was_deleted_recently(claim: RecordSet, cutoff: str | None) -> bool:

@@ -25,7 +25,7 @@ from controllers.core.state.parts import MergedZoneUnit
 from kube.objects import ObjectKey
 
 
-class Refusal(IntEnum):
+class RefusedGeneration(IntEnum):
     """Which generation of a RecordSet the provider has refused last."""
 
     NONE = 0
@@ -36,7 +36,7 @@ class Refusal(IntEnum):
 class Rank(NamedTuple):
     """The precedence of a request. The lowest is the best."""
 
-    refusal: Refusal
+    refused_generation: RefusedGeneration
     is_refused_without_takeover: bool
     is_refused_without_right: bool
     """Of the refused requests, one that may adopt the records comes first. Otherwise, a grant gives no precedence."""
@@ -45,7 +45,7 @@ class Rank(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Refusals:
+class RefusedItems:
     """The refused items of a zone.
 
     Attributes:
@@ -88,23 +88,23 @@ class Refusals:
         conditions = self.active.results[item.key].conditions if self.is_refused(item.key) else claim.status.conditions
         condition = find_provider_conflict(conditions)
         if condition is None and claim.key not in self.gave_way:
-            return Rank(Refusal.NONE, False, False, claim.meta.creation_timestamp, claim.key)
+            return Rank(RefusedGeneration.NONE, False, False, claim.meta.creation_timestamp, claim.key)
         is_current = condition is not None and condition.observed_generation == claim.meta.generation
-        refusal = Refusal.THIS_GENERATION if is_current else Refusal.EARLIER_GENERATION
+        refused_generation = RefusedGeneration.THIS_GENERATION if is_current else RefusedGeneration.EARLIER_GENERATION
         may_adopt = item.may_adopt_in(self.zone_namespace)
         is_takeover = self.zone is not None and self.zone.spec.is_takeover(item.tenant, item.name, item.type)
-        return Rank(refusal, not is_takeover, not may_adopt, claim.meta.creation_timestamp, claim.key)
+        return Rank(refused_generation, not is_takeover, not may_adopt, claim.meta.creation_timestamp, claim.key)
 
     def select_outranked(
-        self, claim: RecordSet, item: UnitRecordSet, obstacles: Iterable[ObjectKey]
+        self, claim: RecordSet, item: UnitRecordSet, conflicting: Iterable[ObjectKey]
     ) -> list[ObjectKey]:
-        """Return the `obstacles` that the provider has refused, and that must give way to the new `item`."""
+        """Return the `conflicting` that the provider has refused, and that must give way to the new `item`."""
         if gives_way(claim) or not self._is_zone_working():
             return []
-        refused = (self.active.items[key] for key in sorted(set(obstacles)) if self.is_refused(key))
+        refused = (self.active.items[key] for key in sorted(set(conflicting)) if self.is_refused(key))
         return [other.key for other in refused if self._is_outranked(other, claim, item)]
 
-    def withdraw(self, item: UnitRecordSet) -> UnitRecordSet:
+    def give_way(self, item: UnitRecordSet) -> UnitRecordSet:
         """Return a refused item with the request to delete it."""
         # The deletion must not reach the records that the item has asked to adopt. Like an eviction, it is not `allowed`,
         # so its tenant cannot delay it.
@@ -117,8 +117,8 @@ class Refusals:
             return False
         if self._awaits_tracking(refused.key):
             return False
-        holder = self.claim_of(refused.key)
-        return holder is None or self.rank(claim, item) < self.rank(holder, refused)
+        refused_claim = self.claim_of(refused.key)
+        return refused_claim is None or self.rank(claim, item) < self.rank(refused_claim, refused)
 
     def _is_zone_working(self) -> bool:
         """While the whole zone has a problem, the provider refuses rightful requests too."""
