@@ -6,9 +6,9 @@ from dataclasses import replace
 
 from controllers.apps.endpoint.inputs import HostnameInputs
 from controllers.apps.endpoint.plan import (
+    EndpointConversionRequest,
     GeneratedRecordSet,
     HostnamePlan,
-    HostnameRequest,
     awaits_delegation,
     build_request,
     build_requests,
@@ -35,8 +35,10 @@ async def decide(inputs: HostnameInputs, convert: Converter, delay: DeletionDela
     return Decision.from_plans(inputs, [replace(first, previous=tuple(previous)), *others], delay)
 
 
-async def _plan(request: HostnameRequest | HostnamePlan, inputs: HostnameInputs, convert: Converter) -> HostnamePlan:
-    if isinstance(request, HostnameRequest):
+async def _plan(
+    request: EndpointConversionRequest | HostnamePlan, inputs: HostnameInputs, convert: Converter
+) -> HostnamePlan:
+    if isinstance(request, EndpointConversionRequest):
         request = await add_other_members(request, convert, inputs)
     if isinstance(request, HostnamePlan):
         return request

@@ -75,7 +75,7 @@ def find_frozen(existing: RecordSet, plans: Plans, inputs: HostnameInputs) -> Fr
         return None
 
     before = _place_with(earlier, zone, inputs) if earlier is not None else None
-    if before is None or before.hold is not None:
+    if before is None or before.blocked_by is not None:
         # If it is unclear whether the source has changed too, a user decides.
         endpoints = frozenset(each.key for each in inputs.sources)
     elif _would_keep(before, inputs.placement(zone), existing):
@@ -122,7 +122,7 @@ def _place_with(settings: SourceSettings, zone: Zone, inputs: HostnameInputs) ->
     views = [_with_sources(zone, settings.sources)]
     if settings.selected_elsewhere:
         views.append(_with_sources(zone, ZoneSources(select=settings.selected_elsewhere)))
-    return place(views[0], views, inputs.claims())
+    return place(views[0], views, inputs.source_requests())
 
 
 def _with_sources(zone: Zone, sources: ZoneSources | None) -> Zone:

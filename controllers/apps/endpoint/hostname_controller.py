@@ -28,7 +28,7 @@ from controllers.apps.endpoint.inputs import (
     owner_key,
 )
 from controllers.apps.endpoint.limit import MAX_HOSTNAMES_PER_NAMESPACE, HostnameLimit
-from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest
+from controllers.apps.endpoint.plan import EndpointConversionRequest, HostnamePlan
 from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.retirement import AddressRetirer
 from controllers.apps.endpoint.selection import deciding_zones
@@ -154,7 +154,9 @@ class HostnameController:
         for backlog in self._context.backlogs:
             backlog.prioritize(namespace)
 
-    async def _convert(self, turn: Turn, delays_s: list[float], request: HostnameRequest) -> EndpointConversionResult:
+    async def _convert(
+        self, turn: Turn, delays_s: list[float], request: EndpointConversionRequest
+    ) -> EndpointConversionResult:
         """Convert a hostname's targets. Conversion APIs cannot be watched, so a failure adds a retry to `delays_s`."""
         if request.input is None:
             return ()

@@ -32,7 +32,14 @@ from controllers.api.ttl import default_ttl_s
 from controllers.api.zone import Zone, find_zone_rejection, is_usable
 from controllers.api.zone_sources import SourceSettings
 from controllers.api.zone_tree import Servers
-from controllers.apps.endpoint.selection import Claim, Placement, deciding_zones, domain_suffixes, leave_to_child, place
+from controllers.apps.endpoint.selection import (
+    Placement,
+    SourceRequest,
+    deciding_zones,
+    domain_suffixes,
+    leave_to_child,
+    place,
+)
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, read_skipped_hostnames
 from kube.informer import Informer
@@ -162,9 +169,11 @@ class HostnameInputs:
         """Return what a Zone publishes for the hostname. The result stays the same for the whole reconcile."""
         if zone.key not in self.placed:
             if (child := self.find_child_in_other_view(zone)) is not None:
-                self.placed[zone.key] = leave_to_child(zone, child, self.claims())
+                self.placed[zone.key] = leave_to_child(zone, child, self.source_requests())
             else:
-                self.placed[zone.key] = place(zone, self.zones_for_domain(zone.spec.domain_name), self.claims())
+                self.placed[zone.key] = place(
+                    zone, self.zones_for_domain(zone.spec.domain_name), self.source_requests()
+                )
         return self.placed[zone.key]
 
     def find_child_in_other_view(self, zone: Zone) -> Zone | None:
@@ -189,8 +198,8 @@ class HostnameInputs:
             self.seen_children[zone.key] = self.context.children_in_other_views(zone)
         return self.seen_children[zone.key]
 
-    def claims(self) -> list[Claim]:
-        return [Claim.of(each, self.hostname) for each in self.sources]
+    def source_requests(self) -> list[SourceRequest]:
+        return [SourceRequest.of(each, self.hostname) for each in self.sources]
 
     def settings_of(self, zone: Zone) -> SourceSettings:
         """Return the settings by which a Zone selects sources."""
@@ -209,8 +218,8 @@ class HostnameInputs:
         """Return what another namespace requests for the hostname in a Zone."""
         endpoints = self.informers.endpoints.by_index(HOSTNAME_INDEX, (namespace, self.hostname))
         oldest_first = sorted(endpoints, key=lambda each: (each.meta.creation_timestamp, each.key))
-        claims = [Claim.of(each, self.hostname) for each in oldest_first]
-        return place(zone, self.zones_for_domain(zone.spec.domain_name), claims)
+        requests = [SourceRequest.of(each, self.hostname) for each in oldest_first]
+        return place(zone, self.zones_for_domain(zone.spec.domain_name), requests)
 
     def is_unwanted(self, record_set: RecordSet) -> bool:
         """Return whether no source lists the hostname, or the RecordSet's Zone takes nothing from those that do."""

@@ -54,7 +54,7 @@ class HostnameLimit:
         for refused in self._refused.get(key.namespace, {}).values():
             refused.discard(key)
         requested = _count([_requested_values(each, key.name) for each in inputs.sources])
-        if requested - counted > self._room(key.namespace):
+        if requested - counted > self._remaining(key.namespace):
             self._refused.setdefault(key.namespace, {}).setdefault(requested - counted, set()).add(key)
             return False
         # A smaller request frees nothing while a failure or a deletion leaves the larger RecordSets in place.
@@ -66,13 +66,13 @@ class HostnameLimit:
         """Return a refused hostname that would fit now. Call this after each `admit`, so that each wakes the next."""
         by_need = self._refused.get(namespace, {})
         for needed, refused in by_need.items():
-            if refused and needed <= self._room(namespace):
+            if refused and needed <= self._remaining(namespace):
                 return refused.pop()
         if not any(by_need.values()):
             self._refused.pop(namespace, None)
         return None
 
-    def _room(self, namespace: str) -> int:
+    def _remaining(self, namespace: str) -> int:
         return max(self._maximum - self._totals[namespace], 0)
 
     def _set_count(self, key: HostnameKey, count: int) -> None:

@@ -78,7 +78,7 @@ OPTIONAL_ANNOTATIONS: Final = (*COPIED_ANNOTATIONS, LEAVING_ANNOTATION, SELECTED
 
 
 @dataclass(frozen=True, slots=True)
-class HostnameRequest:
+class EndpointConversionRequest:
     """A conversion request for one hostname, with its Zone and the API to call. Without targets, `input` is None.
 
     `omits_own_targets` is set if `spec` has only the weighted members of other namespaces.
@@ -151,7 +151,7 @@ class HostnamePlan:
     """The desired RecordSets of a hostname in one Zone, or the failure that prevents publishing it.
 
     `previous` holds the desired state of its RecordSets in Zones that it is moving out of. `omits_own_targets` is as
-    in HostnameRequest.
+    in EndpointConversionRequest.
     """
 
     zone: Zone | None
@@ -184,7 +184,7 @@ _FAILURE_REASONS: Final = {
 }
 
 
-def build_requests(inputs: HostnameInputs) -> list[HostnameRequest | HostnamePlan]:
+def build_requests(inputs: HostnameInputs) -> list[EndpointConversionRequest | HostnamePlan]:
     """Return a conversion request or a failed plan for each Zone that publishes a hostname."""
     if invalid := _explain_invalid(inputs):
         return [invalid]
@@ -201,17 +201,17 @@ def _explain_invalid(inputs: HostnameInputs) -> HostnamePlan | None:
     return None
 
 
-def build_request(placement: Placement, inputs: HostnameInputs) -> HostnameRequest | HostnamePlan:
+def build_request(placement: Placement, inputs: HostnameInputs) -> EndpointConversionRequest | HostnamePlan:
     """Return the conversion request for a hostname in one Zone, or a plan that writes nothing."""
     zone, spec = placement.zone, placement.spec
-    if placement.hold is not None:
-        return _failed_plan(zone, _FAILURE_REASONS[placement.hold.reason], placement.hold.message)
+    if placement.blocked_by is not None:
+        return _failed_plan(zone, _FAILURE_REASONS[placement.blocked_by.reason], placement.blocked_by.message)
     if spec is None:
         return HostnamePlan(zone)
     api = _find_conversion_api(zone.spec.provider, inputs)
     if isinstance(api, EndpointFailure):
         return HostnamePlan(zone, failure=api)
-    return HostnameRequest(zone, api, spec, _conversion_input(spec, zone, inputs.default_ttl_s(zone)))
+    return EndpointConversionRequest(zone, api, spec, _conversion_input(spec, zone, inputs.default_ttl_s(zone)))
 
 
 def _find_conversion_api(provider: ProviderRef, inputs: HostnameInputs) -> ResourceRef | EndpointFailure:
@@ -236,7 +236,7 @@ def _find_conversion_api(provider: ProviderRef, inputs: HostnameInputs) -> Resou
 
 
 def plan_hostname(
-    request: HostnameRequest, converted: EndpointConversionResult, inputs: HostnameInputs
+    request: EndpointConversionRequest, converted: EndpointConversionResult, inputs: HostnameInputs
 ) -> HostnamePlan:
     """Plan a hostname's RecordSets from its conversion result."""
     zone = request.zone
@@ -255,7 +255,9 @@ def plan_hostname(
     return _plan_fragments(request, fragments, inputs)
 
 
-def _plan_fragments(request: HostnameRequest, fragments: Sequence[Fragment], inputs: HostnameInputs) -> HostnamePlan:
+def _plan_fragments(
+    request: EndpointConversionRequest, fragments: Sequence[Fragment], inputs: HostnameInputs
+) -> HostnamePlan:
     """Plan one RecordSet for each fragment. If one of them fails, the whole hostname does."""
     zone = request.zone
     # Check the grants before parsing any record data, so that a namespace without one cannot cause that work.
@@ -362,7 +364,7 @@ def plan_without_zone(source: ObjectKey, inputs: HostnameInputs) -> HostnamePlan
         zones = inputs.zones_for_domain(placements[0].zone.spec.domain_name)[:MAX_ZONES_PER_DOMAIN]
         willing = [each for each in zones if inputs.placement(each).verdicts[source].reason in PUBLISHED]
         children = filter(None, (inputs.find_child_in_other_view(each.zone) for each in placements))
-        return _explain_unusable([*children, *willing]) or _explain_refusals(placements, source)
+        return _explain_unusable([*children, *willing]) or _explain_verdicts(placements, source)
     message = "No Zone matches the hostname. Create a Zone for its domain."
     not_found = _failed_plan(None, EndpointReason.ZONE_NOT_FOUND, message)
     return _explain_unusable(candidate_zones(inputs.hostname, inputs.zones_for_domain)) or not_found
@@ -379,7 +381,7 @@ def _explain_unusable(zones: Sequence[Zone]) -> HostnamePlan | None:
     return None
 
 
-def _explain_refusals(placements: Sequence[Placement], endpoint: ObjectKey) -> HostnamePlan:
+def _explain_verdicts(placements: Sequence[Placement], endpoint: ObjectKey) -> HostnamePlan:
     verdicts = {each.zone.key: each.verdicts[endpoint] for each in placements}
     for each in verdicts.values():
         if each.reason is PlacementReason.NO_TARGETS:
@@ -422,9 +424,9 @@ def _build_record_set(
         "adoption": _adoption(zone, fragment, inputs),
     }
     spec = RecordSetSpec.model_validate(fields)
-    if (holder := _find_holder(zone, spec, inputs)) is not None:
-        name = holder.meta.name
-        spec = restate(spec, holder.spec) or spec
+    if (editable := _find_editable(zone, spec, inputs)) is not None:
+        name = editable.meta.name
+        spec = restate(spec, editable.spec) or spec
     else:
         name = _new_name(zone, fragment, inputs)
     return GeneratedRecordSet(
@@ -458,17 +460,17 @@ def _selected_annotation(placement: Placement, owner: ObjectKey) -> dict[str, st
     return {SELECTED_ANNOTATION: published[0].name} if published and owner not in published else {}
 
 
-def _find_holder(zone: Zone, spec: RecordSetSpec, inputs: HostnameInputs) -> RecordSet | None:
+def _find_editable(zone: Zone, spec: RecordSetSpec, inputs: HostnameInputs) -> RecordSet | None:
     """Return the RecordSet that already holds these records, unless it cannot be edited into `spec`."""
     identity = (inputs.namespace, (zone.key, spec.name), spec.type)
-    holders = []
+    candidates = []
     for each in inputs.record_sets:
         if each.deleting or (each.meta.namespace, record_key(each), each.spec.type) != identity:
             continue
         if zone.spec.accepts_provider(each.spec.provider) and restate(spec, each.spec) is not None:
-            holders.append(each)
+            candidates.append(each)
     return min(
-        holders, key=lambda each: (lost_conflict(each, inputs.context), each.meta.creation_timestamp), default=None
+        candidates, key=lambda each: (lost_conflict(each, inputs.context), each.meta.creation_timestamp), default=None
     )
 
 
@@ -533,8 +535,8 @@ def _answering_parents(plan: HostnamePlan, inputs: HostnameInputs) -> Iterator[Z
             continue
         name = inputs.hostname.removesuffix(f".{zone.spec.domain_name}")
         at_name = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, (zone.key, name))
-        is_held = any(not each.deleting and inputs.is_published(each) for each in at_name)
-        if is_held and not inputs.placement(zone).is_vacant:
+        has_published_records = any(not each.deleting and inputs.is_published(each) for each in at_name)
+        if has_published_records and not inputs.placement(zone).is_vacant:
             yield zone
 
 

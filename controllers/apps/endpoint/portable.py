@@ -13,16 +13,16 @@ from controllers.api.translation import PORTABLE_TTLS_S, depends_on_provider, tr
 from controllers.api.zone import other_place, pending_move
 from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
 from controllers.apps.endpoint.inputs import HostnameInputs
-from controllers.apps.endpoint.plan import HostnameRequest, build_request
+from controllers.apps.endpoint.plan import EndpointConversionRequest, build_request
 from controllers.apps.endpoint.routing import has_own_options
 from controllers.apps.endpoint.selection import Placement
 
-Converter = Callable[[HostnameRequest], Awaitable[EndpointConversionResult]]
+Converter = Callable[[EndpointConversionRequest], Awaitable[EndpointConversionResult]]
 
 
 async def convert_for_all_places(
-    request: HostnameRequest, convert: Converter, inputs: HostnameInputs
-) -> tuple[HostnameRequest, EndpointConversionResult]:
+    request: EndpointConversionRequest, convert: Converter, inputs: HostnameInputs
+) -> tuple[EndpointConversionRequest, EndpointConversionResult]:
     """Convert a hostname, and return the result with the request in whose provider's terms it is.
 
     If no form suits both places, this is the usual one, and the Zone's status reports that it cannot move.
@@ -46,13 +46,15 @@ async def convert_for_all_places(
     return min(forms, key=lambda form: _drawbacks(form[1], request.spec.options), default=(request, usual))
 
 
-def _alternatives(request: HostnameRequest, other: Place, inputs: HostnameInputs) -> Iterator[HostnameRequest]:
+def _alternatives(
+    request: EndpointConversionRequest, other: Place, inputs: HostnameInputs
+) -> Iterator[EndpointConversionRequest]:
     """Yield the requests to both providers, with and without aliases."""
     plain = request.spec.model_copy(update={"options": _without_aliases(request.spec.options)})
     for zone in (request.zone, replace(request.zone, spec=request.zone.spec.at(other))):
         for spec in (request.spec, plain):
             alternative = build_request(Placement(zone, spec=spec), inputs)
-            if isinstance(alternative, HostnameRequest):
+            if isinstance(alternative, EndpointConversionRequest):
                 yield alternative
 
 

@@ -132,16 +132,16 @@ class AddressRetirer:
 
     def observe_withdrawal(self, change: Change[RecordWithdrawal]) -> tuple[()]:
         """Record that a withdrawal has reached the cache. Enqueues nothing."""
-        for claim in (change.old, change.new):
-            if claim is not None:
-                zone = claim.spec.zone_ref.resolve_key(claim.meta.namespace)
+        for withdrawal in (change.old, change.new):
+            if withdrawal is not None:
+                zone = withdrawal.spec.zone_ref.resolve_key(withdrawal.meta.namespace)
                 self._uncached.get(zone, set()).discard(change.key)
         return ()
 
     async def _create_withdrawal(self, retired: RetiredAddress) -> None:
         """Create a withdrawal unless it is cached. An earlier one may have been deleted before the cache had it."""
-        claim = _withdrawal_manifest(retired)
-        key = ObjectKey.parse(claim)
+        manifest = _withdrawal_manifest(retired)
+        key = ObjectKey.parse(manifest)
         context = self._context
         if context.withdrawals.get(key) is not None:
             return
@@ -152,7 +152,7 @@ class AddressRetirer:
             return
         uncached.add(key)
         try:
-            await context.client.create(RECORD_WITHDRAWALS, claim)
+            await context.client.create(RECORD_WITHDRAWALS, manifest)
         except AlreadyExists:
             return
         except (Invalid, Forbidden, NotFound) as error:

@@ -101,7 +101,7 @@ def deciding_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zon
 
 
 @dataclass(frozen=True, slots=True)
-class Claim:
+class SourceRequest:
     """What one endpoint requests for a hostname. `origins` is empty if its source has not described itself yet."""
 
     endpoint: ObjectKey
@@ -111,16 +111,16 @@ class Claim:
     is_tls_only: bool
 
     @classmethod
-    def of(cls, endpoint: EndpointRecordSet, hostname: str) -> Claim:
-        claim, labels = cls.from_spec(endpoint.key, endpoint.spec, hostname), endpoint.meta.labels
-        if claim.origins or labels.get(MANAGED_BY_LABEL) in SOURCE_MANAGERS:
-            return claim
+    def of(cls, endpoint: EndpointRecordSet, hostname: str) -> SourceRequest:
+        request, labels = cls.from_spec(endpoint.key, endpoint.spec, hostname), endpoint.meta.labels
+        if request.origins or labels.get(MANAGED_BY_LABEL) in SOURCE_MANAGERS:
+            return request
         origin = Origin(kind=SourceKind.ENDPOINT_RECORD_SET)
-        return replace(claim, origins=(origin,), metadata=replace(claim.metadata, labels=labels))
+        return replace(request, origins=(origin,), metadata=replace(request.metadata, labels=labels))
 
     @classmethod
-    def from_spec(cls, endpoint: ObjectKey, spec: EndpointRecordSetSpec, hostname: str) -> Claim:
-        """Return a source's claim. A hostname that is not in the spec counts as skipped."""
+    def from_spec(cls, endpoint: ObjectKey, spec: EndpointRecordSetSpec, hostname: str) -> SourceRequest:
+        """Return a source's request. A hostname that is not in the spec counts as skipped."""
         own = spec.by_hostname.get(hostname) or HostnameSpec(hostname=hostname, origins=spec.skipped_origins)
         metadata = SourceMetadata(endpoint.namespace, spec.selector_results or {})
         return cls(endpoint, own, own.origins or (), metadata, hostname in (spec.tls_only_hostnames or ()))
@@ -134,8 +134,8 @@ class Claim:
     def has_lost_targets(self) -> bool:
         return any(each.lost_at for each in self.origins)
 
-    def only_from(self, origin: Origin) -> Claim:
-        """Return the claim as it would be if `origin` were its only origin."""
+    def only_from(self, origin: Origin) -> SourceRequest:
+        """Return the request as it would be if `origin` were its only origin."""
         spec = self.spec.model_copy(update={"targets": own_targets(origin, self.spec.targets or ())})
         return replace(self, spec=spec, origins=(origin,))
 
@@ -150,7 +150,7 @@ class Claim:
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """Whether a Zone publishes an endpoint's claim, and why. `targets` are those that the claim contributes."""
+    """Whether a Zone publishes an endpoint's request, and why. `targets` are those that the request contributes."""
 
     reason: PlacementReason
     message: str
@@ -165,105 +165,107 @@ class Placement:
 
     Attributes:
         spec: What to publish, or None if nothing is to be written.
-        hold: Why the Zone must keep the records that it has, if it must.
+        blocked_by: Why the Zone must keep the records that it has, if it must.
     """
 
     zone: Zone
     verdicts: Mapping[ObjectKey, Verdict] = field(default_factory=dict)
     spec: HostnameSpec | None = None
-    hold: Verdict | None = None
+    blocked_by: Verdict | None = None
 
     @property
     def is_vacant(self) -> bool:
         """Whether the hostname does not belong in the Zone."""
-        return self.spec is None and self.hold is None
+        return self.spec is None and self.blocked_by is None
 
 
-def place(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) -> Placement:
-    """Decide what a Zone publishes for a hostname. `claims` are in order of precedence."""
-    claims = [_narrow_to_provider(zone, _choose_targets(zone, each)) for each in claims]
-    return _place_targets(zone, zones_of_domain, _without_replaced_targets(zone, zones_of_domain, claims))
+def place(zone: Zone, zones_of_domain: Sequence[Zone], requests: Sequence[SourceRequest]) -> Placement:
+    """Decide what a Zone publishes for a hostname. `requests` are in order of precedence."""
+    requests = [_narrow_to_provider(zone, _choose_targets(zone, each)) for each in requests]
+    return _place_targets(zone, zones_of_domain, _without_replaced_targets(zone, zones_of_domain, requests))
 
 
-def _place_targets(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) -> Placement:
-    """Select and merge claims, without telling lost targets from others."""
-    claims = [_narrow_to_gateways(zone, zones_of_domain, each) for each in claims]
-    verdicts = {each.endpoint: _select(zone, zones_of_domain, each) for each in claims}
-    verdicts |= _find_undiscovered(zone, claims, verdicts)
+def _place_targets(zone: Zone, zones_of_domain: Sequence[Zone], requests: Sequence[SourceRequest]) -> Placement:
+    """Select and merge requests, without telling lost targets from others."""
+    requests = [_narrow_to_gateways(zone, zones_of_domain, each) for each in requests]
+    verdicts = {each.endpoint: _select(zone, zones_of_domain, each) for each in requests}
+    verdicts |= _find_undiscovered(zone, requests, verdicts)
     for verdict in verdicts.values():
         if verdict.reason in UNDECIDED:
-            return Placement(zone, verdicts, hold=verdict)
+            return Placement(zone, verdicts, blocked_by=verdict)
 
     admitted = []
-    for claim in claims:
-        if verdicts[claim.endpoint].reason in PUBLISHED:
-            verdict = verdicts[claim.endpoint] = _add_targets(zone, claim, verdicts[claim.endpoint])
+    for request in requests:
+        if verdicts[request.endpoint].reason in PUBLISHED:
+            verdict = verdicts[request.endpoint] = _add_targets(zone, request, verdicts[request.endpoint])
             if verdict.reason in PUBLISHED:
-                admitted.append(claim)
+                admitted.append(request)
     specs = []
-    for claim in admitted:
-        verdict = verdicts[claim.endpoint]
-        specs.append(claim.spec.model_copy(update={"targets": verdict.targets}))
-    preferred, hold = _apply_unusable(zone, admitted, _apply_precedence(admitted, specs, verdicts), verdicts)
-    if hold is not None:
-        return Placement(zone, verdicts, hold=hold)
+    for request in admitted:
+        verdict = verdicts[request.endpoint]
+        specs.append(request.spec.model_copy(update={"targets": verdict.targets}))
+    preferred, blocked_by = _apply_unusable(zone, admitted, _apply_precedence(admitted, specs, verdicts), verdicts)
+    if blocked_by is not None:
+        return Placement(zone, verdicts, blocked_by=blocked_by)
     return Placement(zone, verdicts, apply_defaults(merge_sources(preferred), zone) if preferred else None)
 
 
-def leave_to_child(zone: Zone, child: Zone, claims: Sequence[Claim]) -> Placement:
+def leave_to_child(zone: Zone, child: Zone, requests: Sequence[SourceRequest]) -> Placement:
     """Return the placement in a Zone whose child in another view has the hostname."""
     message = f"The hostname belongs to Zone {child.key}, which is in another view."
     verdict = Verdict(PlacementReason.NOT_SELECTED, message, is_in_child_zone=True)
-    return Placement(zone, {each.endpoint: verdict for each in claims})
+    return Placement(zone, {each.endpoint: verdict for each in requests})
 
 
-def explain_left_out(claim: Claim, zones_for_domain: Callable[[str], Sequence[Zone]]) -> str | None:
-    """Return why no Zone selects a claim, or None if one might."""
-    hostname = claim.spec.hostname
+def explain_left_out(request: SourceRequest, zones_for_domain: Callable[[str], Sequence[Zone]]) -> str | None:
+    """Return why no Zone selects a request, or None if one might."""
+    hostname = request.spec.hostname
     # A Zone with a problem counts too, because its sources are not left out on purpose.
     zones = candidate_zones(hostname, zones_for_domain) + deciding_zones(hostname, zones_for_domain)
     messages = []
     for key, zone in {each.key: each for each in zones}.items():
         views = zones_for_domain(zone.spec.domain_name)
-        verdict = _select(zone, views, _narrow_to_gateways(zone, views, claim))
+        verdict = _select(zone, views, _narrow_to_gateways(zone, views, request))
         if verdict.reason is not PlacementReason.NOT_SELECTED:
             return None
         messages.append(f"Zone {key}: {verdict.message}")
     return " ".join(messages) or None
 
 
-def _choose_targets(zone: Zone, claim: Claim) -> Claim:
+def _choose_targets(zone: Zone, request: SourceRequest) -> SourceRequest:
     if not _sources_of(zone).ignore_target_annotations:
-        return claim
-    spec = with_discovered_targets(claim.spec)
-    return replace(claim, spec=spec, origins=spec.origins or claim.origins)
+        return request
+    spec = with_discovered_targets(request.spec)
+    return replace(request, spec=spec, origins=spec.origins or request.origins)
 
 
 def _find_undiscovered(
-    zone: Zone, claims: Sequence[Claim], verdicts: Mapping[ObjectKey, Verdict]
+    zone: Zone, requests: Sequence[SourceRequest], verdicts: Mapping[ObjectKey, Verdict]
 ) -> dict[ObjectKey, Verdict]:
-    """Return a new verdict for each selected claim whose annotation the Zone would publish although it ignores them."""
+    """Return a new verdict for each selected request whose annotation the Zone would publish although it ignores them."""
     if not _sources_of(zone).ignore_target_annotations:
         return {}
     message = f"Zone {zone.key} ignores target annotations, but the source has not reported its own addresses."
-    selected = (each for each in claims if verdicts[each.endpoint].reason in PUBLISHED)
+    selected = (each for each in requests if verdicts[each.endpoint].reason in PUBLISHED)
     unknown = (each.endpoint for each in selected if is_discovery_unknown(each.spec, each.origins))
     return dict.fromkeys(unknown, Verdict(PlacementReason.SOURCE_UNKNOWN, message))
 
 
-def _narrow_to_provider(zone: Zone, claim: Claim) -> Claim:
-    claim = replace(claim, spec=without_tunnel_sets(claim.spec, zone))
+def _narrow_to_provider(zone: Zone, request: SourceRequest) -> SourceRequest:
+    request = replace(request, spec=without_tunnel_sets(request.spec, zone))
     # Unlike an annotation, the routing of a hand-written EndpointRecordSet is addressed to every provider.
-    is_hand_written = any(each.kind is SourceKind.ENDPOINT_RECORD_SET for each in claim.origins)
-    return claim if is_hand_written else replace(claim, spec=without_foreign_routing(claim.spec, zone))
+    is_hand_written = any(each.kind is SourceKind.ENDPOINT_RECORD_SET for each in request.origins)
+    return request if is_hand_written else replace(request, spec=without_foreign_routing(request.spec, zone))
 
 
-def _without_replaced_targets(zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim]) -> Sequence[Claim]:
+def _without_replaced_targets(
+    zone: Zone, zones_of_domain: Sequence[Zone], requests: Sequence[SourceRequest]
+) -> Sequence[SourceRequest]:
     """Remove the lost targets that another parent or source replaces in a Zone. See `lost.py`."""
-    if not any(each.has_lost_targets for each in claims):
-        return claims
-    offered = _find_replacements(zone, zones_of_domain, claims, among=None)
-    remaining = [_drop_replaced(zone, zones_of_domain, each, offered) for each in claims]
+    if not any(each.has_lost_targets for each in requests):
+        return requests
+    offered = _find_replacements(zone, zones_of_domain, requests, among=None)
+    remaining = [_drop_replaced(zone, zones_of_domain, each, offered) for each in requests]
     outcome = _place_targets(zone, zones_of_domain, remaining).spec
     if outcome is None:
         return remaining
@@ -271,18 +273,20 @@ def _without_replaced_targets(zone: Zone, zones_of_domain: Sequence[Zone], claim
     # A replacement can still give way to another target. Suppose that a lost parent has declared an IPv4 and an IPv6
     # address, and that another parent has an inferred IPv4 address. The declared IPv6 address stays and displaces the
     # inferred address, so the hostname would be left without an IPv4 address.
-    published = _find_replacements(zone, zones_of_domain, claims, among={each.value for each in outcome.targets or ()})
-    return [_drop_replaced(zone, zones_of_domain, each, published) for each in claims]
+    published = _find_replacements(
+        zone, zones_of_domain, requests, among={each.value for each in outcome.targets or ()}
+    )
+    return [_drop_replaced(zone, zones_of_domain, each, published) for each in requests]
 
 
 def _find_replacements(
-    zone: Zone, zones_of_domain: Sequence[Zone], claims: Sequence[Claim], *, among: set[str] | None
+    zone: Zone, zones_of_domain: Sequence[Zone], requests: Sequence[SourceRequest], *, among: set[str] | None
 ) -> Replacements:
     """Return the targets that can replace lost ones in a Zone. With `among`, no other targets count."""
     replacements = Replacements()
-    for claim in claims:
-        for origin in claim.origins:
-            part = claim.only_from(origin)
+    for request in requests:
+        for origin in request.origins:
+            part = request.only_from(origin)
             verdict = _select(zone, zones_of_domain, part)
             is_fallback = verdict.reason is PlacementReason.FALLBACK
             targets = _find_serving_targets(zone, part, verdict)
@@ -292,146 +296,148 @@ def _find_replacements(
     return replacements
 
 
-def _find_serving_targets(zone: Zone, claim: Claim, verdict: Verdict) -> list[EndpointTarget]:
-    """Return the targets with which a claim really serves its hostname in a Zone."""
-    if verdict.reason not in PUBLISHED or claim.spec.is_own_target:
+def _find_serving_targets(zone: Zone, request: SourceRequest, verdict: Verdict) -> list[EndpointTarget]:
+    """Return the targets with which a request really serves its hostname in a Zone."""
+    if verdict.reason not in PUBLISHED or request.spec.is_own_target:
         return []
     # An ACME solver answers only challenges, and nobody has confirmed the addresses of a restored source yet.
-    if claim.spec.standby or claim.spec.restored:
+    if request.spec.standby or request.spec.restored:
         return []
-    # The Zone's default targets are not the claim's own, so they do not show that the claim works.
-    own = {each.value for each in claim.spec.targets or ()}
-    return [each for each in _add_targets(zone, claim, verdict).targets if each.value in own]
+    # The Zone's default targets are not the request's own, so they do not show that the request works.
+    own = {each.value for each in request.spec.targets or ()}
+    return [each for each in _add_targets(zone, request, verdict).targets if each.value in own]
 
 
-def _drop_replaced(zone: Zone, zones_of_domain: Sequence[Zone], claim: Claim, replacements: Replacements) -> Claim:
-    """Return a claim without its replaced targets, and without the origins that have no other targets."""
-    if not claim.has_lost_targets:
-        return claim
+def _drop_replaced(
+    zone: Zone, zones_of_domain: Sequence[Zone], request: SourceRequest, replacements: Replacements
+) -> SourceRequest:
+    """Return a request without its replaced targets, and without the origins that have no other targets."""
+    if not request.has_lost_targets:
+        return request
     origins = []
     remaining: set[str] = set()
-    for origin in claim.origins:
-        part = claim.only_from(origin)
+    for origin in request.origins:
+        part = request.only_from(origin)
         is_fallback = _select(zone, zones_of_domain, part).reason is PlacementReason.FALLBACK
         kept = tuple(each.value for each in replacements.find_kept(part.spec, origin, is_fallback=is_fallback))
         if kept or not part.spec.targets:
             origins.append(origin.model_copy(update={"targets": kept}))
             remaining.update(kept)
-    spec = claim.spec.model_copy(
-        update={"targets": tuple(each for each in claim.spec.targets or () if each.value in remaining)}
+    spec = request.spec.model_copy(
+        update={"targets": tuple(each for each in request.spec.targets or () if each.value in remaining)}
     )
     if not origins:
         # The Zone's selectors still need an origin to match.
-        origins = [each.model_copy(update={"targets": ()}) for each in claim.origins]
-    return replace(claim, spec=spec, origins=tuple(origins))
+        origins = [each.model_copy(update={"targets": ()}) for each in request.origins]
+    return replace(request, spec=spec, origins=tuple(origins))
 
 
 def find_replaced_origins(
-    zones: Sequence[Zone], zones_for_domain: Callable[[str], Sequence[Zone]], claim: Claim
+    zones: Sequence[Zone], zones_for_domain: Callable[[str], Sequence[Zone]], request: SourceRequest
 ) -> list[Origin]:
     """Return the lost parents of a route that its other parents replace in each of `zones` that might publish them."""
     replaced: set[Origin] = set()
     needed: set[Origin] = set()
     for zone in zones:
         views = zones_for_domain(zone.spec.domain_name)
-        before = _narrow_to_provider(zone, _choose_targets(zone, claim))
+        before = _narrow_to_provider(zone, _choose_targets(zone, request))
         (after,) = _without_replaced_targets(zone, views, [before])
         remaining = {each.parent_key for each in after.origins}
-        for origin in claim.origins:
-            if _select(zone, views, claim.only_from(origin)).reason is PlacementReason.NOT_SELECTED:
+        for origin in request.origins:
+            if _select(zone, views, request.only_from(origin)).reason is PlacementReason.NOT_SELECTED:
                 continue
             if origin.parent_key in remaining:
                 needed.add(origin)
             else:
                 replaced.add(origin)
-    return [each for each in claim.origins if each in replaced and each not in needed]
+    return [each for each in request.origins if each in replaced and each not in needed]
 
 
 def _apply_unusable(
-    zone: Zone, claims: Sequence[Claim], specs: Sequence[HostnameSpec], verdicts: dict[ObjectKey, Verdict]
+    zone: Zone, requests: Sequence[SourceRequest], specs: Sequence[HostnameSpec], verdicts: dict[ObjectKey, Verdict]
 ) -> tuple[list[HostnameSpec], Verdict | None]:
     """Return the specs that the Zone's provider can publish, and why the hostname is frozen, if it is."""
-    usable, hold = [], None
-    for claim, spec in zip(claims, specs, strict=True):
+    usable, blocked_by = [], None
+    for request, spec in zip(requests, specs, strict=True):
         problem = find_unusable(spec, zone)
         if problem is not None and (spec.targets or spec.records):
-            hold = verdicts[claim.endpoint] = Verdict(PlacementReason.UNSUPPORTED_ANNOTATION, problem)
+            blocked_by = verdicts[request.endpoint] = Verdict(PlacementReason.UNSUPPORTED_ANNOTATION, problem)
         else:
             usable.append(without_unusable(spec))
     # A new member's mistake must not freeze the others, which other namespaces may be publishing.
     has_other_members = any(each.targets and each.options.is_weighted for each in usable)
-    return usable, None if has_other_members else hold
+    return usable, None if has_other_members else blocked_by
 
 
-def _narrow_to_gateways(zone: Zone, zones_of_domain: Sequence[Zone], claim: Claim) -> Claim:
-    """Return a route's claim with only the Gateways that a Zone selects, and their targets.
+def _narrow_to_gateways(zone: Zone, zones_of_domain: Sequence[Zone], request: SourceRequest) -> SourceRequest:
+    """Return a route's request with only the Gateways that a Zone selects, and their targets.
 
     A route can be attached to a public and an internal Gateway, whose addresses belong in different Zones.
     """
-    if len(claim.origins) < 2:
-        return claim
+    if len(request.origins) < 2:
+        return request
     by_reason: dict[PlacementReason, list[Origin]] = {}
-    for origin in claim.origins:
-        reason = _select(zone, zones_of_domain, replace(claim, origins=(origin,))).reason
+    for origin in request.origins:
+        reason = _select(zone, zones_of_domain, replace(request, origins=(origin,))).reason
         if reason in PUBLISHED and origin.targets == () and not defaults_of(zone).targets:
             reason = PlacementReason.NO_TARGETS
         by_reason.setdefault(reason, []).append(origin)
     selected = next((by_reason[each] for each in _GATEWAY_PRECEDENCE if each in by_reason), None)
     if selected is None:
-        return claim
+        return request
     declared = [each for each in selected if not each.inferred]
     origins = tuple(declared or selected)
-    targets = _merge_targets([own_targets(each, claim.spec.targets or ()) for each in origins])
-    return replace(claim, spec=claim.spec.model_copy(update={"targets": targets}), origins=origins)
+    targets = _merge_targets([own_targets(each, request.spec.targets or ()) for each in origins])
+    return replace(request, spec=request.spec.model_copy(update={"targets": targets}), origins=origins)
 
 
-def _filter_hostname(zone: Zone, claim: Claim) -> Verdict | None:
+def _filter_hostname(zone: Zone, request: SourceRequest) -> Verdict | None:
     """Return the verdict of a Zone that does not take the hostname, whatever its selectors say."""
     sources = _sources_of(zone)
-    if claim.is_tls_only and sources.ignore_ingress_tls:
+    if request.is_tls_only and sources.ignore_ingress_tls:
         return Verdict(PlacementReason.NOT_SELECTED, "spec.sources.ignoreIngressTLS leaves out hosts in spec.tls.")
     try:
-        is_allowed = allows_hostname(sources.hostnames, claim.spec.hostname)
+        is_allowed = allows_hostname(sources.hostnames, request.spec.hostname)
     except PatternError:  # The Zone has bypassed admission.
         return Verdict(PlacementReason.AMBIGUOUS, f"Zone {zone.key} has an invalid pattern in spec.sources.hostnames.")
     return None if is_allowed else Verdict(PlacementReason.NOT_SELECTED, "spec.sources.hostnames leaves out the name.")
 
 
-def _select(zone: Zone, zones_of_domain: Sequence[Zone], claim: Claim) -> Verdict:
+def _select(zone: Zone, zones_of_domain: Sequence[Zone], request: SourceRequest) -> Verdict:
     if len(zones_of_domain) > MAX_ZONES_PER_DOMAIN:
         message = f"{zone.spec.domain_name} has more than {MAX_ZONES_PER_DOMAIN} Zones. Delete some of them."
         return Verdict(PlacementReason.AMBIGUOUS, message)
-    if verdict := _filter_hostname(zone, claim):
+    if verdict := _filter_hostname(zone, request):
         return verdict
     sources = _sources_of(zone)
     if not sources.has_selectors:
-        return _select_by_default(zones_of_domain, claim)
+        return _select_by_default(zones_of_domain, request)
     for name, selectors, reason in (
         ("select", sources.select, PlacementReason.SELECTED),
         ("fallback", sources.fallback, PlacementReason.FALLBACK),
     ):
-        match = _match(selectors or (), zone, claim)
+        match = _match(selectors or (), zone, request)
         if match is Match.YES:
             return Verdict(reason, f"The source matches spec.sources.{name}.")
         if match is Match.UNKNOWN:
-            return _unknown_source(zone, claim)
-    return Verdict(PlacementReason.NOT_SELECTED, f"No selector in spec.sources matches {_describe(claim)}.")
+            return _unknown_source(zone, request)
+    return Verdict(PlacementReason.NOT_SELECTED, f"No selector in spec.sources matches {_describe(request)}.")
 
 
-def _select_by_default(zones_of_domain: Sequence[Zone], claim: Claim) -> Verdict:
+def _select_by_default(zones_of_domain: Sequence[Zone], request: SourceRequest) -> Verdict:
     """Decide for a Zone without selectors, which gets the sources that no other Zone names."""
     # A rejected or terminating Zone counts too. Its sources must not become public because it has a problem.
     for other in zones_of_domain:
         specific = [each for each in _sources_of(other).select or () if each != MATCH_ALL]
-        match = _match(specific, other, claim)
+        match = _match(specific, other, request)
         if match is Match.YES:
             message = f"It has no selector, and Zone {other.key} selects the source."
             return Verdict(PlacementReason.NOT_SELECTED, message, is_selected_elsewhere=True)
         if match is Match.UNKNOWN:
-            return _unknown_source(other, claim)
+            return _unknown_source(other, request)
     writable = [each for each in zones_of_domain if is_usable(each) and each.spec.read_only_reason is None]
     conflicting_zones = [
-        each.key for each in writable if not _sources_of(each).has_selectors and not _filter_hostname(each, claim)
+        each.key for each in writable if not _sources_of(each).has_selectors and not _filter_hostname(each, request)
     ]
     if len(conflicting_zones) > 1:
         names = format_list(sorted(conflicting_zones), MAX_LISTED)
@@ -440,26 +446,28 @@ def _select_by_default(zones_of_domain: Sequence[Zone], claim: Claim) -> Verdict
     return Verdict(PlacementReason.DEFAULT, "It has no selector, and no other Zone selects the source.")
 
 
-def _unknown_source(zone: Zone, claim: Claim) -> Verdict:
+def _unknown_source(zone: Zone, request: SourceRequest) -> Verdict:
     message = (
-        f"The selectors of Zone {zone.key} cannot be applied, because the source of EndpointRecordSet {claim.endpoint} "
+        f"The selectors of Zone {zone.key} cannot be applied, because the source of EndpointRecordSet {request.endpoint} "
         "has not been compared with them."
     )
     return Verdict(PlacementReason.SOURCE_UNKNOWN, message)
 
 
-def _match(selectors: Sequence[SourceSelector], zone: Zone, claim: Claim) -> Match:
+def _match(selectors: Sequence[SourceSelector], zone: Zone, request: SourceRequest) -> Match:
     if MATCH_ALL in selectors:
         return Match.YES
-    if selectors and not claim.origins:
+    if selectors and not request.origins:
         return Match.UNKNOWN
     namespace = zone.meta.namespace
-    matches = (match_origin(each, namespace, origin, claim.metadata) for each in selectors for origin in claim.origins)
+    matches = (
+        match_origin(each, namespace, origin, request.metadata) for each in selectors for origin in request.origins
+    )
     return max(matches, default=Match.NO)
 
 
-def _describe(claim: Claim) -> str:
-    origin = claim.origins[0]
+def _describe(request: SourceRequest) -> str:
+    origin = request.origins[0]
     if origin.gateway:
         return f"this {origin.kind} of Gateway {origin.gateway}"
     return f"this {origin.kind} of class {origin.ingress_class}" if origin.ingress_class else f"this {origin.kind}"
@@ -469,40 +477,40 @@ def _sources_of(zone: Zone) -> ZoneSources:
     return zone.spec.sources or ALL_SOURCES
 
 
-def _add_targets(zone: Zone, claim: Claim, verdict: Verdict) -> Verdict:
-    """Add the claim's targets, or else the Zone's, to a verdict, without the addresses that the Zone excludes."""
+def _add_targets(zone: Zone, request: SourceRequest, verdict: Verdict) -> Verdict:
+    """Add the request's targets, or else the Zone's, to a verdict, without the addresses that the Zone excludes."""
     defaults = defaults_of(zone)
-    targets = claim.spec.targets or ()
+    targets = request.spec.targets or ()
     # Admission rejects these, unless the Zone has moved.
     unsupported = [each for each in unsupported_defaults(zone.spec.provider.name) if getattr(defaults, each)]
     notes = [f"The provider ignores spec.sources.defaults.{each}." for each in unsupported]
-    if _sources_of(zone).ignore_target_annotations and any(each.discovered is not None for each in claim.origins):
+    if _sources_of(zone).ignore_target_annotations and any(each.discovered is not None for each in request.origins):
         notes.append("spec.sources.ignoreTargetAnnotations leaves out its target annotation.")
-    is_overridden = defaults.override_addresses and claim.is_inferred
-    if defaults.targets and (claim.is_empty or is_overridden):
+    is_overridden = defaults.override_addresses and request.is_inferred
+    if defaults.targets and (request.is_empty or is_overridden):
         targets = default_targets(zone)
         notes.append("It gets spec.sources.defaults.targets.")
-    elif claim.is_empty and claim.spec.origins:
+    elif request.is_empty and request.spec.origins:
         return Verdict(PlacementReason.NO_TARGETS, " ".join(("The source has no address.", *notes)))
 
-    if unreachable := _find_unreachable(zone, claim, targets):
+    if unreachable := _find_unreachable(zone, request, targets):
         targets = tuple(each for each in targets if each not in unreachable)
         notes.append(f"{unreachable[0].value} works only behind Cloudflare's proxy.")
-        if not targets and not claim.spec.records:
+        if not targets and not request.spec.records:
             return Verdict(PlacementReason.PROXY_REQUIRED, " ".join(notes))
 
     remaining, exclusions = _exclude_addresses(zone, targets)
     notes += exclusions
-    if exclusions and not remaining and not claim.spec.records:
+    if exclusions and not remaining and not request.spec.records:
         return Verdict(PlacementReason.ADDRESSES_EXCLUDED, " ".join(notes))
     return Verdict(verdict.reason, " ".join((verdict.message, *notes)), remaining)
 
 
-def _find_unreachable(zone: Zone, claim: Claim, targets: Sequence[EndpointTarget]) -> list[EndpointTarget]:
+def _find_unreachable(zone: Zone, request: SourceRequest, targets: Sequence[EndpointTarget]) -> list[EndpointTarget]:
     """Return the targets that would lead a Zone's clients nowhere. They must not displace another source's address."""
     if not has_no_proxy(zone.spec.provider.name):
         return []
-    return [each for each in targets if needs_proxy(each.value, is_proxied=bool(claim.spec.options.proxied))]
+    return [each for each in targets if needs_proxy(each.value, is_proxied=bool(request.spec.options.proxied))]
 
 
 def _exclude_addresses(zone: Zone, targets: tuple[EndpointTarget, ...]) -> tuple[tuple[EndpointTarget, ...], list[str]]:
@@ -522,12 +530,14 @@ def _exclude_addresses(zone: Zone, targets: tuple[EndpointTarget, ...]) -> tuple
 
 
 def _apply_precedence(
-    claims: Sequence[Claim], specs: Sequence[HostnameSpec], verdicts: dict[ObjectKey, Verdict]
+    requests: Sequence[SourceRequest], specs: Sequence[HostnameSpec], verdicts: dict[ObjectKey, Verdict]
 ) -> list[HostnameSpec]:
-    """Return the specs without what gives way to another claim, and record that in `verdicts`."""
-    remaining = {claim.endpoint: spec for claim, spec in zip(claims, specs, strict=True)}
+    """Return the specs without what gives way to another request, and record that in `verdicts`."""
+    remaining = {request.endpoint: spec for request, spec in zip(requests, specs, strict=True)}
 
-    def prefer(winners: Iterable[Claim], losers: Iterable[Claim], why: str, *, keep_records: bool = True) -> None:
+    def prefer(
+        winners: Iterable[SourceRequest], losers: Iterable[SourceRequest], why: str, *, keep_records: bool = True
+    ) -> None:
         winner = next((each for each in winners if remaining[each.endpoint].targets), None)
         if winner is None:
             return
@@ -541,18 +551,21 @@ def _apply_precedence(
 
     # With Traefik, every IngressRoute targets the name of Traefik's Service. The dashboard also has that name as its
     # host. Such a CNAME can never be published, so it must not displace the Service's address.
-    looping = [each for each in claims if remaining[each.endpoint].is_own_target]
-    resolvable = [each for each in claims if not remaining[each.endpoint].is_own_target]
+    looping = [each for each in requests if remaining[each.endpoint].is_own_target]
+    resolvable = [each for each in requests if not remaining[each.endpoint].is_own_target]
     prefer(resolvable, looping, "this source is its own target")
-    standby = [each for each in claims if each.spec.standby]
-    active = [each for each in claims if not each.spec.standby]
-    fallback = [each for each in claims if verdicts[each.endpoint].reason is PlacementReason.FALLBACK]
-    own = [each for each in claims if verdicts[each.endpoint].reason is not PlacementReason.FALLBACK]
+    standby = [each for each in requests if each.spec.standby]
+    active = [each for each in requests if not each.spec.standby]
+    fallback = [each for each in requests if verdicts[each.endpoint].reason is PlacementReason.FALLBACK]
+    own = [each for each in requests if verdicts[each.endpoint].reason is not PlacementReason.FALLBACK]
     prefer(active, standby, "this source is only a standby")
     prefer(own, fallback, "this source is only a fallback", keep_records=False)
-    own_targets, empty = [each for each in claims if not each.is_empty], [each for each in claims if each.is_empty]
+    own_targets, empty = [each for each in requests if not each.is_empty], [each for each in requests if each.is_empty]
     prefer(own_targets, empty, "this source has no address")
-    declared, inferred = (each for each in claims if each.is_declared), (each for each in claims if each.is_inferred)
+    declared, inferred = (
+        (each for each in requests if each.is_declared),
+        (each for each in requests if each.is_inferred),
+    )
     prefer(declared, inferred, "its targets are declared")
     return list(remaining.values())
 

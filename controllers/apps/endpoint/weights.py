@@ -32,7 +32,7 @@ from controllers.api.record_set import RecordSetSpec
 from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBERS, WeightedMember
 from controllers.apps.endpoint.conversion_client import EndpointFailure
 from controllers.apps.endpoint.inputs import HostnameInputs, record_key
-from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest, build_request, relative_name
+from controllers.apps.endpoint.plan import EndpointConversionRequest, HostnamePlan, build_request, relative_name
 from controllers.apps.endpoint.portable import Converter
 from controllers.apps.endpoint.routing import has_own_options
 from controllers.apps.endpoint.selection import Placement
@@ -67,13 +67,13 @@ class _Member:
 
 
 async def add_other_members(
-    request: HostnameRequest, convert: Converter, inputs: HostnameInputs
-) -> HostnameRequest | HostnamePlan:
+    request: EndpointConversionRequest, convert: Converter, inputs: HostnameInputs
+) -> EndpointConversionRequest | HostnamePlan:
     """Return the request with the members of the other namespaces, or a failed plan if those are unknown."""
     own = inputs.key.namespace
     specs = {}
     for namespace, placement in _find_other_placements(request, inputs).items():
-        if placement.hold is not None:
+        if placement.blocked_by is not None:
             # Leaving the members out would move their traffic whenever a selector is edited.
             message = "A weighted source in another namespace has not been compared with the Zone's selectors."
             return HostnamePlan(request.zone).with_failure(EndpointReason.SOURCE_UNKNOWN, message)
@@ -105,7 +105,7 @@ async def add_other_members(
     return replace(joined, omits_own_targets=is_left_out)
 
 
-def _find_other_placements(request: HostnameRequest, inputs: HostnameInputs) -> dict[str, Placement]:
+def _find_other_placements(request: EndpointConversionRequest, inputs: HostnameInputs) -> dict[str, Placement]:
     """Return the requests of the other namespaces with weights, if they and this one may share the name."""
     own = inputs.key.namespace
 
@@ -119,7 +119,7 @@ def _find_other_placements(request: HostnameRequest, inputs: HostnameInputs) -> 
     return {each: inputs.placement_for(each, request.zone) for each in filter(may_share, sorted(others))}
 
 
-def _is_listed(namespace: str, request: HostnameRequest, kind: RecordType, inputs: HostnameInputs) -> bool:
+def _is_listed(namespace: str, request: EndpointConversionRequest, kind: RecordType, inputs: HostnameInputs) -> bool:
     """Return whether a grant lists the name and type for a namespace, and the Zone has not evicted it."""
     zone, context = request.zone, inputs.context
     if namespace == zone.meta.namespace:
@@ -131,7 +131,9 @@ def _is_listed(namespace: str, request: HostnameRequest, kind: RecordType, input
     return meta is not None and context.evaluate_grant(zone, meta.labels, name, kind, adopts=True).accepted
 
 
-def _can_share(namespace: str, request: HostnameRequest, fragments: Sequence[Fragment], inputs: HostnameInputs) -> bool:
+def _can_share(
+    namespace: str, request: EndpointConversionRequest, fragments: Sequence[Fragment], inputs: HostnameInputs
+) -> bool:
     """Return whether a namespace's members are granted, and would not make this namespace's RecordSets invalid."""
     if not fragments or request.spec.is_own_target:
         return False
@@ -174,7 +176,7 @@ def _form_of(record_sets: Iterable[Fragment | RecordSetSpec]) -> _Form:
     )
 
 
-def _published_form(request: HostnameRequest, inputs: HostnameInputs) -> _Form:
+def _published_form(request: EndpointConversionRequest, inputs: HostnameInputs) -> _Form:
     """Return the form of this namespace's weighted records. It is empty unless the namespace holds the name."""
     published = []
     for each in inputs.record_sets:

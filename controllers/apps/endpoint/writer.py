@@ -76,13 +76,13 @@ class RecordSetWriter:
         own = {each.key for each in record_sets}
         has_successor = any(each.key not in own for each in waiting_for(record_sets[0], inputs.context))
         must_go_together = has_successor or has_duplicate_owner(inputs.zone_for(record_sets[0]))
-        held = [each for each in record_sets if not has_conflict(each)]
+        without_conflict = [each for each in record_sets if not has_conflict(each)]
         is_released = all(_releases_records(each, inputs, plans, has_successor=has_successor) for each in record_sets)
         value = RELEASED if is_released else "true"
-        unannounced = [each for each in held if each.meta.annotations.get(LEAVING_ANNOTATION) != value]
+        unannounced = [each for each in without_conflict if each.meta.annotations.get(LEAVING_ANNOTATION) != value]
         # The source may have returned without an address since a release was announced.
         is_outdated = any(LEAVING_ANNOTATION in each.meta.annotations for each in unannounced)
-        if unannounced and (is_released or is_outdated or (must_go_together and len(held) > 1)):
+        if unannounced and (is_released or is_outdated or (must_go_together and len(without_conflict) > 1)):
             await run_concurrently(self._announce_deletion(each, value) for each in unannounced)
         else:
             await run_concurrently(map(self._delete, record_sets))

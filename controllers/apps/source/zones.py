@@ -14,7 +14,7 @@ from controllers.apps.endpoint.inputs import DOMAIN_INDEX
 from controllers.apps.endpoint.matching import SourceMetadata, label_selectors, result_key
 from controllers.apps.endpoint.selection import (
     MAX_ZONES_PER_DOMAIN,
-    Claim,
+    SourceRequest,
     candidate_zones,
     deciding_zones,
     domain_suffixes,
@@ -56,8 +56,8 @@ class SourceZones:
         origins = spec.origins or ()
         gateways = [each.gateway for each in origins if each.gateway]
         results = self.evaluate_selectors([spec.hostname], gateways, selectable, previous)
-        claim = Claim(source, spec, origins, SourceMetadata(source.namespace, results), is_tls_only=False)
-        return find_replaced_origins(deciding_zones(spec.hostname, self._of_domain), self._of_domain, claim)
+        request = SourceRequest(source, spec, origins, SourceMetadata(source.namespace, results), is_tls_only=False)
+        return find_replaced_origins(deciding_zones(spec.hostname, self._of_domain), self._of_domain, request)
 
     def evaluate_selectors(
         self, hostnames: Iterable[str], gateways: Iterable[str], selectable: Selectable, previous: Mapping[str, bool]
@@ -82,8 +82,8 @@ class SourceZones:
     def is_left_out(self, endpoint: ObjectKey, spec: EndpointRecordSetSpec, hostnames: Iterable[str]) -> bool:
         """Return whether Zones contain some of a source's hostnames, and deliberately publish none of them."""
         inside = [each for each in hostnames if candidate_zones(each, self._of_domain)]
-        claims = (Claim.from_spec(endpoint, spec, each) for each in inside)
-        return bool(inside) and all(explain_left_out(each, self._of_domain) for each in claims)
+        requests = (SourceRequest.from_spec(endpoint, spec, each) for each in inside)
+        return bool(inside) and all(explain_left_out(each, self._of_domain) for each in requests)
 
     def _settings_for(self, hostnames: Iterable[str]) -> Iterator[SourceSettings]:
         """Yield the settings of the hostnames' Zones, and then the earlier ones, which decide what stays frozen."""

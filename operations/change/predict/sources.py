@@ -17,7 +17,7 @@ from controllers.apps.endpoint.conversion_client import (
 from controllers.apps.endpoint.decide import decide
 from controllers.apps.endpoint.freezing import FrozenRecordSet
 from controllers.apps.endpoint.inputs import EndpointInformers, HostnameKey, gather
-from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnameRequest, plan_without_zone
+from controllers.apps.endpoint.plan import EndpointConversionRequest, GeneratedRecordSet, plan_without_zone
 from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.status.state import find_skipped, is_outside_zones
 from controllers.apps.endpoint.watches import AffectedHostnames
@@ -106,7 +106,7 @@ async def predict_record_sets(
     context, informers = _build_caches(client, state, endpoints)
     conversions = EndpointConversionClient(client, context.clock, local=context.local_conversions)
 
-    async def convert(request: HostnameRequest) -> EndpointConversionResult:
+    async def convert(request: EndpointConversionRequest) -> EndpointConversionResult:
         return await conversions.convert(request.api, request.input) if request.input else ()
 
     affected = AffectedHostnames(context, informers.endpoints, namespace)

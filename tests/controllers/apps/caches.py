@@ -25,7 +25,7 @@ from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.apps.endpoint.decide import decide
 from controllers.apps.endpoint.inputs import EndpointInformers, HostnameInputs, HostnameKey, gather
-from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest
+from controllers.apps.endpoint.plan import EndpointConversionRequest, HostnamePlan
 from controllers.apps.endpoint.retention import Decision
 from controllers.apps.endpoint.status.report import build_status, report_hostname
 from controllers.apps.shared.context import AppContext
@@ -168,7 +168,7 @@ class Caches:
         if plans:
             return Decision.from_plans(inputs, plans, delay)
 
-        async def convert(request: HostnameRequest) -> Any:
+        async def convert(request: EndpointConversionRequest) -> Any:
             return HOSTED.convert(request.input) if request.input else ()
 
         # Nothing waits, so this needs no event loop.

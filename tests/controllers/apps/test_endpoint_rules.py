@@ -25,8 +25,8 @@ from controllers.apps.endpoint.conversion_client import CACHE_TTL_S, EndpointCon
 from controllers.apps.endpoint.hostname_controller import HostnameController
 from controllers.apps.endpoint.inputs import HostnameKey, owner_key
 from controllers.apps.endpoint.plan import (
+    EndpointConversionRequest,
     HostnamePlan,
-    HostnameRequest,
     build_requests,
     previous_zones,
     report_unused_targets,
@@ -428,7 +428,7 @@ async def test_cached_conversion_expires(caches: Caches, monkeypatch: pytest.Mon
     conversions = EndpointConversionClient(caches.client, lambda: now[0])
     monkeypatch.setattr(conversions, "_post", post)
     (request,) = build_requests(caches.inputs())
-    assert isinstance(request, HostnameRequest)
+    assert isinstance(request, EndpointConversionRequest)
     assert request.input is not None
     for now[0], expected in ((0, 1), (1, 1), (CACHE_TTL_S + 1, 2)):
         await conversions.convert(request.api, request.input)
@@ -445,7 +445,7 @@ async def test_conversion_cache_keeps_fewer_large_inputs(
     conversions = EndpointConversionClient(caches.client, lambda: 0.0)
     monkeypatch.setattr(conversions, "_post", post)
     (request,) = build_requests(caches.inputs())
-    assert isinstance(request, HostnameRequest)
+    assert isinstance(request, EndpointConversionRequest)
     assert request.input is not None
     sized = request.input.model_copy(update={"targets": request.input.targets * targets})
     inputs = [sized.model_copy(update={"name": f"app{number}"}) for number in range(cache_kib)]
@@ -462,7 +462,7 @@ async def test_conversion_backoff_is_shared_between_hostnames(caches: Caches, mo
     conversions = EndpointConversionClient(caches.client, lambda: now_s)
     monkeypatch.setattr(conversions, "_post", post)
     (request,) = build_requests(caches.inputs())
-    assert isinstance(request, HostnameRequest)
+    assert isinstance(request, EndpointConversionRequest)
     assert request.input is not None
     inputs = [request.input.model_copy(update={"name": f"app{number}"}) for number in range(40)]
 

@@ -12,7 +12,7 @@ from controllers.api.endpoint_group import MANAGED_BY_LABEL, SELECTED_BY_ANNOTAT
 from controllers.api.meta import LabelSelector, selector_matches
 from controllers.api.zone_sources import SourceKind, ZoneSources
 from controllers.apps.endpoint.matching import LABELS, result_key
-from controllers.apps.endpoint.plan import HostnameRequest, build_requests, plan_hostname
+from controllers.apps.endpoint.plan import EndpointConversionRequest, build_requests, plan_hostname
 from controllers.apps.endpoint.routing import convert_endpoint
 from controllers.apps.endpoint.selection import MAX_ZONES_PER_DOMAIN
 from controllers.apps.endpoint.status.controller import StatusController
@@ -53,7 +53,7 @@ class Views(Caches):
         found: dict[str, list[str] | str] = {}
         for each in self.inputs().placements():
             values = [target.value for target in each.spec.targets or ()] if each.spec else []
-            found[each.zone.meta.name] = each.hold.reason if each.hold else values
+            found[each.zone.meta.name] = each.blocked_by.reason if each.blocked_by else values
         return found
 
     def reason(self, endpoint: str) -> str:
@@ -425,7 +425,7 @@ def test_provider_that_drops_the_health_check_publishes_nothing() -> None:
     views.endpoint(override={"options": {"routing": {"healthChecks": ["http://"]}}})
     inputs = views.inputs()
     (request,) = build_requests(inputs)
-    assert isinstance(request, HostnameRequest)
+    assert isinstance(request, EndpointConversionRequest)
     assert request.input is not None
     with_check: Any = convert_endpoint(HOSTED, request.input)
     assert plan_hostname(request, with_check, inputs).resolved
@@ -477,7 +477,7 @@ def test_annotations_override_defaults(
     parsed = parse_annotations({f"external-dns.kubernetes.io/{name}": text} if name else {}, COMMON_NAMES | {"target"})
     views.ingress("one", value, {"options": parsed.options.dump()}, inferred=not parsed.targets)
     (request,) = build_requests(views.inputs())
-    fragments = provider.convert(request.input) if isinstance(request, HostnameRequest) else ()
+    fragments = provider.convert(request.input) if isinstance(request, EndpointConversionRequest) else ()
     parts = ([each.type, each.ttl, *(each.options or ())] for each in fragments)
     assert [" ".join(map(str, filter(None, each))) for each in parts] == expected
 

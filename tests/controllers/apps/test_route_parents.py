@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from controllers.api.endpoint import MAX_ORIGINS, EndpointRecordSet
-from controllers.apps.endpoint.selection import Claim, place
+from controllers.apps.endpoint.selection import SourceRequest, place
 from controllers.apps.shared.hostnames import read_skipped_hostnames
 from controllers.apps.source.gateway import RoutePlanner
 from controllers.apps.source.gateway_plan import HTTP_ROUTES, parse_gateway, parse_route
@@ -67,8 +67,8 @@ class Scene:
         self.now_s += seconds
         first, second = self._reconcile(), self._reconcile()
         assert first.spec.by_hostname == second.spec.by_hostname
-        claims = [Claim.of(second, hostname)] if hostname in second.spec.hostnames else []
-        specs = [place(each, self._zones, claims).spec for each in self._zones]
+        requests = [SourceRequest.of(second, hostname)] if hostname in second.spec.hostnames else []
+        specs = [place(each, self._zones, requests).spec for each in self._zones]
         return tuple(" ".join(each.value for each in spec.targets or ()) if spec else "" for spec in specs)
 
     @property

@@ -299,11 +299,11 @@ def find_private_addresses(status: EndpointRecordSetStatus) -> Iterator[str]:
 
 def _unprogrammed(plan: HostnamePlan, inputs: HostnameInputs) -> Iterator[Condition]:
     for each in plan.desired:
-        holder = find_answering(each, plan, inputs)
-        if each.programmed or (holder is not None and is_served(holder)):
+        answering = find_answering(each, plan, inputs)
+        if each.programmed or (answering is not None and is_served(answering)):
             continue
         reason, message = str(Reason.PROVIDER_CHANGE_PENDING), "Waiting for the RecordSets to be Programmed."
-        if holder is None and (stalled := _find_stalled(each)):
+        if answering is None and (stalled := _find_stalled(each)):
             reason, message = stalled.reason, f"RecordSet {each.key}: {stalled.message}"[:MAX_MESSAGE_CHARS]
         yield Condition(type=ConditionType.PROGRAMMED, status=ConditionStatus.FALSE, reason=reason, message=message)
 

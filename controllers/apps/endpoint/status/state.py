@@ -38,7 +38,7 @@ from controllers.api.record_set import RecordSet, is_active
 from controllers.api.traits import traits_of
 from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, HostnameInputs, allowed_zones, has_conflict, record_key
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, is_programmed
-from controllers.apps.endpoint.selection import Claim, Verdict, candidate_zones, explain_left_out
+from controllers.apps.endpoint.selection import SourceRequest, Verdict, candidate_zones, explain_left_out
 from controllers.apps.endpoint.status.reach import find_undelegated
 from controllers.apps.shared.context import AppContext
 from controllers.apps.shared.hostnames import SkippedHostname, read_skipped_hostnames
@@ -161,7 +161,7 @@ def _name_zone(state: Publication, plan: HostnamePlan) -> Publication:
 def find_skipped(endpoint: EndpointRecordSet, context: AppContext) -> Iterator[SkippedHostname]:
     """Yield the hostnames that a source has skipped. Its problem does not matter if no Zone selects it anyway."""
     for each in read_skipped_hostnames(endpoint):
-        if message := explain_left_out(Claim.of(endpoint, each.hostname), partial(allowed_zones, context)):
+        if message := explain_left_out(SourceRequest.of(endpoint, each.hostname), partial(allowed_zones, context)):
             yield SkippedHostname(hostname=each.hostname, reason=EndpointReason.NOT_SELECTED, message=message)
         else:
             yield each
@@ -238,13 +238,15 @@ def find_answering(desired: GeneratedRecordSet, plan: HostnamePlan, inputs: Host
     if existing is None or not desired.up_to_date or not has_conflict(existing):
         return None
     at_name = inputs.context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
-    held = [each for each in at_name if not has_conflict(each) and inputs.is_published(each)]
+    published = [each for each in at_name if not has_conflict(each) and inputs.is_published(each)]
     # Clients would reach other targets through an address type that only the holder has.
-    other_types = {each.spec.type for each in held if not each.deleting} - {each.spec.type for each in plan.desired}
+    other_types = {each.spec.type for each in published if not each.deleting} - {
+        each.spec.type for each in plan.desired
+    }
     wants_all_traffic = desired.spec.type in CONVERTED_TYPES and not weighted_members(desired.spec.options)
     if wants_all_traffic and not other_types.isdisjoint(CONVERTED_TYPES):
         return None
-    equal = (each for each in held if is_answered_by(desired.spec, each.spec))
+    equal = (each for each in published if is_answered_by(desired.spec, each.spec))
     return next((each for each in equal if find_condition(each.status.conditions, STALLED) is None), None)
 
 
@@ -272,9 +274,9 @@ def _as_resolvers_see_it(
     return explain(HostnameState.WAITING, Reason.NOT_DELEGATED, message)
 
 
-def is_served(holder: RecordSet) -> bool:
+def is_served(record_set: RecordSet) -> bool:
     """Return whether the provider has the current records of a RecordSet, and is to keep them."""
-    return is_programmed(holder) and is_active(holder)
+    return is_programmed(record_set) and is_active(record_set)
 
 
 def _programmed_state(record_set: RecordSet) -> Publication:
@@ -293,8 +295,8 @@ def _record_set_state(
         return pending
     if desired.programmed:
         return _programmed_state(existing)
-    if (holder := find_answering(desired, plan, inputs)) is not None:
-        return _programmed_state(holder) if is_served(holder) else pending
+    if (answering := find_answering(desired, plan, inputs)) is not None:
+        return _programmed_state(answering) if is_served(answering) else pending
 
     conditions = existing.status.conditions
     accepted = find_condition(conditions, ConditionType.ACCEPTED)
