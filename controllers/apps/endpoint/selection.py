@@ -6,7 +6,7 @@ a Zone, the Zone keeps the records that it has: a guess could publish a private 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain, islice
 from typing import Final
@@ -532,42 +532,82 @@ def _exclude_addresses(zone: Zone, targets: tuple[EndpointTarget, ...]) -> tuple
 def _apply_precedence(
     requests: Sequence[SourceRequest], specs: Sequence[HostnameSpec], verdicts: dict[ObjectKey, Verdict]
 ) -> list[HostnameSpec]:
-    """Return the specs without what gives way to another request, and record that in `verdicts`."""
-    remaining = {request.endpoint: spec for request, spec in zip(requests, specs, strict=True)}
+    """Remove the targets of each request that a preferred request overrides, and return the specs in the same order.
 
-    def prefer(
-        winners: Iterable[SourceRequest], losers: Iterable[SourceRequest], why: str, *, keep_records: bool = True
+    `specs` has one spec for each request. An overridden request gets the reason Overridden in `verdicts`.
+    """
+    by_endpoint = {request.endpoint: spec for request, spec in zip(requests, specs, strict=True)}
+    precedence = _Precedence(requests, by_endpoint, verdicts)
+    precedence.override_loops()
+    # Find the fallbacks now, because the next step replaces the reason Fallback of a source that is also a standby.
+    fallbacks = {each.endpoint for each in requests if verdicts[each.endpoint].reason is PlacementReason.FALLBACK}
+    precedence.override_standbys()
+    precedence.override_fallbacks(fallbacks)
+    precedence.override_default_targets()
+    precedence.override_inferred_targets()
+    return list(precedence.specs.values())
+
+
+@dataclass(frozen=True, slots=True)
+class _Precedence:
+    """The rules that prefer one source of a hostname to another in a Zone. Each rule updates `specs` and `verdicts`."""
+
+    requests: Sequence[SourceRequest]
+    specs: dict[ObjectKey, HostnameSpec]
+    verdicts: dict[ObjectKey, Verdict]
+
+    def override_loops(self) -> None:
+        """Prefer any other source to a source whose target is the hostname itself.
+
+        With Traefik, every IngressRoute targets the hostname of Traefik's Service. The IngressRoute of the dashboard
+        also has that hostname as its host. A CNAME to itself can never be published, so that IngressRoute must not
+        displace the Service's address.
+        """
+        looping = [each for each in self.requests if self.specs[each.endpoint].is_own_target]
+        resolvable = [each for each in self.requests if not self.specs[each.endpoint].is_own_target]
+        self._prefer(resolvable, looping, "this source is its own target")
+
+    def override_standbys(self) -> None:
+        """Prefer an ordinary source to a source that is marked as a standby, such as the Ingress of an ACME solver."""
+        active = [each for each in self.requests if not each.spec.standby]
+        standby = [each for each in self.requests if each.spec.standby]
+        self._prefer(active, standby, "this source is only a standby")
+
+    def override_fallbacks(self, fallbacks: Container[ObjectKey]) -> None:
+        """Prefer a source that the Zone selects to a source that matches only the Zone's `spec.sources.fallback`.
+
+        Unlike the other rules, this rule also removes the overridden source's records of other types, such as TXT.
+        """
+        selected = [each for each in self.requests if each.endpoint not in fallbacks]
+        fallback = [each for each in self.requests if each.endpoint in fallbacks]
+        self._prefer(selected, fallback, "this source is only a fallback", keep_records=False)
+
+    def override_default_targets(self) -> None:
+        """Prefer a source with an address to a source that has no address and so got the Zone's default targets."""
+        with_content = [each for each in self.requests if not each.is_empty]
+        empty = [each for each in self.requests if each.is_empty]
+        self._prefer(with_content, empty, "this source has no address")
+
+    def override_inferred_targets(self) -> None:
+        """Prefer targets that a user wrote, for example in an annotation, to targets that a source controller found."""
+        declared = [each for each in self.requests if each.is_declared]
+        inferred = [each for each in self.requests if each.is_inferred]
+        self._prefer(declared, inferred, "its targets are declared")
+
+    def _prefer(
+        self, winners: Sequence[SourceRequest], losers: Sequence[SourceRequest], why: str, *, keep_records: bool = True
     ) -> None:
-        winner = next((each for each in winners if remaining[each.endpoint].targets), None)
+        """Remove the targets of all `losers`, provided that at least one of the `winners` still has targets."""
+        winner = next((each for each in winners if self.specs[each.endpoint].targets), None)
         if winner is None:
             return
         for loser in losers:
-            old = remaining[loser.endpoint]
+            old = self.specs[loser.endpoint]
             new = old.model_copy(update={"targets": (), "records": old.records if keep_records else ()})
             if new != old:
-                remaining[loser.endpoint] = new
+                self.specs[loser.endpoint] = new
                 message = f"EndpointRecordSet {winner.endpoint.name} takes precedence, because {why}."
-                verdicts[loser.endpoint] = Verdict(PlacementReason.OVERRIDDEN, message)
-
-    # With Traefik, every IngressRoute targets the name of Traefik's Service. The dashboard also has that name as its
-    # host. Such a CNAME can never be published, so it must not displace the Service's address.
-    looping = [each for each in requests if remaining[each.endpoint].is_own_target]
-    resolvable = [each for each in requests if not remaining[each.endpoint].is_own_target]
-    prefer(resolvable, looping, "this source is its own target")
-    standby = [each for each in requests if each.spec.standby]
-    active = [each for each in requests if not each.spec.standby]
-    fallback = [each for each in requests if verdicts[each.endpoint].reason is PlacementReason.FALLBACK]
-    own = [each for each in requests if verdicts[each.endpoint].reason is not PlacementReason.FALLBACK]
-    prefer(active, standby, "this source is only a standby")
-    prefer(own, fallback, "this source is only a fallback", keep_records=False)
-    own_targets, empty = [each for each in requests if not each.is_empty], [each for each in requests if each.is_empty]
-    prefer(own_targets, empty, "this source has no address")
-    declared, inferred = (
-        (each for each in requests if each.is_declared),
-        (each for each in requests if each.is_inferred),
-    )
-    prefer(declared, inferred, "its targets are declared")
-    return list(remaining.values())
+                self.verdicts[loser.endpoint] = Verdict(PlacementReason.OVERRIDDEN, message)
 
 
 def merge_sources(specs: Sequence[HostnameSpec]) -> HostnameSpec:
