@@ -68,7 +68,7 @@ def work(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
         monkeypatch.setattr(module, name, counted)
 
     count("planned", decide, "plan_hostname")
-    count("read", selection.Claim, "of")
+    count("read", selection.SourceRequest, "of")
     count("placed", endpoint_inputs, "place")
     count("evaluated", core_cache, "evaluate_record_set")
     count("composed", core_controller, "compose", lambda inputs: len(inputs.record_sets))
