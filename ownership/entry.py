@@ -76,7 +76,7 @@ class AmbiguousMarker:
     reason: str
 
     @property
-    def claims_name(self) -> bool:
+    def covers_whole_name(self) -> bool:
         """Whether this is a well-formed marker from before version 2, which claims a whole name."""
         return self.reason == _UNVERSIONED
 

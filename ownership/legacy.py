@@ -37,8 +37,8 @@ class LegacyMarker:
         return self.entry.owner
 
     @property
-    def claims_name(self) -> bool:
-        return isinstance(self.entry, AmbiguousMarker) and self.entry.claims_name
+    def covers_whole_name(self) -> bool:
+        return isinstance(self.entry, AmbiguousMarker) and self.entry.covers_whole_name
 
 
 @dataclass(frozen=True, slots=True)

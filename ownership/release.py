@@ -50,7 +50,7 @@ class ReleasePlan:
     @property
     def whole_names(self) -> set[str]:
         """The names of the unversioned markers, which may be TXT records or part of the snapshot."""
-        return {each.record.name for each in self.markers if each.claims_name}
+        return {each.record.name for each in self.markers if each.covers_whole_name}
 
     @property
     def all_entries(self) -> tuple[Entry, ...]:
@@ -79,7 +79,7 @@ def plan_release(
     marked = plan_migration((each for each in found if selection.matches(each.record.name, each.entry)), owner)
     entries = tuple(each for each in state.get_entries(owner) if each.is_exact and selection.matches(each.name, each))
     # An unversioned marker covers all types at its name, so a release of some types must leave it.
-    whole_names = dict.fromkeys(each for each in marked.ambiguous if each.claims_name and not selection.types)
+    whole_names = dict.fromkeys(each for each in marked.ambiguous if each.covers_whole_name and not selection.types)
     ambiguous = tuple(each for each in marked.ambiguous if each not in whole_names)
     plan = ReleasePlan(entries, (*marked.moved, *whole_names), ambiguous)
     return replace(plan, unmatched=_find_unmatched(plan, selection))

@@ -199,7 +199,7 @@ class ZoneState:
         return sorted({owner for owner, _ in self.snapshots})
 
     @property
-    def claims(self) -> list[Entry]:
+    def exact_entries(self) -> list[Entry]:
         """The exact entries of all valid snapshots."""
         entries = (entry for each in self.snapshots.values() for entry in each.snapshot.entries if entry.is_exact)
         return list(dict.fromkeys(entries))

@@ -71,7 +71,7 @@ class ZoneOwnership:
         markers = self._ambiguous.get(marker_name(fqdn), [])
         if key in self.published or self.own_markers(key):
             # This owner's claim to the whole name proves no record, but casts no doubt on those that it also lists.
-            markers = [each for each in markers if not (each.claims_name and each.owner == self.owner_id)]
+            markers = [each for each in markers if not (each.covers_whole_name and each.owner == self.owner_id)]
         if markers:
             owner = quote(markers[0].owner)
             return f"{markers[0].record.name}: a marker of {owner} does not identify a record"

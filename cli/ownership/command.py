@@ -205,8 +205,8 @@ def show(
 
 def _select_entries(state: ZoneState, names: set[str], *, all_by_default: bool) -> list[Entry]:
     if names:
-        return sorted(entry for entry in state.claims if entry.fqdn in names)
-    return sorted(state.claims) if all_by_default else []
+        return sorted(entry for entry in state.exact_entries if entry.fqdn in names)
+    return sorted(state.exact_entries) if all_by_default else []
 
 
 def verify(

@@ -69,18 +69,18 @@ def format_entries(entries: Iterable[Entry]) -> list[str]:
 def format_markers(markers: Iterable[LegacyMarker]) -> list[str]:
     rows = []
     for marker in markers:
-        claim = marker.entry
-        if isinstance(claim, Entry):
+        entry = marker.entry
+        if isinstance(entry, Entry):
             rows.append(
                 (
                     "marker",
                     marker.record.name,
-                    format_owner(claim.owner),
-                    f"{claim.type} {claim.marker.member.text}",
+                    format_owner(entry.owner),
+                    f"{entry.type} {entry.marker.member.text}",
                 )
             )
         else:
-            rows.append(("ambiguous", marker.record.name, format_owner(claim.owner), claim.reason))
+            rows.append(("ambiguous", marker.record.name, format_owner(entry.owner), entry.reason))
     return TableWriter().format_rows(rows)
 
 
@@ -158,11 +158,11 @@ def collect_findings(state: ZoneState, markers: Iterable[LegacyMarker]) -> Itera
             marker_entries.append(marker.entry)
         else:
             yield OwnershipFinding(True, UNCLEAR_MARKER, marker.owner, f"{marker.record.name}: {marker.entry.reason}")
-    for claim in sorted((*marker_entries, *state.claims)):
-        member = claim.marker.member
+    for entry in sorted((*marker_entries, *state.exact_entries)):
+        member = entry.marker.member
         if not member.is_valid:
-            detail = f"the entry for {claim.fqdn} {claim.type} has an invalid target {quote(member.target)}"
-            yield OwnershipFinding(True, UNCLEAR_CLAIM, claim.owner, detail)
+            detail = f"the entry for {entry.fqdn} {entry.type} has an invalid target {quote(member.target)}"
+            yield OwnershipFinding(True, UNCLEAR_CLAIM, entry.owner, detail)
     for (owner, _), each in state.snapshots.items():
         if each.chain.predecessors:
             revisions = ", ".join(str(encoded.manifest.revision) for encoded in each.chain.predecessors)
@@ -172,9 +172,9 @@ def collect_findings(state: ZoneState, markers: Iterable[LegacyMarker]) -> Itera
                 yield OwnershipFinding(
                     False, OUTSIDE_ZONE, owner, f"the marker name for {entry.fqdn} is too long or outside {state.zone}"
                 )
-    for claim in sorted(marker_entries):
+    for entry in sorted(marker_entries):
         yield OwnershipFinding(
-            False, NOT_MIGRATED, claim.owner, f"{claim.name} is a legacy marker for type {claim.type}"
+            False, NOT_MIGRATED, entry.owner, f"{entry.name} is a legacy marker for type {entry.type}"
         )
     yield from _find_shared(state)
     yield from _find_incompatible(state)
@@ -192,7 +192,7 @@ def _find_incompatible(state: ZoneState) -> Iterator[OwnershipFinding]:
 
 def _find_shared(state: ZoneState) -> Iterator[OwnershipFinding]:
     owners: dict[tuple[Fqdn, MemberType], set[OwnerID]] = defaultdict(set)
-    for entry in state.claims:
+    for entry in state.exact_entries:
         owners[entry.fqdn, entry.type].add(entry.owner)
     for (fqdn, kind), found in sorted(owners.items()):
         if len(found) > 1:
@@ -279,9 +279,9 @@ def print_release(result: ReleaseResult, to: OwnerID | None, output: OutputForma
 
 
 def _advise(skipped: Sequence[LegacyMarker]) -> Iterator[str]:
-    if any(each.claims_name for each in skipped):
+    if any(each.covers_whole_name for each in skipped):
         yield "note: to remove or transfer an unversioned marker, run `dns-api ownership release --name NAME` without --type"
-    if not all(each.claims_name for each in skipped):
+    if not all(each.covers_whole_name for each in skipped):
         yield "note: correct or delete malformed markers at the DNS service"
 
 
@@ -294,7 +294,7 @@ def _format_release(plan: ReleasePlan, to: OwnerID | None, *, dry_run: bool) -> 
 
 
 def format_summary(state: ZoneState, results: Sequence[OwnershipFinding]) -> str:
-    counts = Counter(entry.owner for entry in state.claims)
+    counts = Counter(entry.owner for entry in state.exact_entries)
     owners = ", ".join(f"{format_owner(owner)} with {pluralize(counts[owner], 'claim')}" for owner in state.owners)
     ambiguous = sum(finding.ambiguous for finding in results)
     notes = pluralize(len(results) - ambiguous, "note")

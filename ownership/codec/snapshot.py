@@ -317,7 +317,9 @@ def assemble_snapshot(encoded: EncodedManifest, values: Mapping[Digest, bytes]) 
     return Snapshot(encoded, tuple(pages), _merge_entries(pages, manifest.owner))
 
 
-def next_snapshot(previous: Snapshot | None, owner: OwnerID, claims: Iterable[Entry], limit_bytes: int) -> Snapshot:
+def next_snapshot(
+    previous: Snapshot | None, owner: OwnerID, new_entries: Iterable[Entry], limit_bytes: int
+) -> Snapshot:
     """Build the revision after `previous`, or revision 1, with exactly the given entries.
 
     Raises:
@@ -325,7 +327,7 @@ def next_snapshot(previous: Snapshot | None, owner: OwnerID, claims: Iterable[En
         FormatError: An entry belongs to another owner.
     """
     limit_bytes = min(limit_bytes, MAX_VALUE_BYTES)
-    entries = sorted_entries(claims)
+    entries = sorted_entries(new_entries)
     if len(entries) > MAX_ENTRIES:
         raise SnapshotTooLargeError(f"owner {quote(owner)} has {len(entries)} entries; the maximum is {MAX_ENTRIES}")
     _check_owner(entries, owner)

@@ -62,7 +62,7 @@ def test_unsupported_owner_id_can_only_be_renamed(owner: OwnerID) -> None:
     run(write_standard_snapshot(backend, owner, entry))
     assert not run(release(backend, owner, (), PROD)).incomplete_reason
     state = run(read_state(backend))
-    assert (state.owners, state.claims) == ([PROD], [mail_entry(PROD, ZONE)])
+    assert (state.owners, state.exact_entries) == ([PROD], [mail_entry(PROD, ZONE)])
 
 
 def test_unversioned_entry_affects_only_its_name() -> None:
@@ -99,7 +99,7 @@ def test_comma_in_a_metadata_value_leaves_the_entry_exact(comment: str) -> None:
     run(write_standard_snapshot(backend, TEST, parse_entry(f"_dnsweaver.m.{ZONE}", value)))
 
     assert not run(release(backend, TEST, (), PROD)).incomplete_reason
-    assert [(each.owner, each.member) for each in run(read_state(backend)).claims] == [(PROD, ADDRESS)]
+    assert [(each.owner, each.member) for each in run(read_state(backend)).exact_entries] == [(PROD, ADDRESS)]
 
 
 @pytest.mark.parametrize("member", [proxied_member(MemberType.A), Member(MemberType.TXT, "x" * 801).identity])
@@ -108,7 +108,7 @@ def test_entry_without_a_value_goes_only_in_the_extended_snapshot(member: Member
     state = run(Publisher(backend, PROD).add([entry])).state
 
     assert [each.layout for each in state.snapshots.values() if each.snapshot.entries] == [Layout.EXTENDED]
-    assert ([each.member for each in state.claims], "record-target" in entry.value) == ([member], False)
+    assert ([each.member for each in state.exact_entries], "record-target" in entry.value) == ([member], False)
 
 
 @pytest.mark.slow
@@ -133,7 +133,7 @@ async def test_commands_transfer_part_of_an_owner_and_keep_unversioned_entries(t
         assert len(document(path, "restore", "--owner", TEST)["restored"]) == 4
 
     await asyncio.to_thread(check)
-    assert (await read_state(backend)).claims == [WWW]
+    assert (await read_state(backend)).exact_entries == [WWW]
     assert await backend.read_txt(Fqdn(NAME_ONLY.name)) == [NAME_ONLY.value.encode()]
 
 

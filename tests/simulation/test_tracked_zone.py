@@ -90,7 +90,7 @@ def list_entries(site: Site) -> set[str]:
             backend.content.put(name, text.replace('" "', "").strip('"').encode())
     state = site.cluster.world.run(read_state(backend))
     assert not state.ambiguities
-    return {f"{each.fqdn.partition('.')[0]} {each.member.text}" for each in state.claims}
+    return {f"{each.fqdn.partition('.')[0]} {each.member.text}" for each in state.exact_entries}
 
 
 def set_owner(site: Site, owner: str) -> None:

@@ -106,7 +106,7 @@ class Cloud(ABC):
         backend = FakeBackend(zone=Fqdn(f"{zone}.example"))
         for name, text in self.list_txt(zone):
             backend.content.put(name, text.replace('" "', "").strip('"').encode())
-        return run(read_state(backend)).claims
+        return run(read_state(backend)).exact_entries
 
     async def create_zones(self, count: int, parameters: Object | None = None) -> None:
         """Create zones that have the record www."""
@@ -413,13 +413,13 @@ async def test_a_deletion_spares_the_share_of_an_owner_that_is_newer_than_the_la
     other = OwnerID("elsewhere")
     monkeypatch.setenv("AWS_ENDPOINT_URL", cloud.aws.url)
     async with open_route53_backend(next(iter(cloud.aws.route53.zones))) as backend:
-        (ours,) = (await read_state(backend)).claims
+        (ours,) = (await read_state(backend)).exact_entries
         await Publisher(backend, other).add([build_entry(other, ours.fqdn, ours.marker.member)])
 
         await cloud.env.delete(RECORD_SETS, "z0-www")
         await cloud.settle()
 
-        assert [entry.owner for entry in (await read_state(backend)).claims] == [other]
+        assert [entry.owner for entry in (await read_state(backend)).exact_entries] == [other]
     assert cloud.addresses("z0", "www") == ["192.0.2.1"]
 
 

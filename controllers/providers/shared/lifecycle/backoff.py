@@ -25,7 +25,7 @@ MAX_INEFFECTIVE_DELAY_S: Final = 86_400.0
 
 
 @dataclass(frozen=True, slots=True)
-class _ZoneState:
+class _RejectionContext:
     """What else can cause a rejection: the other types at the name and, for a quota, the zone's number of records."""
 
     neighbors: frozenset[str]
@@ -39,7 +39,7 @@ class _Failure:
     change: Change
     kind: Rejection
     condition: ConditionResult
-    zone_state: _ZoneState
+    context: _RejectionContext
     count: int
     retry_at: float
 
@@ -134,8 +134,8 @@ class ChangeBackoff:
         count = previous.count + 1 if previous is not None else 1
         retry_at = self._clock() + self._delay_s(kind, condition.reason, count)
         self._interruptions.pop(key, None)
-        zone_state = self._zone_state(change, kind, listing)
-        self._failures[key] = _Failure(change, kind, condition, zone_state, count, retry_at)
+        context = self._rejection_context(change, kind, listing)
+        self._failures[key] = _Failure(change, kind, condition, context, count, retry_at)
         self._waiting.add(key)
 
     def retry_now(self) -> None:
@@ -182,14 +182,14 @@ class ChangeBackoff:
     def _must_wait(self, failure: _Failure, listing: Listing) -> bool:
         if failure.retry_at <= self._clock():
             return False
-        return failure.zone_state == self._zone_state(failure.change, failure.kind, listing)
+        return failure.context == self._rejection_context(failure.change, failure.kind, listing)
 
-    def _zone_state(self, change: Change, kind: Rejection, listing: Listing) -> _ZoneState:
+    def _rejection_context(self, change: Change, kind: Rejection, listing: Listing) -> _RejectionContext:
         neighbors = set[str]()
         for record in listing.at_name(change.item.name):
             if record.type != change.item.source.type:
                 neighbors.update((record.id, *self._provider.codec.fingerprints(record)))
-        return _ZoneState(frozenset(neighbors), len(listing.records) if kind is Rejection.QUOTA else None)
+        return _RejectionContext(frozenset(neighbors), len(listing.records) if kind is Rejection.QUOTA else None)
 
 
 def _describe_difference(provider: ApiProvider, plan: Plan) -> str:

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteRecord
-from controllers.providers.shared.lifecycle.ownership.claims import Claims
+from controllers.providers.shared.lifecycle.ownership.context import OwnershipContext
 from controllers.providers.shared.lifecycle.peers import is_peer, is_routed, set_identifier_of, split_by_set_identifier
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import Codec
@@ -63,7 +63,7 @@ class Holders:
         items: The items that get a plan.
         heirs: By ID, the imported and retained records that no item has yet. They precede the snapshot.
         takeovers: By absolute name, the namespace to which the Zone gives a hostname whatever records it has.
-        claims: None if the zone is not tracked, or its snapshot has not been read.
+        ownership: None if the zone is not tracked, or its snapshot has not been read.
     """
 
     codec: Codec
@@ -73,7 +73,7 @@ class Holders:
     items: Sequence[Item] = ()
     heirs: Mapping[str, Heir] = field(default_factory=dict)
     takeovers: Mapping[str, str] = field(default_factory=dict)
-    claims: Claims | None = None
+    ownership: OwnershipContext | None = None
 
     def holder_of(self, record: RemoteRecord) -> Holder | None:
         """Return the label of a record, or None if it is someone else's."""
@@ -86,7 +86,7 @@ class Holders:
 
     def find_entries(self, record: RemoteRecord) -> list[Entry]:
         """Return this owner's entries for a record, if they list all its values."""
-        return self.claims.find_entries(record) if self.claims is not None else []
+        return self.ownership.find_entries(record) if self.ownership is not None else []
 
     # The table
 
@@ -123,7 +123,7 @@ class Holders:
     def select(self, plan: Plan, records: Sequence[RemoteRecord]) -> Sequence[RemoteRecord]:
         """Return those of the records with a plan's name and type that its item gets without `spec.adoption`."""
         item = plan.item
-        identified = self.claims.unlisted_units(plan, records) if self.claims is not None else {}
+        identified = self.ownership.unlisted_units(plan, records) if self.ownership is not None else {}
         if item.deleting:
             return [each for each in records if each.id in identified and self._deletes(item, each)]
         # Another writer's values must not be mixed with ours, so it is all or nothing.
@@ -142,7 +142,7 @@ class Holders:
 
     def _deletes(self, item: Item, record: RemoteRecord) -> bool:
         """Return whether a terminating item has lost track of a record, as opposed to having asked for it in vain."""
-        if self.claims is None or item.name_and_type in self.claims.live_items:
+        if self.ownership is None or item.name_and_type in self.ownership.live_items:
             return False
         return self._is_listed_for(item, record)
 
@@ -173,7 +173,7 @@ class Holders:
     def may_stand_beside(self, item: Item, record: RemoteRecord) -> bool:
         """Return whether a record at or above an item's name is certainly no reason to refuse the item."""
         if self._takes_over(item, record):
-            return self.claims is None or not self.claims.may_be_shared(record)
+            return self.ownership is None or not self.ownership.may_be_shared(record)
         holder = self.holder_of(record)
         return holder is not None and not holder.is_doubtful and self._takes(item, holder)
 
@@ -185,7 +185,7 @@ class Holders:
             is_own = holder is not None and not holder.is_doubtful and self._is_own(item, holder)
             if not (is_own or self._takes_over(item, record)) or not self._displaces(item, record):
                 continue
-            if self.claims is None or not self.claims.may_be_shared(record):
+            if self.ownership is None or not self.ownership.may_be_shared(record):
                 leftovers.append(record)
         return leftovers
 
@@ -221,12 +221,12 @@ class Holders:
         if records := self.listing.with_key(key):
             return filter(None, map(self.holder_of, records))
         # The listing may be partial, or have missed the records.
-        entries = self.claims.memory.get_entries(key) if self.claims is not None else ()
+        entries = self.ownership.memory.get_entries(key) if self.ownership is not None else ()
         return [Holder.from_entries([entry]) for entry in entries]
 
     @cached_property
     def _items_by_key(self) -> Mapping[RecordKey, list[Item]]:
-        unlisted = self.claims.live_items.values() if self.claims is not None else ()
+        unlisted = self.ownership.live_items.values() if self.ownership is not None else ()
         by_key = defaultdict(list)
         for item in (*self.items, *unlisted):
             by_key[item.name_and_type].append(item)
@@ -236,7 +236,7 @@ class Holders:
     def _keys_by_hostname(self) -> Mapping[str, list[RecordKey]]:
         """The record sets that may have a holder, by the relative hostname that they control."""
         keys = {(Fqdn(each.name), RecordType(each.type)) for each in self.listing.with_ids(self.heirs)}
-        keys.update(self.claims.memory.list_keys() if self.claims is not None else ())
+        keys.update(self.ownership.memory.list_keys() if self.ownership is not None else ())
         by_hostname = defaultdict(list)
         for key in sorted(keys):
             name = relative_to(key[0], self.domain)
@@ -247,6 +247,10 @@ class Holders:
     @cached_property
     def _live_hostnames(self) -> set[tuple[str, str]]:
         """Each tenant with the relative hostnames at which the status lists its records."""
-        live = [each.source for each in self.claims.items if self.claims.is_in_status(each)] if self.claims else []
+        live = (
+            [each.source for each in self.ownership.items if self.ownership.is_in_status(each)]
+            if self.ownership
+            else []
+        )
         hosts = (source for source in live if not is_challenge(source.name))
         return {(source.tenant, hostname) for source in hosts for hostname in hostnames_of(source.name, source.type)}

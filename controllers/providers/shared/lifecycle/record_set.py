@@ -102,7 +102,7 @@ async def plan_and_review(
     # can change the result.
     plans = await time_slice.collect(replace(planner, holders=holders).plan(items, saved))
     if tracker is not None and (review := await tracker.read(plans, saved, holders.heirs)):
-        holders = replace(holders, claims=review.claims)
+        holders = replace(holders, ownership=review.ownership)
         if any(record.id not in plan.state.ids for plan in plans for record in listing.matching(plan.item)):
             plans = await time_slice.collect(replace(planner, holders=holders).plan(items, saved))
         if kept_ids := review.find_kept_ids(plans):

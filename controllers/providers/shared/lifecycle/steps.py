@@ -342,7 +342,7 @@ class Steps:
             return SnapshotMemory(zone.id, owner, must_announce=True, duplicate_seen_at=self.now())
         return SnapshotMemory(zone.id, owner, must_announce=owner not in self.store.owner_ids)
 
-    def _reports_twin(self) -> bool:
+    def _reports_duplicate_owner(self) -> bool:
         return self.store.ownership is not None and self.store.ownership.has_duplicate_owner
 
     def _is_removal_confirmed(self) -> bool:
@@ -427,7 +427,11 @@ class Steps:
         """Save who may have an item's retained records, unless the snapshot says so already."""
         store = self.store
         # A second cluster with this owner ID may still have the source.
-        heir = Heir(item.source.tenant, is_proven=True, is_abandoned=item.source.released and not self._reports_twin())
+        heir = Heir(
+            item.source.tenant,
+            is_proven=True,
+            is_abandoned=item.source.released and not self._reports_duplicate_owner(),
+        )
         if store.zone.zone_id is None or (is_tracked and not heir.is_released):
             return
         heirs = dict.fromkeys(store.record_sets[item.key].ids, heir)
@@ -436,7 +440,7 @@ class Steps:
         self.memory.baseline = None  # The next listing notes their values, before anyone else edits them.
 
     def _is_retained(self) -> bool:
-        if self.main.spec.zone.keep_records or self._reports_twin():
+        if self.main.spec.zone.keep_records or self._reports_duplicate_owner():
             return True
         if self.access.settings is not None:
             return self.access.settings.parameters.zone_deletion_policy is DeletionPolicy.RETAIN
@@ -449,7 +453,7 @@ class Steps:
             return
         has_policy = self.access.settings is not None
         cause = "zoneDeletionPolicy is Retain" if has_policy else "its ZoneClass was deleted and the policy is unknown"
-        if self._reports_twin():
+        if self._reports_duplicate_owner():
             cause = "another cluster has this owner ID"
         if self.main.spec.zone.keep_records:
             cause = "the Zone was deleted with the request to keep its records"

@@ -155,7 +155,7 @@ async def test_ownership_entries_track_create_update_and_delete(env: Harness, aw
     await env.apply(a("www", "192.0.2.2"))
     await env.wait_until_programmed(RECORD_SETS, "www")
     await asyncio.sleep(REVISION_DELAY_S + 5)
-    assert [each.member.target for each in (await ownership_of(aws)).state.claims] == ["192.0.2.2"]
+    assert [each.member.target for each in (await ownership_of(aws)).state.exact_entries] == ["192.0.2.2"]
     changes = aws.count(CHANGE)
     await env.wait_until_idle()
     assert aws.count(CHANGE) == changes

@@ -437,7 +437,7 @@ def _outlast_twin(run: Run) -> None:
 
     _request_drift_check(run, run.cluster)
     run.check()
-    with patch.object(SnapshotMemory, "has_twin", _forget_twin):
+    with patch.object(SnapshotMemory, "has_duplicate_owner", _forget_twin):
         _request_drift_check(run, run.cluster)
         run.wait_for("twin_is_reported", problems)
 

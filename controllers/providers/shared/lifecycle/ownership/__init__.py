@@ -6,7 +6,7 @@ that another owner shares, waits for its entries. See ADR 0026. The rules betwee
 | Module | Concern |
 |---|---|
 | `tracker` | The steps of one sync. |
-| `claims` | Describes items and listed records as ownership members. |
+| `context` | Describes items and listed records as ownership members. |
 | `review` | Blocks the plans that would harm another owner. |
 | `entries` | Computes the entries that follow from the plans. |
 | `orphans` | Finds the records that only the snapshot still knows. |

@@ -17,7 +17,7 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.lifecycle.events import ORPHAN_NAMESPACE
 from controllers.providers.shared.lifecycle.holders import Holders
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
-from controllers.providers.shared.lifecycle.ownership.claims import Claims
+from controllers.providers.shared.lifecycle.ownership.context import OwnershipContext
 from controllers.providers.shared.lifecycle.peers import is_peer
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.protocol import Codec
@@ -64,17 +64,17 @@ def plan_deletion(records: Sequence[RemoteRecord], codec: Codec, zone: Fqdn) -> 
     return Plan(item, RecordSetState(ids=tuple(each.id for each in records)), records, codec.delete(item, records))
 
 
-def find_orphans(claims: Claims, holders: Holders, plans: Sequence[Plan]) -> list[Orphan]:
+def find_orphans(ownership: OwnershipContext, holders: Holders, plans: Sequence[Plan]) -> list[Orphan]:
     """Return the orphans in a complete listing, for which all items have plans. Retained ones come last."""
     by_key: dict[RecordKey, list[Plan]] = {}
     for plan in plans:
         by_key.setdefault(plan.item.name_and_type, []).append(plan)
     orphans = []
-    for key in claims.memory.list_keys():
+    for key in ownership.memory.list_keys():
         undeclared = _find_undeclared(holders, key, by_key.get(key, ()))
-        entries = claims.policy(key).own.intersection(chain.from_iterable(map(claims.find_entries, undeclared)))
+        entries = ownership.policy(key).own.intersection(chain.from_iterable(map(ownership.find_entries, undeclared)))
         if entries:
-            orphans.append(Orphan(key, tuple(filter(claims.find_entries, undeclared)), entries))
+            orphans.append(Orphan(key, tuple(filter(ownership.find_entries, undeclared)), entries))
     return sorted(orphans, key=lambda orphan: orphan.is_retained)
 
 

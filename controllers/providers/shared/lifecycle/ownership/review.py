@@ -11,7 +11,7 @@ from controllers.api.condition import Cause, Reason, condition_false
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.api.replacement import find_replacements
 from controllers.providers.shared.lifecycle.model import Item, RemoteRecord
-from controllers.providers.shared.lifecycle.ownership.claims import OTHER_FAMILY, Claims, merge
+from controllers.providers.shared.lifecycle.ownership.context import OTHER_FAMILY, OwnershipContext, merge
 from controllers.providers.shared.lifecycle.ownership.snapshot import describe_competing_histories
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.ownership import RESERVED_NAME, ownership_error_condition
@@ -35,14 +35,14 @@ class Review:
     """The verdicts of one sync.
 
     Attributes:
-        has_twin: A second cluster has this owner ID.
+        has_duplicate_owner: A second cluster has this owner ID.
         left: For each deletion, the values that it leaves to other owners. This owner's entries for them must go.
         opposed: The RecordSets whose change waits for another owner.
         awaits_others: The RecordSets that are blocked until another owner or an operator acts.
     """
 
-    claims: Claims
-    has_twin: bool
+    ownership: OwnershipContext
+    has_duplicate_owner: bool
     left: dict[ObjectKey, Members] = field(default_factory=dict)
     opposed: set[ObjectKey] = field(default_factory=set)
     awaits_others: set[ObjectKey] = field(default_factory=set)
@@ -50,10 +50,12 @@ class Review:
 
     def find_kept_ids(self, plans: Sequence[Plan]) -> frozenset[str]:
         """Note the records that these deletions must leave to other owners, and return their IDs."""
-        claims = self.claims
+        ownership = self.ownership
         for plan in plans:
             if plan.item.deleting and plan.change is not None and plan.key not in self._retyped:
-                shared_ids = claims.policy_of(plan.item).find_shared(claims.units(plan.item.name_and_type, plan.owned))
+                shared_ids = ownership.policy_of(plan.item).find_shared(
+                    ownership.units(plan.item.name_and_type, plan.owned)
+                )
                 self._shared[plan.key] = [record for record in plan.owned if record.id in shared_ids]
         return frozenset(record.id for records in self._shared.values() for record in records)
 
@@ -61,7 +63,7 @@ class Review:
         """Add the name's other owners to a conflict that the planner found, such as one with a CNAME record."""
         if plan.blocked is None or plan.blocked.reason not in _CONFLICT_REASONS or plan.key in self.awaits_others:
             return plan
-        owners = self.claims.view.other_owners_at(plan.item.name)
+        owners = self.ownership.view.other_owners_at(plan.item.name)
         if not owners:
             return plan
         message = f"{plan.blocked.message} The name has records of {format_owners(owners)}."
@@ -70,8 +72,8 @@ class Review:
     @cached_property
     def _retyped(self) -> set[ObjectKey]:
         """The deletions that make way for another type. They change a name, and do not withdraw from it."""
-        items, live_items = self.claims.items, self.claims.live_items
-        replacements = find_replacements((each.source for each in items), self.claims.codec.abilities.types_conflict)
+        items, live_items = self.ownership.items, self.ownership.live_items
+        replacements = find_replacements((each.source for each in items), self.ownership.codec.abilities.types_conflict)
         replaced = {key for each in replacements for key in each.old}
         return {item.key for item in items if item.key in replaced and item.name_and_type not in live_items}
 
@@ -79,10 +81,10 @@ class Review:
         """Block a plan that would harm another owner. Call `find_kept_ids` first."""
         if not depends_on_ownership(plan) and not plan.item.deleting:
             return plan
-        if competing := describe_competing_histories(self.claims.view):
+        if competing := describe_competing_histories(self.ownership.view):
             message = f"{TRACKING_BLOCKED}, because {competing}"
             return self._wait(plan, message, Cause.TRACKING_BLOCKED) if depends_on_ownership(plan) else plan
-        if not plan.item.deleting and is_ownership_name(plan.item.name, self.claims.view.state.zone):
+        if not plan.item.deleting and is_ownership_name(plan.item.name, self.ownership.view.state.zone):
             return replace(plan.block(RESERVED_NAME), foreign=())  # It would forge or take over ownership records.
         try:
             if plan.key in self._retyped:
@@ -91,7 +93,7 @@ class Review:
                 return self._check_deletion(plan, self._shared.get(plan.key, ()))
             if plan.foreign:
                 return self._explain_conflict(plan)
-            if plan.adopts and (unreadable := self.claims.describe_unreadable()):
+            if plan.adopts and (unreadable := self.ownership.describe_unreadable()):
                 message = f"{TRACKING_BLOCKED}, because the records may be another owner's: {unreadable}."
                 return self._wait(plan, message, Cause.TRACKING_BLOCKED)
             return self._check_change(plan) if plan.owned else self._check_creation(plan)
@@ -99,18 +101,18 @@ class Review:
             return plan.block(ownership_error_condition(error))
 
     def _check_deletion(self, plan: Plan, shared: Sequence[RemoteRecord]) -> Plan:
-        claims, key = self.claims, plan.item.name_and_type
-        if plan.change is not None and (doubt := claims.view.find_doubt(key)):
+        ownership, key = self.ownership, plan.item.name_and_type
+        if plan.change is not None and (doubt := ownership.view.find_doubt(key)):
             return self._wait_for_doubt(plan, doubt)
-        if self.has_twin and plan.change is not None and self._removes_name(plan.item):
+        if self.has_duplicate_owner and plan.change is not None and self._removes_name(plan.item):
             # The other cluster may still declare the records. As orphans, they go only with a confirmation.
             return plan.keep_records()
-        if not shared or key in claims.live_items:
+        if not shared or key in ownership.live_items:
             return plan
-        members = merge(claims.units(key, shared))
-        is_listed = any(entry.member in members for entry in claims.memory.get_published(key))
+        members = merge(ownership.units(key, shared))
+        is_listed = any(entry.member in members for entry in ownership.memory.get_published(key))
         # If all other owners withdraw too, only the status can show afterwards that the records are ours to delete.
-        is_in_status = all(record.id in claims.saved[plan.key].ids for record in shared)
+        is_in_status = all(record.id in ownership.saved[plan.key].ids for record in shared)
         if is_in_status:
             self.left[plan.key] = members
         return plan.block(CHECKING_OWNERS) if is_listed else plan
@@ -118,18 +120,20 @@ class Review:
     def _removes_name(self, item: Item) -> bool:
         """Return whether a deletion is neither an eviction, nor a disabled record, nor a change of how a name resolves."""
         successors = (item.name_and_type, (item.name, OTHER_FAMILY.get(item.source.type)))
-        return item.source.allowed and not item.source.disabled and self.claims.live_items.keys().isdisjoint(successors)
+        return (
+            item.source.allowed and not item.source.disabled and self.ownership.live_items.keys().isdisjoint(successors)
+        )
 
     def _check_change(self, plan: Plan) -> Plan:
-        claims, item = self.claims, plan.item
+        ownership, item = self.ownership, plan.item
         if plan.change is None:
             return plan
-        existing, desired = merge(claims.units(item.name_and_type, plan.owned)), claims.desired_members(item)
+        existing, desired = merge(ownership.units(item.name_and_type, plan.owned)), ownership.desired_members(item)
         if item.is_omitted:
             desired = frozenset()
-        if existing - desired and (doubt := claims.view.find_doubt(item.name_and_type)):
+        if existing - desired and (doubt := ownership.view.find_doubt(item.name_and_type)):
             return self._wait_for_doubt(plan, doubt)
-        policy = claims.policy_of(item)
+        policy = ownership.policy_of(item)
         # Only an owner that has the records can ask for their change. An adoption must take them as they are.
         owners = policy.owners_of(existing) if plan.adopts else policy.find_opponents(existing, desired)
         if not owners:
@@ -141,29 +145,29 @@ class Review:
         return self._wait(plan, f"{SHARED_RECORDS}: {message}", Cause.SHARED)
 
     def _check_creation(self, plan: Plan) -> Plan:
-        claims, item = self.claims, plan.item
-        if claims.is_in_status(item):
+        ownership, item = self.ownership, plan.item
+        if ownership.is_in_status(item):
             return plan
         # Another owner's entry can precede its record, or outlast one that was deleted by hand. With an equal entry of
         # ours, the two would share the record. If both entries exist already, the service decides who creates it.
-        policy = claims.policy_of(item)
-        unlisted = claims.desired_members(item) - {entry.member for entry in policy.own}
+        policy = ownership.policy_of(item)
+        unlisted = ownership.desired_members(item) - {entry.member for entry in policy.own}
         if policy.owners_of(unlisted):
             return self._wait(plan, self._describe_other_owners(item, unlisted))
         return plan
 
     def _explain_conflict(self, plan: Plan) -> Plan:
         """Name the owner of the records that the RecordSet could not recover, if an entry lists them."""
-        claims, key = self.claims, plan.item.name_and_type
-        units, policy = claims.unlisted_units(plan, plan.foreign), claims.policy(key)
+        ownership, key = self.ownership, plan.item.name_and_type
+        units, policy = ownership.unlisted_units(plan, plan.foreign), ownership.policy(key)
         if policy.owners_of(merge(units)):
             return self._wait(plan, self._describe_other_owners(plan.item, merge(units)))
-        if doubt := claims.view.find_doubt(key):
+        if doubt := ownership.view.find_doubt(key):
             return self._wait_for_doubt(plan, doubt)
         return plan
 
     def _describe_other_owners(self, item: Item, members: Members) -> str:
-        owners = format_owners(self.claims.policy(item.name_and_type).owners_of(members))
+        owners = format_owners(self.ownership.policy(item.name_and_type).owners_of(members))
         return (
             f"{_describe(item)} belongs to {owners}, which must release it first. "
             "To share it, declare the same values and TTL, and set spec.adoption. "

@@ -108,7 +108,7 @@ class SnapshotMemory:
         published = self.view.published if self.view is not None else {}
         return sorted(key for key in {*published, *self.pending} if self.get_entries(key))
 
-    def has_twin(self, now: float) -> bool:
+    def has_duplicate_owner(self, now: float) -> bool:
         """Return whether a second cluster has recently used this owner ID."""
         return self.duplicate_seen_at is not None and now - self.duplicate_seen_at < DUPLICATE_REPORT_S
 
@@ -393,7 +393,7 @@ class SnapshotSyncer:
             return TrackingProblem(reason=TrackingFault.COMPETING_HISTORIES, message=message)
         if memory.write_problem is not None:
             return memory.write_problem
-        if memory.has_twin(self.now()):
+        if memory.has_duplicate_owner(self.now()):
             message = (
                 f"Another writer has changed the snapshot of owner {quote(memory.owner)} within the last hour. A second "
                 "cluster with this ID takes these records for its own, so deletions leave the records in place. "

@@ -9,7 +9,7 @@ from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.ownership import MAX_LISTED_ORPHANS, OwnershipStatus
 from controllers.providers.shared.lifecycle.holders import Holder, Holders
 from controllers.providers.shared.lifecycle.model import Item
-from controllers.providers.shared.lifecycle.ownership.claims import Claims, merge
+from controllers.providers.shared.lifecycle.ownership.context import OwnershipContext, merge
 from controllers.providers.shared.lifecycle.ownership.entries import build_imported_entries, compute_entries
 from controllers.providers.shared.lifecycle.ownership.orphans import (
     Orphan,
@@ -142,7 +142,7 @@ class OwnershipTracker:
         except OwnershipError as error:
             self._read_failure = self._record_error(error)
             return None
-        claims = Claims(
+        ownership = OwnershipContext(
             view=view,
             memory=self._memory,
             codec=self._planner.provider.codec,
@@ -153,9 +153,9 @@ class OwnershipTracker:
         )
         if not view.state.has_manifest(view.owner_id):
             # The first revision ends the import for every later cluster, so it must have all that was imported.
-            for key, entries in build_imported_entries(claims, heirs).items():
+            for key, entries in build_imported_entries(ownership, heirs).items():
                 self._memory.set_entries(key, self._memory.get_entries(key) or entries)
-        self._review = Review(claims, self._memory.has_twin(self._tracking.now()))
+        self._review = Review(ownership, self._memory.has_duplicate_owner(self._tracking.now()))
         return None if self._is_stopped else self._review
 
     def check(self, plan: Plan) -> Plan:
@@ -166,10 +166,10 @@ class OwnershipTracker:
 
     def review_orphans(self, plans: Sequence[Plan], holders: Holders) -> list[Plan]:
         """Mark and list the records that nothing declares. Return the deletions of those whose removal is confirmed."""
-        if holders.claims is None or self._tracking.only_deletes:
+        if holders.ownership is None or self._tracking.only_deletes:
             return []
         self._mark_retained(holders)
-        return self._plan_orphans(holders.claims, holders, plans) if self._is_complete else []
+        return self._plan_orphans(holders.ownership, holders, plans) if self._is_complete else []
 
     @property
     def _is_stopped(self) -> bool:
@@ -186,21 +186,21 @@ class OwnershipTracker:
             if not holders.is_declared(key, Holder.from_entries(entries)):
                 self._memory.set_entries(key, frozenset(map(mark_retained, entries)))
 
-    def _plan_orphans(self, claims: Claims, holders: Holders, plans: Sequence[Plan]) -> list[Plan]:
+    def _plan_orphans(self, ownership: OwnershipContext, holders: Holders, plans: Sequence[Plan]) -> list[Plan]:
         self._drop_absent(plans)
-        orphans = find_orphans(claims, holders, plans)
+        orphans = find_orphans(ownership, holders, plans)
         removable = select_removable(orphans)
         is_confirmed = self._tracking.removal_token == compute_removal_token(removable, self._tracking.unit_uid)
         self._orphans = orphans
         self._memory.orphan_names = {orphan.key[0] for orphan in orphans}
         deletions = []
         for orphan in removable if is_confirmed else ():
-            if any(map(claims.may_be_shared, orphan.records)):
+            if any(map(ownership.may_be_shared, orphan.records)):
                 self._memory.set_entries(orphan.key, self._memory.get_entries(orphan.key) - orphan.entries)
                 self._needs_listing = True
             else:
                 deletions.append(
-                    replace(plan_deletion(orphan.records, claims.codec, holders.domain), stands_alone=True)
+                    replace(plan_deletion(orphan.records, ownership.codec, holders.domain), stands_alone=True)
                 )
         return deletions
 
@@ -233,7 +233,7 @@ class OwnershipTracker:
         urgent: dict[RecordKey, Entries] = {}
         following: dict[RecordKey, Entries] = {}
         failures: dict[RecordKey, OwnershipError] = {}
-        groups = self._group_by_key(review.claims, plans)
+        groups = self._group_by_key(review.ownership, plans)
         time_slice = TimeSlice()
         for key, group in groups.items():
             await time_slice.yield_if_spent()
@@ -242,7 +242,7 @@ class OwnershipTracker:
             except FormatError as error:
                 failures[key] = error
                 continue
-            if self._must_precede(review.claims, group, entries):
+            if self._must_precede(review.ownership, group, entries):
                 urgent[key] = entries
             else:
                 following[key] = entries
@@ -251,19 +251,19 @@ class OwnershipTracker:
         for key, entries in following.items():
             self._memory.set_entries(key, entries)
 
-        shared = {key for key, entries in urgent.items() if _may_be_shared(review.claims, groups[key], entries)}
+        shared = {key for key, entries in urgent.items() if _may_be_shared(review.ownership, groups[key], entries)}
         joining = {key for key in shared if self._adds_values(key, urgent[key])}
         self._note_unproven(plans, urgent)
         if urgent:
             failures |= await self._syncer.write_first(urgent)
-        for key in _find_type_changes(review.claims, plans) - shared:
+        for key in _find_type_changes(review.ownership, plans) - shared:
             failures.pop(key, None)
         # Another owner may have acted on the entries that these replace.
         checking = {plan.item.name_and_type for plan in plans if plan.blocked is CHECKING_OWNERS}
         self._needs_listing |= bool((shared | checking) - failures.keys())
         return [self._after_publishing(review.name_other_owners(plan), failures, joining) for plan in plans]
 
-    def _group_by_key(self, claims: Claims, plans: Sequence[Plan]) -> dict[RecordKey, list[Plan]]:
+    def _group_by_key(self, ownership: OwnershipContext, plans: Sequence[Plan]) -> dict[RecordKey, list[Plan]]:
         """Return the plans of each record set whose records and items this sync has seen in full."""
         groups: dict[RecordKey, list[Plan]] = {}
         for plan in plans:
@@ -271,7 +271,7 @@ class OwnershipTracker:
                 groups.setdefault(plan.item.name_and_type, []).append(plan)
         seen = {}
         for key, group in groups.items():
-            lacks_live_item = key in claims.live_items and all(plan.item.deleting for plan in group)
+            lacks_live_item = key in ownership.live_items and all(plan.item.deleting for plan in group)
             is_unverified = any(plan.blocked is UNVERIFIED for plan in group)
             if not (lacks_live_item or is_unverified or self._awaits_deletion(group)):
                 seen[key] = group
@@ -282,18 +282,18 @@ class OwnershipTracker:
         has_successor = any(not plan.item.deleting and (plan.blocked is None or plan.held) for plan in plans)
         return not has_successor and any(plan.is_deleted and self._is_propagating(plan.key) for plan in plans)
 
-    def _must_precede(self, claims: Claims, plans: Sequence[Plan], entries: Entries) -> bool:
+    def _must_precede(self, ownership: OwnershipContext, plans: Sequence[Plan], entries: Entries) -> bool:
         """Return whether a record set's entries must be written now, instead of following its records."""
         item = plans[-1].item
         published = self._memory.get_published(item.name_and_type)
         if entries == published:
             return False
-        if _may_be_shared(claims, plans, entries):
+        if _may_be_shared(ownership, plans, entries):
             return True
         if entries <= published:
             return False
         for plan in plans:
-            is_edit = claims.is_in_status(plan.item) and not plan.adopts
+            is_edit = ownership.is_in_status(plan.item) and not plan.adopts
             if plan.change is not None and not plan.item.deleting and not is_edit:
                 return True
         return False
@@ -334,13 +334,13 @@ class OwnershipTracker:
         """Take note of the changes that the service has accepted, and write the next revision if it is due."""
         if self._review is None or self._is_stopped:
             return
-        claims = self._review.claims
+        ownership = self._review.ownership
         for plan in accepted:
             key = plan.item.name_and_type
             if plan.is_orphan:
                 self._memory.absent.add(key)
-            if key not in claims.live_items:  # The change was a deletion without a successor.
-                deleted = merge(claims.units(key, plan.owned))
+            if key not in ownership.live_items:  # The change was a deletion without a successor.
+                deleted = merge(ownership.units(key, plan.owned))
                 self._memory.unproven.update(each for each in self._memory.get_entries(key) if each.member in deleted)
         wait_s = self._syncer.next_revision_s()
         is_due = bool(self._memory.pending) if self._tracking.only_deletes else wait_s is not None and wait_s <= 0
@@ -350,12 +350,12 @@ class OwnershipTracker:
             self._needs_listing |= had_rejected_entries and not self._memory.rejected_entries
         self._syncer.forget_solved_problem()
         if self._is_complete and not self._memory.pending:
-            await self._release_former_owners(claims)
+            await self._release_former_owners(ownership)
 
-    async def _release_former_owners(self, claims: Claims) -> None:
+    async def _release_former_owners(self, ownership: OwnershipContext) -> None:
         if not self._former_owners:
             return
-        keys = {item.name_and_type for item in self._tracking.items if claims.may_have_records(item)}
+        keys = {item.name_and_type for item in self._tracking.items if ownership.may_have_records(item)}
         self._former_owners = tuple(
             [former for former in self._former_owners if not await self._syncer.release_former(former, keys)]
         )
@@ -414,18 +414,20 @@ def _required_freshness(plans: Sequence[Plan]) -> Freshness:
     return Freshness.KNOWN_OWNERS if dependent else Freshness.REMEMBERED
 
 
-def _find_type_changes(claims: Claims, plans: Sequence[Plan]) -> set[RecordKey]:
+def _find_type_changes(ownership: OwnershipContext, plans: Sequence[Plan]) -> set[RecordKey]:
     """Return the new record sets that replace live ones. To a tenant these are edits, so no snapshot may stop them."""
-    live_names = {plan.item.name for plan in plans if plan.replaced_by is not None and claims.is_in_status(plan.item)}
+    live_names = {
+        plan.item.name for plan in plans if plan.replaced_by is not None and ownership.is_in_status(plan.item)
+    }
     return {plan.item.name_and_type for plan in plans if plan.is_atomic and plan.item.name in live_names}
 
 
-def _may_be_shared(claims: Claims, plans: Sequence[Plan], entries: Entries) -> bool:
+def _may_be_shared(ownership: OwnershipContext, plans: Sequence[Plan], entries: Entries) -> bool:
     """Return whether another owner may act on a record set that is getting these entries."""
     # The entries of another owner can lag behind its edits, so an adopted record may be its without one.
-    has_other_owners = any(owner != claims.view.owner_id for owner in claims.view.state.owners)
+    has_other_owners = any(owner != ownership.view.owner_id for owner in ownership.view.state.owners)
     if has_other_owners and any(plan.adopts for plan in plans):
         return True
     item = plans[-1].item
-    members = {entry.member for entry in entries | claims.memory.get_published(item.name_and_type)}
-    return bool(claims.policy_of(item).owners_of(members))
+    members = {entry.member for entry in entries | ownership.memory.get_published(item.name_and_type)}
+    return bool(ownership.policy_of(item).owners_of(members))

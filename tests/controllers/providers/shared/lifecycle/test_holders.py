@@ -179,7 +179,7 @@ def test_released_record_that_someone_has_edited_is_theirs(mode: Mode) -> None:
 def test_release_survives_a_rebuild_until_the_record_is_taken() -> None:
     old = retained(TRACKED, RELEASED)
     check_drift(old)
-    assert [each.get(RETAINED_KEY) for each in state_of(old).claims] == ["released"]
+    assert [each.get(RETAINED_KEY) for each in state_of(old).exact_entries] == ["released"]
     taken = rebuild(old, a(**OTHER_TEAM), **RETAIN)
     check_drift(taken)
     assert taken.condition().reason == PROGRAMMED

@@ -712,7 +712,7 @@ def test_editing_the_owner_id_is_harmless(owners: list[OwnerID | None]) -> None:
     cluster.declare(a("www", OTHER_ADDRESS), a("old", deleting=True))
     run_for(cluster, 60)
     assert (values(cluster), fault(cluster)) == ([OTHER_ADDRESS], None)
-    assert [(each.owner, each.member.text) for each in state_of(cluster).claims] == [(owners[-1], OTHER_ADDRESS)]
+    assert [(each.owner, each.member.text) for each in state_of(cluster).exact_entries] == [(owners[-1], OTHER_ADDRESS)]
 
 
 def test_former_id_keeps_its_entries_until_the_new_one_has_them() -> None:
@@ -937,7 +937,7 @@ def test_deleted_request_of_another_tenant_deletes_nothing(may_adopt: bool | Non
 def test_record_goes_to_a_tenant_that_adopts_it(fields: dict[str, Any]) -> None:
     cluster = rebuild(tracked(a(**SHOP)), a(**fields))
     tenant = fields.get("record_set_namespace", "team")
-    assert [each.get(TENANT_KEY) for each in state_of(cluster).claims] == [tenant_tag(DOMAIN, tenant)]
+    assert [each.get(TENANT_KEY) for each in state_of(cluster).exact_entries] == [tenant_tag(DOMAIN, tenant)]
 
 
 def test_own_records_are_recovered_for_their_deletion() -> None:

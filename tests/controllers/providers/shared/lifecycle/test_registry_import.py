@@ -437,7 +437,7 @@ def test_takeover_changes_the_heir_only_of_the_addresses_at_its_name() -> None:
 
 
 def test_first_snapshot_names_the_tenant_of_an_imported_record() -> None:
-    assert [each.get(TENANT_KEY) for each in state_of(imported(TRACKED)).claims] == [tenant_tag(DOMAIN, "shop")]
+    assert [each.get(TENANT_KEY) for each in state_of(imported(TRACKED)).exact_entries] == [tenant_tag(DOMAIN, "shop")]
 
 
 def test_first_snapshot_hides_the_other_family_of_a_proxied_origin() -> None:

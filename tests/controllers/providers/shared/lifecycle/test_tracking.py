@@ -409,7 +409,7 @@ def test_delayed_revision_builds_on_the_current_snapshot() -> None:
     cluster = SearchingCluster(a(), ownership=TRACKED)
     cluster.service.ownership.conditional = False
     cluster.apply(a("www", OTHER_ADDRESS))
-    publish_as(cluster, ME, *state_of(cluster).claims, entry(ME, "192.0.2.9"))
+    publish_as(cluster, ME, *state_of(cluster).exact_entries, entry(ME, "192.0.2.9"))
     run_for(cluster, REVISION_DELAY_S)
     assert (state_of(cluster).ambiguities, f"www {OTHER_ADDRESS}" in listed(cluster)) == ((), True)
 

@@ -28,7 +28,7 @@ def merge(units: Units) -> Members:
 
 
 @dataclass(frozen=True)
-class Claims:
+class OwnershipContext:
     """What one sync knows about who owns what.
 
     Attributes:
