@@ -24,10 +24,10 @@ from controllers.api.group import API_VERSION
 from controllers.apps.source.ingress import INGRESSES
 from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_DELAY_S
 from kube.config import connect
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from kube.ratelimit import map_concurrently
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
-from tools.chart import NAMESPACE, Manifest
+from tools.chart import NAMESPACE
 from tools.control_plane import ControlPlane
 
 TEAMS: Final = tuple(f"team-{number}" for number in range(10))

@@ -17,8 +17,9 @@ from bench import external_dns
 from bench.cluster_process import BIN_DIR, START_TIMEOUT_S
 from bench.standalone_process import COMMAND
 from bench.usage import responds
+from kube.objects import Manifest
 from tools.certificates import CertificateAuthority, KeyPairFiles
-from tools.chart import NAMESPACE, Manifest
+from tools.chart import NAMESPACE
 from tools.control_plane import HOST, ControlPlane
 from tools.polling import poll_until
 from tools.ports import free_port

@@ -10,9 +10,10 @@ import typer
 
 from cli.connection import ConnectionFlags
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects
+from kube.objects import Manifest
 from operations.output.errors import CommandError
 from operations.output.table import TableWriter
-from operations.read.manifests import Manifest, ManifestFormat, dump_manifests
+from operations.read.manifests import ManifestFormat, dump_manifests
 from operations.read.reader import is_partial
 
 ForceOption = Annotated[

@@ -15,7 +15,7 @@ from typing import Any, Final, TypeVar
 import structlog
 
 from controllers.api.condition import ConditionStatus
-from controllers.api.derived import is_generated
+from controllers.api.derived import is_for_source
 from controllers.api.endpoint import EndpointConversion
 from controllers.api.group import (
     NAMESPACES,
@@ -183,7 +183,7 @@ class Manager:
         self._config = config
         self._core = CoreInformers.from_client(client, WithdrawalInformers.from_client(client))
         self._recorder = EventRecorder(
-            client, "dns-api", instance=config.identity, is_generated=self._is_generated, find_uid=self._find_uid
+            client, "dns-api", instance=config.identity, is_for_source=self._is_for_source, find_uid=self._find_uid
         )
         shared = SharedInformers(self._core.providers, self._core.zone_classes, self._core.all_units)
         shared.register_indexes()
@@ -362,9 +362,9 @@ class Manager:
                         tasks.create_task(queue.run())
                     tasks.create_task(self._report_read_errors(reconciler))
 
-    def _is_generated(self, key: ObjectKey) -> bool:
+    def _is_for_source(self, key: ObjectKey) -> bool:
         record_set = self._core.record_sets.get(key)
-        return record_set is not None and is_generated(record_set)
+        return record_set is not None and is_for_source(record_set)
 
     def _find_uid(self, reference: ObjectReference) -> str:
         key = ObjectKey(reference.namespace, reference.name)

@@ -18,7 +18,7 @@ from kube import errors
 from kube.decoding import UNREADABLE_REASON, Document, UnreadableObject, decode_document, salvage
 from kube.errors import KubeError, ResponseTooLarge, Unavailable, Unreadable
 from kube.http_transport import HttpTransport
-from kube.objects import ObjectKey, ResourceRef, dump_json
+from kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef, dump_json
 from kube.own_writes import UnseenWrites, Write
 from kube.retry import retry_throttled
 from kube.transport import ClientConfig, ConfigLoader, Transport, TransportFactory, WarningHandler, config_with_token
@@ -156,8 +156,6 @@ class FailureLog:
         self._active.add(failure_key)
         return True
 
-
-Manifest = Mapping[str, Any]
 
 _JSON: Final = "application/json"
 _JSON_PATCH: Final = "application/json-patch+json"
@@ -421,13 +419,13 @@ class Client:
         table: dict[str, Any] = response.value if response.intact else self._salvage(ref.kind, response.value)
         return table
 
-    async def create(self, ref: ResourceRef, obj: Manifest, **options: Unpack[WriteOptions]) -> dict[str, Any]:
+    async def create(self, ref: ResourceRef, obj: ReadOnlyManifest, **options: Unpack[WriteOptions]) -> dict[str, Any]:
         """Create an object. Raises AlreadyExists, Invalid, Forbidden or TooLarge, or NotFound for a missing namespace."""
         metadata = obj["metadata"]
         name = metadata["name"] if options.get("subresource") else ""
         return await self._write("POST", _JSON, ref, obj, metadata.get("namespace") or "", name, **options)
 
-    async def update(self, ref: ResourceRef, obj: Manifest, **options: Unpack[WriteOptions]) -> dict[str, Any]:
+    async def update(self, ref: ResourceRef, obj: ReadOnlyManifest, **options: Unpack[WriteOptions]) -> dict[str, Any]:
         """Replace an object. Raises NotFound, or Conflict if `metadata.resourceVersion` is stale."""
         return await self._write("PUT", _JSON, ref, obj, *ObjectKey.parse(obj), **options)
 
@@ -444,7 +442,13 @@ class Client:
         return await self._write("PATCH", _JSON_PATCH, ref, ops, namespace, name, **options)
 
     async def patch_merge(
-        self, ref: ResourceRef, patch: Manifest, *, name: str, namespace: str = "", **options: Unpack[WriteOptions]
+        self,
+        ref: ResourceRef,
+        patch: ReadOnlyManifest,
+        *,
+        name: str,
+        namespace: str = "",
+        **options: Unpack[WriteOptions],
     ) -> dict[str, Any]:
         """Apply a JSON Merge Patch (RFC 7386). Raises Conflict if it contains a stale resourceVersion."""
         return await self._write("PATCH", _MERGE_PATCH, ref, patch, namespace, name, **options)
@@ -452,7 +456,7 @@ class Client:
     async def apply(
         self,
         ref: ResourceRef,
-        obj: Manifest,
+        obj: ReadOnlyManifest,
         *,
         manager: str | None = None,
         force: bool = False,
@@ -570,7 +574,9 @@ class Client:
             self._report_write(ref, ObjectKey(namespace, name), response)
         return response
 
-    def _report_write(self, ref: ResourceRef, key: ObjectKey, response: Manifest, *, is_delete: bool = False) -> None:
+    def _report_write(
+        self, ref: ResourceRef, key: ObjectKey, response: ReadOnlyManifest, *, is_delete: bool = False
+    ) -> None:
         for cache in self._caches.get((ref.group, ref.plural), ()):
             cache.expect(Write.parse(key, response, is_delete=is_delete))
 

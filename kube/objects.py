@@ -13,6 +13,11 @@ from urllib.parse import quote
 
 import orjson
 
+Manifest = dict[str, Any]
+"""A Kubernetes object as decoded from JSON or YAML, with the field names of the API."""
+ReadOnlyManifest = Mapping[str, Any]
+"""A manifest that the function which receives it does not modify."""
+
 
 @dataclass(frozen=True, slots=True)
 class ResourceRef:

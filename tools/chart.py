@@ -7,10 +7,10 @@ import subprocess
 import sys
 from functools import lru_cache
 from pathlib import Path
-from typing import Any
 
 import yaml
 
+from kube.objects import Manifest
 from tools.process import GO_ENV
 
 ROOT = Path(__file__).parents[1]
@@ -18,9 +18,6 @@ CHART = ROOT / "helm"
 KUSTOMIZE = ROOT / "config"
 BIN = Path(sys.prefix) / "bin"
 NAMESPACE = "dns-api-system"
-
-
-Manifest = dict[str, Any]
 
 
 def helm(*args: str) -> subprocess.CompletedProcess[str]:

@@ -19,7 +19,7 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.zone import BlockCause
 from kube.errors import KubeError
 from kube.informer import Informer
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.diagnose.finding import Finding, Status
 from operations.diagnose.health import Health, read_health
 from operations.diagnose.runbook import explain_reason, load_runbook
@@ -27,7 +27,7 @@ from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.hostnames import RequestedHostname, list_endpoints, requested_hostnames
 from operations.read.identity import Identity, read_identity
 from operations.read.installation import is_embedded_api
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone, parse_conditions
 from operations.read.orphans import tracked_places
 from operations.read.reader import Reader

@@ -11,11 +11,11 @@ from cli.console.server import Page, Redirect, Request
 from controllers.api.update_key import UPDATE_KEYS, uses_http
 from controllers.core.providercontract.field import is_subdomain
 from kube.errors import AlreadyExists
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.access.key_formats import KeyFormat, format_key
 from operations.access.update_keys import KeyRequest, create_key, delete_key, find_server
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone
 from operations.read.switches import find_key_warnings
 from operations.read.values import InputError

@@ -21,7 +21,7 @@ from operations.output.errors import CommandError
 from operations.output.ordering import name_order, zone_order
 from operations.read.apex import ApexRecord
 from operations.read.objects import StoredZone, parse_each
-from operations.read.published import is_generated
+from operations.read.published import is_secondary_or_catalog
 from operations.read.registrar import build_delegation
 from operations.read.search import has_value, parse_network
 from operations.read.store import Record, get_zone
@@ -81,7 +81,9 @@ async def records(request: Request) -> Page:
     query, kind = request.field("q"), request.field("type")
     matches = search_records(found, query, kind)
     # All records of a secondary or catalog zone are of the kind that other zones have only a few of.
-    copied, fixed = (sorted(apex, key=lambda each: name_order(each.fqdn)), []) if is_generated(zone) else ([], apex)
+    copied, fixed = (
+        (sorted(apex, key=lambda each: name_order(each.fqdn)), []) if is_secondary_or_catalog(zone) else ([], apex)
+    )
     page = paginate(request, [*search_records(copied, query, kind), *matches])
     shown: dict[str, Any] = {
         "count": len(found) + len(copied),

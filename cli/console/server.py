@@ -32,7 +32,7 @@ from operations.output.errors import CommandError, format_api_error
 from operations.output.notices import Notice
 from operations.read.moves import is_moving
 from operations.read.objects import parse_conditions
-from operations.read.published import is_generated
+from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import is_partial
 from operations.read.setting import SOA_SETTINGS
 from operations.read.store import summarize_status
@@ -104,7 +104,7 @@ def _load_templates() -> jinja2.Environment:
     templates.filters |= {"plural": pluralize, "prose": _format_code_spans}
     functions = (
         dnssec_status,
-        is_generated,
+        is_secondary_or_catalog,
         is_moving,
         secondary_status,
         parse_conditions,

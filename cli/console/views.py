@@ -8,9 +8,9 @@ from cli.console.review import Dialog, review_change
 from cli.console.server import Page, Redirect, Request
 from controllers.api.switches import source_switch
 from controllers.apps.registry import SOURCES
+from kube.objects import Manifest
 from operations.change.steps import PatchZone
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.source_settings import SOURCE_FIELDS, build_sources_patch, format_sources
 from operations.read.store import find_owner

@@ -20,7 +20,7 @@ from cli.objects.get import MAX_CONCURRENT_READS, GetFormat, GetRequest, fetch_a
 from kube.client import Client
 from kube.discovery import ApiResource
 from kube.errors import Forbidden
-from kube.objects import ObjectKey
+from kube.objects import ObjectKey, ReadOnlyManifest
 from kube.ratelimit import map_concurrently
 from kube.text import pluralize
 from kube.timestamp import utc_now
@@ -30,7 +30,6 @@ from operations.read.discovery import API_GROUP, complete_resource_type
 from operations.read.manifests import zone_ref_key
 from standalone.printing.age import format_age
 
-Manifest = Mapping[str, Any]
 Rows = list[tuple[str, ...]]
 
 MAX_ROWS: Final = 60
@@ -42,7 +41,11 @@ _NON_SPEC_FIELDS: Final = frozenset({"apiVersion", "kind", "metadata", "status"}
 
 
 def format_description(
-    kind: ApiResource, obj: Manifest, events: Sequence[Event], now: datetime, claims: Sequence[Manifest] = ()
+    kind: ApiResource,
+    obj: ReadOnlyManifest,
+    events: Sequence[Event],
+    now: datetime,
+    claims: Sequence[ReadOnlyManifest] = (),
 ) -> list[str]:
     """Format an object. For a Zone, `claims` are its RecordSets."""
     lines = [f"{kind.label}/{obj['metadata']['name']}", *_indent(_metadata_rows(obj, now))]
@@ -63,7 +66,7 @@ def format_description(
     return lines
 
 
-def _metadata_rows(obj: Manifest, now: datetime) -> Rows:
+def _metadata_rows(obj: ReadOnlyManifest, now: datetime) -> Rows:
     metadata = obj["metadata"]
     deleted = metadata.get("deletionTimestamp")
     created = metadata.get("creationTimestamp")
@@ -86,7 +89,7 @@ def _without_last_applied(annotations: Mapping[str, str] | None) -> Mapping[str,
     return {name: value for name, value in (annotations or {}).items() if name != _LAST_APPLIED}
 
 
-def _spec_rows(obj: Manifest) -> Rows:
+def _spec_rows(obj: ReadOnlyManifest) -> Rows:
     """Return rows for the spec, or for the top-level fields of a kind without a spec."""
     if "spec" in obj:
         return list(_flatten("", obj["spec"]))
@@ -135,7 +138,7 @@ def _limit_rows(rows: Rows, hint: str) -> Rows:
     return [*rows[:MAX_ROWS], (f"… and {len(rows) - MAX_ROWS:,} more", hint)]
 
 
-def _condition_rows(obj: Manifest, now: datetime) -> Rows:
+def _condition_rows(obj: ReadOnlyManifest, now: datetime) -> Rows:
     rows = [
         (
             str(each["type"]),
@@ -150,7 +153,7 @@ def _condition_rows(obj: Manifest, now: datetime) -> Rows:
     return [_CONDITION_HEADERS, *rows] if rows else []
 
 
-def _record_set_rows(claims: Sequence[Manifest]) -> Rows:
+def _record_set_rows(claims: Sequence[ReadOnlyManifest]) -> Rows:
     """Return a summary row and one row for each RecordSet that is not ready."""
     pending = [(each, reasons) for each in claims if (reasons := pending_reasons({**each, "kind": "RecordSet"}))]
     ready = len(claims) - len(pending)
@@ -162,7 +165,7 @@ def _record_set_rows(claims: Sequence[Manifest]) -> Rows:
     return rows
 
 
-def _format_generation(obj: Manifest, condition: Manifest) -> str:
+def _format_generation(obj: ReadOnlyManifest, condition: ReadOnlyManifest) -> str:
     """Format the observed generation, adding the current generation if it differs."""
     observed, now = observed_generation(obj, condition), obj["metadata"].get("generation")
     if observed is None or observed == now:

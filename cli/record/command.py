@@ -18,6 +18,7 @@ from cli.write_flags import CommonFlags, ForceOption, WriteFlags
 from controllers.api.reverse import PtrChoice
 from controllers.api.ttl import default_ttl_s
 from kube.client import Client
+from kube.objects import Manifest
 from kube.ratelimit import map_concurrently
 from operations.change.concern import Severity
 from operations.change.plan import Plan
@@ -30,7 +31,6 @@ from operations.output.escaping import escape_line
 from operations.output.ordering import name_order
 from operations.read.apex import ApexRecord, read_apex_records
 from operations.read.glue import glue_of, read_zone_class
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import CachingReader, Reader
 from operations.read.routing import NO_EDIT, RoutingEdit, routing_of

@@ -17,10 +17,10 @@ from cli.run.help_sections import build_command_group
 from cli.zone.arguments import ZONE_HELP
 from kube import system
 from kube.client import Client
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.imports.exporter import ALIAS_WARNING, ExportOptions, ZoneExportError, export_zone
 from operations.imports.gather import gather, missing_settings
-from operations.read.manifests import Manifest, ManifestError, load_manifests
+from operations.read.manifests import ManifestError, load_manifests
 from operations.read.objects import at_active_place
 from operations.read.store import get_zone
 

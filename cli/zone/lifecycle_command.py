@@ -35,7 +35,7 @@ from operations.read.classless import is_classless_zone, reverse_zones
 from operations.read.moves import describe_move, is_moving
 from operations.read.objects import StoredZone, parse_each
 from operations.read.orphans import tracked_places
-from operations.read.published import is_generated
+from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import CachingReader, Reader, fetch_zone
 from operations.read.selection import with_domain
 from operations.read.setting import DNSSEC
@@ -286,7 +286,7 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
 
 def _zone_row(zone: StoredZone, record_count: int, health: Health) -> tuple[str, ...]:
     provider = zone.spec.provider.name.partition(".")[0]
-    if is_generated(zone):
+    if is_secondary_or_catalog(zone):
         provider += f" ({_describe_kind(zone)})"
     return (
         zone.domain,

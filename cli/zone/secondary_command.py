@@ -14,11 +14,11 @@ from cli.connection import run_with_client
 from cli.write_flags import ForceOption, WriteFlags
 from cli.zone.arguments import ZoneArgument
 from kube.client import Client
+from kube.objects import Manifest
 from kube.text import pluralize
 from operations.change.proposal import Proposal
 from operations.change.waiting import with_progress
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, fetch_zone
 from operations.read.store import find_owner, get_zone

@@ -13,12 +13,12 @@ from cli.flags import OutputFormat
 from cli.write_flags import ForceOption, WriteFlags
 from cli.zone.arguments import YesOption, ZoneArgument
 from kube.client import Client
+from kube.objects import Manifest
 from operations.change.plan import Plan
 from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
 from operations.output.notices import warn
 from operations.output.table import TableWriter
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.source_settings import SOURCE_FIELDS, build_sources_patch, format_sources

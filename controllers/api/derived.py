@@ -197,6 +197,6 @@ def _is_local(claim: RecordSet) -> bool:
     return (claim.spec.zone_ref.namespace or claim.meta.namespace) == claim.meta.namespace
 
 
-def is_generated(claim: RecordSet) -> bool:
+def is_for_source(claim: RecordSet) -> bool:
     """Return whether the endpoint controller manages a RecordSet."""
     return OWNER_NAME_LABEL in claim.meta.labels

@@ -130,7 +130,7 @@ class EventRecorder:
         instance: str | None = None,
         policy: EventPolicy | None = None,
         clock: Callable[[], datetime] = utc_now,
-        is_generated: Callable[[ObjectKey], bool] = lambda _: False,
+        is_for_source: Callable[[ObjectKey], bool] = lambda _: False,
         find_uid: Callable[[ObjectReference], str] = lambda _: "",
     ) -> None:
         self._client = client
@@ -138,7 +138,7 @@ class EventRecorder:
         self._instance = instance or socket.gethostname()
         self._policy = policy or EventPolicy()
         self._clock = clock
-        self._is_generated = is_generated
+        self._is_for_source = is_for_source
         self._find_uid = find_uid
         self._pending: OrderedDict[_EventKey, _PendingEvent] = OrderedDict()
         self._recorded: LRUCache[_EventKey, _RecordedEvent] = LRUCache(_CACHE_SIZE)
@@ -188,7 +188,7 @@ class EventRecorder:
 
     def step_event(self, record_set: ObjectReference, reason: str, message: str, zone: ObjectReference) -> None:
         """Queue a Normal Event about one step of a change, unless the RecordSet is generated and reports only outcomes."""
-        if not self._is_generated(ObjectKey(record_set.namespace, record_set.name)):
+        if not self._is_for_source(ObjectKey(record_set.namespace, record_set.name)):
             self.event(record_set, EventType.NORMAL, reason, message, zone)
 
     async def run(self) -> None:

@@ -18,7 +18,7 @@ from controllers.probe.address import Address
 from kube.client import Client
 from kube.errors import AlreadyExists, KubeError, NotFound
 from kube.http_server import is_loopback
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.diagnose.doctor.rbac import DEPLOYMENTS
 from operations.output.errors import CommandError
 from operations.read.conditions import WaitState
@@ -29,13 +29,7 @@ from operations.read.installation import (
     is_embedded_api,
     trusted_authorities,
 )
-from operations.read.name_servers import (
-    SERVICE_ACCOUNT_TOKEN,
-    NameServerInfo,
-    Object,
-    list_joined_servers,
-    list_name_servers,
-)
+from operations.read.name_servers import SERVICE_ACCOUNT_TOKEN, NameServerInfo, list_joined_servers, list_name_servers
 from operations.read.waiting import wait_for
 from server.credential import DIGEST_ENTRY, SECRET_TYPE, JoinCode, digest_entry, generate_token
 from server.registration import reachable_address, registration_name, secret_key
@@ -94,7 +88,7 @@ async def _require_free_name(client: Client, server: NewServer, namespace: str, 
         raise CommandError(f"the name {server.name} is reserved; choose another")
 
 
-def _build_secret(server: NewServer, namespace: str) -> Object:
+def _build_secret(server: NewServer, namespace: str) -> Manifest:
     metadata = {
         "namespace": namespace,
         "name": secret_key(server.name).name,
@@ -104,7 +98,7 @@ def _build_secret(server: NewServer, namespace: str) -> Object:
     return {"apiVersion": SECRETS.api_version, "kind": SECRETS.kind, "metadata": metadata}
 
 
-async def _create_secret(client: Client, secret: Object) -> Object:
+async def _create_secret(client: Client, secret: Manifest) -> Manifest:
     try:
         return await client.create(SECRETS, secret)
     except AlreadyExists:
@@ -141,7 +135,7 @@ async def _require_listening(code: JoinCode) -> None:
         raise CommandError(f"the API does not listen on {address}, so {code.name} cannot reach it; {fix}") from error
 
 
-async def _issue_in_cluster(client: Client, server: NewServer, secret: Object) -> JoinCode:
+async def _issue_in_cluster(client: Client, server: NewServer, secret: Manifest) -> JoinCode:
     namespace, name = (
         secret["metadata"]["namespace"],
         group_service(await installed_name(client, SERVICE), server.group),
@@ -172,7 +166,7 @@ async def _issue_in_cluster(client: Client, server: NewServer, secret: Object) -
     )
 
 
-def _has_token(secret: Object | None) -> WaitState:
+def _has_token(secret: Manifest | None) -> WaitState:
     return WaitState("token" in (secret or {}).get("data", {}), "the Secret has no token")
 
 

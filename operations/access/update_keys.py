@@ -23,13 +23,12 @@ from controllers.api.update_key import (
 from kube import system
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, NotFound
-from kube.objects import ObjectKey, ObjectMeta
+from kube.objects import Manifest, ObjectKey, ObjectMeta
 from operations.access.key_formats import Address, Credentials, ZoneKey, require_kea_reverse_zone
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.read.classless import reverse_zones
 from operations.read.installation import find_up_address
-from operations.read.manifests import Manifest
 from operations.read.objects import parse_each, parse_required
 from operations.read.reader import Reader, fetch_zone
 from operations.read.store import ObjectStatus, Record, get_zone, list_records, require_writable

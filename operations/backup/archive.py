@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import orjson
 
@@ -34,13 +34,12 @@ from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.output.errors import CommandError
 from operations.output.notices import warn
 from operations.read.store import dnssec_status
 
-Object = dict[str, Any]
-Objects = dict[ResourceRef, dict[ObjectKey, Object]]
+Objects = dict[ResourceRef, dict[ObjectKey, Manifest]]
 
 FORMAT: Final = "dns-api-backup/1"
 # Defined here so that the command works without the extras that the controllers need.
@@ -162,7 +161,7 @@ def _section(ref: ResourceRef) -> str:
     return "IstioGateway" if ref == ISTIO_GATEWAYS else ref.kind
 
 
-async def _read_dnssec_keys(client: Client, zones: Iterable[Object]) -> dict[ObjectKey, Object]:
+async def _read_dnssec_keys(client: Client, zones: Iterable[Manifest]) -> dict[ObjectKey, Manifest]:
     """List the key Secrets, including imported ones and those of deleted Zones."""
     required = {
         ObjectKey(*each["secret"].split("/"))
@@ -200,7 +199,7 @@ def load_backup(file: Path) -> Backup:
         raise CommandError(f"{file} is not a valid backup ({error}); use a file from `dns-api backup`") from error
 
 
-def _parse_backup(content: Object) -> Backup:
+def _parse_backup(content: Manifest) -> Backup:
     if content["format"] != FORMAT:
         raise ValueError(f"the format is {content['format']}, but this release reads {FORMAT}")
     # A provider or source that was added after the backup has no objects in it.
@@ -212,7 +211,7 @@ def _parse_backup(content: Object) -> Backup:
     return Backup(objects, servers, zone, neighbors)
 
 
-def _has_dns_annotation(service: Object) -> bool:
+def _has_dns_annotation(service: Manifest) -> bool:
     return any(
         name.startswith((ENDPOINT_GROUP, "external-dns.")) for name in service["metadata"].get("annotations", ())
     )

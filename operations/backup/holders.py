@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from controllers.api.condition import ConditionType
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
-from kube.objects import ObjectKey
-from operations.backup.archive import Backup, HeldDomain, Object, Objects
+from kube.objects import Manifest, ObjectKey
+from operations.backup.archive import Backup, HeldDomain, Objects
 from operations.backup.items import (
     is_being_deleted,
-    is_generated,
+    is_written_by_controller,
     items_of,
     owner_of,
     results_of,
@@ -45,7 +45,7 @@ def without_superseded_requests(backup: Objects, live: Objects) -> Objects:
     return backup | {ZONE_UNITS: units}
 
 
-def _established_keys(unit: Object) -> set[ObjectKey]:
+def _established_keys(unit: Manifest) -> set[ObjectKey]:
     """Return the RecordSets for which the provider has published records. The others are refused or still waiting."""
     established = set()
     for key, result in results_of(unit).items():
@@ -101,8 +101,8 @@ class _PresentZone:
         )
 
 
-def _returns(item: Object, record_set: Object | None, present: _PresentZone) -> bool:
-    if record_set is not None and not is_generated(record_set):
+def _returns(item: Manifest, record_set: Manifest | None, present: _PresentZone) -> bool:
+    if record_set is not None and not is_written_by_controller(record_set):
         return True
     name = tenant_of(item), item["name"]
     if is_being_deleted(item) or name in present.published:
@@ -143,12 +143,12 @@ def find_displaced(backup: Objects, live: Objects) -> set[ObjectKey]:
     return displaced
 
 
-def _claims_of(item: Object) -> tuple[str, ...]:
+def _claims_of(item: Manifest) -> tuple[str, ...]:
     """Return what only one tenant can hold: the name with its type, and any hostnames that the records control."""
     return f"{item['name']} {item['type']}", *hostnames_of(item["name"], item["type"])
 
 
-def _tenants_by_claim(items: Sequence[Object]) -> dict[str, set[str]]:
+def _tenants_by_claim(items: Sequence[Manifest]) -> dict[str, set[str]]:
     tenants: dict[str, set[str]] = {}
     for item in items:
         if is_being_deleted(item):
@@ -158,14 +158,14 @@ def _tenants_by_claim(items: Sequence[Object]) -> dict[str, set[str]]:
     return tenants
 
 
-def _is_anothers(item: Object, holders: Mapping[str, set[str]]) -> bool:
+def _is_anothers(item: Manifest, holders: Mapping[str, set[str]]) -> bool:
     held = (holders[claim] for claim in _claims_of(item) if claim in holders)
     return any(tenant_of(item) not in tenants for tenants in held)
 
 
-def _items_by_zone(objects: Objects, *, established: bool = False) -> dict[ObjectKey, list[Object]]:
+def _items_by_zone(objects: Objects, *, established: bool = False) -> dict[ObjectKey, list[Manifest]]:
     """Return the items of each zone that has a ZoneUnit, or only the `established` ones."""
-    by_zone: dict[ObjectKey, list[Object]] = {}
+    by_zone: dict[ObjectKey, list[Manifest]] = {}
     for unit in objects[ZONE_UNITS].values():
         items = items_of(unit)
         if established:
@@ -193,13 +193,13 @@ def find_domain_conflicts(restored: Objects, live: Objects, backup: Backup) -> I
                 )
 
 
-def _units_by_domain(objects: Objects) -> dict[HeldDomain, Object]:
+def _units_by_domain(objects: Objects) -> dict[HeldDomain, Manifest]:
     """Return one ZoneUnit of each zone."""
     units = objects[ZONE_UNITS].values()
     return {HeldDomain(zone_of_unit(each), each["spec"]["zone"]["domainName"]): each for each in units}
 
 
-def _competes(unit: Object, other: Object) -> bool:
+def _competes(unit: Manifest, other: Manifest) -> bool:
     domain, other_domain = (each["spec"]["zone"]["domainName"] for each in (unit, other))
     if zone_of_unit(unit).namespace == zone_of_unit(other).namespace:
         return domain == other_domain and _servers_of(unit) == _servers_of(other)  # Otherwise they are two views.
@@ -208,10 +208,10 @@ def _competes(unit: Object, other: Object) -> bool:
     return is_at_or_below(domain, other_domain) or is_at_or_below(other_domain, domain)
 
 
-def _servers_of(unit: Object) -> tuple[str, str | None]:
+def _servers_of(unit: Manifest) -> tuple[str, str | None]:
     return unit["spec"]["provider"]["name"], unit["spec"]["zone"].get("serverGroup")
 
 
-def _was_admitted_below(child: Object, parent: Object) -> bool:
+def _was_admitted_below(child: Manifest, parent: Manifest) -> bool:
     """Return whether the authority rule has linked two zones. It keeps checking the consent of such a parent."""
     return parent["spec"]["zone"]["ref"] in child["spec"]["zone"].get("parentRefs", ())

@@ -5,24 +5,24 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Mapping
 
 from controllers.api.group import ZONE_UNITS
-from kube.objects import ObjectKey
-from operations.backup.archive import Object, Objects
+from kube.objects import Manifest, ObjectKey
+from operations.backup.archive import Objects
 from operations.read.store import StoredRecordSet
 
 
-def zone_of_unit(unit: Object) -> ObjectKey:
+def zone_of_unit(unit: Manifest) -> ObjectKey:
     return ObjectKey(**unit["spec"]["zone"]["ref"])
 
 
-def items_of(unit: Object) -> list[Object]:
+def items_of(unit: Manifest) -> list[Manifest]:
     return list(unit["spec"].get("recordSets", ()))
 
 
-def with_items(unit: Object, items: Iterable[Object]) -> Object:
+def with_items(unit: Manifest, items: Iterable[Manifest]) -> Manifest:
     return unit | {"spec": unit["spec"] | {"recordSets": list(items)}}
 
 
-def without_items(units: Mapping[ObjectKey, Object], owners: Container[ObjectKey]) -> dict[ObjectKey, Object]:
+def without_items(units: Mapping[ObjectKey, Manifest], owners: Container[ObjectKey]) -> dict[ObjectKey, Manifest]:
     """Remove the items of some RecordSets from ZoneUnits."""
     return {
         key: with_items(unit, (each for each in items_of(unit) if owner_of(each) not in owners))
@@ -35,29 +35,29 @@ def published_keys(objects: Objects) -> set[ObjectKey]:
     return {owner_of(item) for unit in objects[ZONE_UNITS].values() for item in items_of(unit)}
 
 
-def results_of(unit: Object) -> dict[ObjectKey, Object]:
+def results_of(unit: Manifest) -> dict[ObjectKey, Manifest]:
     """Return the provider's status entry of each RecordSet."""
     return {owner_of(result): result for result in unit.get("status", {}).get("recordSets", ())}
 
 
-def owner_of(item: Object) -> ObjectKey:
+def owner_of(item: Manifest) -> ObjectKey:
     """Return the RecordSet of an item or of a status entry."""
     return ObjectKey(item["recordSetNamespace"], item["recordSetName"])
 
 
-def tenant_of(item: Object) -> str:
+def tenant_of(item: Manifest) -> str:
     return str(item.get("tenantNamespace") or item["recordSetNamespace"])
 
 
-def is_being_deleted(item: Object) -> bool:
+def is_being_deleted(item: Manifest) -> bool:
     return bool(item.get("deletionRequested"))
 
 
-def is_generated(record_set: Object) -> bool:
+def is_written_by_controller(record_set: Manifest) -> bool:
     """Return whether a controller writes a RecordSet, for a source or for another zone."""
     stored = StoredRecordSet(record_set)
     return stored.is_for_source or stored.derivation is not None
 
 
-def without(obj: Object, *fields: str) -> Object:
+def without(obj: Manifest, *fields: str) -> Manifest:
     return {field: value for field, value in obj.items() if field not in fields}

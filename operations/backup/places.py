@@ -8,8 +8,8 @@ from dataclasses import replace
 from controllers.api.group import HOSTED_ZONES, ZONE_UNITS, ZONES
 from controllers.api.move import place_name
 from controllers.api.zone_unit import part_name
-from kube.objects import ObjectKey
-from operations.backup.archive import Object, Objects
+from kube.objects import Manifest, ObjectKey
+from operations.backup.archive import Objects
 from operations.backup.items import zone_of_unit
 from operations.backup.restore_scope import Scope, zone_of_snapshot
 from operations.read.objects import select_active_units
@@ -28,11 +28,11 @@ def keep_places(scope: Scope) -> Scope:
     return replace(scope, backup=backup, warnings=tuple(warnings))
 
 
-def _active_units(objects: Objects, zone: ObjectKey) -> list[Object]:
+def _active_units(objects: Objects, zone: ObjectKey) -> list[Manifest]:
     return select_active_units([each for each in objects[ZONE_UNITS].values() if zone_of_unit(each) == zone])
 
 
-def _keep_place(backup: Objects, live_zone: Object, live_units: Sequence[Object]) -> Objects:
+def _keep_place(backup: Objects, live_zone: Manifest, live_units: Sequence[Manifest]) -> Objects:
     zone, place = ObjectKey.parse(live_zone), live_units[0]["spec"]["zone"]
     saved = backup[ZONES][zone]
     # A move can set all three.

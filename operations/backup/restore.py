@@ -32,12 +32,12 @@ from controllers.providers.hosted.dnssec.secret import merge_keys
 from kube import system
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFound, RetryableError
-from kube.objects import ObjectKey, ResourceRef
-from operations.backup.archive import IDENTITIES, RESOURCES, SOURCES, Backup, Object, Objects, read_objects
+from kube.objects import Manifest, ObjectKey, ResourceRef
+from operations.backup.archive import IDENTITIES, RESOURCES, SOURCES, Backup, Objects, read_objects
 from operations.backup.holders import find_displaced, find_domain_conflicts, without_superseded_requests
 from operations.backup.items import (
     is_being_deleted,
-    is_generated,
+    is_written_by_controller,
     items_of,
     owner_of,
     published_keys,
@@ -133,7 +133,7 @@ async def restore_backup(client: Client, request: RestoreRequest) -> RestoreResu
     return result
 
 
-async def _patch_leases(client: Client, leases: Iterable[ObjectKey], spec: Object) -> None:
+async def _patch_leases(client: Client, leases: Iterable[ObjectKey], spec: Manifest) -> None:
     for key in leases:
         with suppress(NotFound):  # A tenant that deletes a Lease of this name must not leave the managers paused.
             await client.patch_merge(LEASES, {"spec": spec}, namespace=key.namespace, name=key.name)
@@ -237,7 +237,7 @@ def _without_objects(scope: Scope, problems: Mapping[_ObjectId, str]) -> Scope:
     return Scope(backup, live, tuple(warnings), tuple(failures))
 
 
-async def _check_existing(client: Client, ref: ResourceRef, current: Object, saved: Object) -> str | None:
+async def _check_existing(client: Client, ref: ResourceRef, current: Manifest, saved: Manifest) -> str | None:
     """Return the reason why an existing object cannot be reset to the backup, if there is one."""
     if _can_revive(ref, current, saved):
         return None
@@ -259,7 +259,7 @@ def _added_record_sets(backup: Objects, live: Objects) -> Iterator[ObjectKey]:
     published = published_keys(backup)
     for key, obj in live[RECORD_SETS].items():
         is_saved = key in backup[RECORD_SETS] or key in published
-        if not is_saved and zone_ref_key(obj) in backup[ZONES] and not is_generated(obj):
+        if not is_saved and zone_ref_key(obj) in backup[ZONES] and not is_written_by_controller(obj):
             yield key
 
 
@@ -269,7 +269,7 @@ def _record_sets_to_delete(backup: Objects, live: Objects) -> set[ObjectKey]:
     return displaced.difference(backup[RECORD_SETS]).union(_added_record_sets(backup, live))
 
 
-def _is_dnssec(obj: Object) -> bool:
+def _is_dnssec(obj: Manifest) -> bool:
     return DNSSEC_LABEL in obj["metadata"].get("labels", ())
 
 
@@ -346,7 +346,7 @@ def _warn_about_keys_and_additions(backup: Objects, live: Objects) -> None:
             warn(f"{ref.kind} {key} is not in the backup and was kept")
 
 
-async def _write_with_retry(client: Client, ref: ResourceRef, saved: Object, uids: dict[str, str]) -> None:
+async def _write_with_retry(client: Client, ref: ResourceRef, saved: Manifest, uids: dict[str, str]) -> None:
     for delay_s in RETRY_DELAYS_S:
         with suppress(RetryableError, Conflict, AlreadyExists):
             return await _write(client, ref, saved, uids)
@@ -354,7 +354,7 @@ async def _write_with_retry(client: Client, ref: ResourceRef, saved: Object, uid
     return await _write(client, ref, saved, uids)
 
 
-async def _write(client: Client, ref: ResourceRef, saved: Object, uids: dict[str, str]) -> None:
+async def _write(client: Client, ref: ResourceRef, saved: Manifest, uids: dict[str, str]) -> None:
     """Restore one object, and add its old and new UID to `uids`."""
     obj, was_reset = await _create_or_reset(client, ref, saved, _build_manifest(ref, saved, uids))
     uids[saved["metadata"]["uid"]] = obj["metadata"]["uid"]
@@ -374,7 +374,9 @@ async def _write(client: Client, ref: ResourceRef, saved: Object, uids: dict[str
         await client.delete(ref, **key)
 
 
-async def _create_or_reset(client: Client, ref: ResourceRef, saved: Object, desired: Object) -> tuple[Object, bool]:
+async def _create_or_reset(
+    client: Client, ref: ResourceRef, saved: Manifest, desired: Manifest
+) -> tuple[Manifest, bool]:
     """Return the stored object, and whether it now is the one from the backup."""
     try:
         obj = await client.get(ref, **ObjectKey.parse(saved)._asdict())
@@ -397,9 +399,9 @@ async def _create_or_reset(client: Client, ref: ResourceRef, saved: Object, desi
     return obj, False
 
 
-def _build_manifest(ref: ResourceRef, saved: Object, uids: dict[str, str]) -> Object:
+def _build_manifest(ref: ResourceRef, saved: Manifest, uids: dict[str, str]) -> Manifest:
     metadata = _build_metadata(saved["metadata"], uids)
-    obj: Object = without(saved, "status") | {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata}
+    obj: Manifest = without(saved, "status") | {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata}
     spec = obj.get("spec", {})
     # Only the manager can sign a serial, and that of a secondary zone is its primary's.
     if ref == HOSTED_ZONES and "serial" in spec and spec.keys().isdisjoint(("soaSignatures", "secondary")):
@@ -411,7 +413,7 @@ def _build_manifest(ref: ResourceRef, saved: Object, uids: dict[str, str]) -> Ob
     return obj
 
 
-def _build_metadata(saved: Object, uids: dict[str, str]) -> Object:
+def _build_metadata(saved: Manifest, uids: dict[str, str]) -> Manifest:
     kept = ("namespace", "name", "labels", "annotations", "managedFields")
     metadata = {field: saved[field] for field in kept if field in saved}
     if finalizers := [name for name in saved.get("finalizers", ()) if GROUP in name]:
@@ -422,9 +424,9 @@ def _build_metadata(saved: Object, uids: dict[str, str]) -> Object:
     return metadata
 
 
-def _saved_status(ref: ResourceRef, saved: Object) -> Object:
+def _saved_status(ref: ResourceRef, saved: Manifest) -> Manifest:
     """Return the part of a status that the controllers cannot compute again."""
-    status: Object = saved.get("status", {})
+    status: Manifest = saved.get("status", {})
     if ref == ZONES:  # A denied Zone must not acquire a domain whose holder was deleted.
         denials = [
             each for each in status.get("conditions", ()) if (each["type"], each["status"]) == ("Accepted", "False")
@@ -443,7 +445,7 @@ def _with_generation(value: Any, generation: int) -> Any:
     return [_with_generation(item, generation) for item in value] if isinstance(value, list) else value
 
 
-def _merge_units(backup: Objects, live: Objects, removed: set[ObjectKey]) -> Iterator[tuple[ObjectKey, Object]]:
+def _merge_units(backup: Objects, live: Objects, removed: set[ObjectKey]) -> Iterator[tuple[ObjectKey, Manifest]]:
     """Yield the ZoneUnits of the restored zones, with the backed-up owners and the newest provider state.
 
     The live items of the `removed` RecordSets request their deletion.
@@ -465,8 +467,8 @@ def _merge_units(backup: Objects, live: Objects, removed: set[ObjectKey]) -> Ite
             yield key, unit | {"spec": spec, "status": status}
 
 
-def _group_by_place(units: dict[ObjectKey, Object]) -> dict[ObjectKey, dict[ObjectKey, Object]]:
-    groups: dict[ObjectKey, dict[ObjectKey, Object]] = {}
+def _group_by_place(units: dict[ObjectKey, Manifest]) -> dict[ObjectKey, dict[ObjectKey, Manifest]]:
+    groups: dict[ObjectKey, dict[ObjectKey, Manifest]] = {}
     for key, unit in units.items():
         name = place_name(zone_of_unit(unit).name, unit["spec"]["zone"].get("place"))
         groups.setdefault(key._replace(name=name), {})[key] = unit
@@ -476,7 +478,7 @@ def _group_by_place(units: dict[ObjectKey, Object]) -> dict[ObjectKey, dict[Obje
 class _SavedItems:
     """The items of one zone in the backup."""
 
-    def __init__(self, parts: Iterable[Object]) -> None:
+    def __init__(self, parts: Iterable[Manifest]) -> None:
         self._owners: set[ObjectKey] = set()
         self._types_by_name: dict[str, set[str]] = {}
         for part in parts:
@@ -484,7 +486,7 @@ class _SavedItems:
                 self._owners.add(owner_of(item))
                 self._types_by_name.setdefault(item["name"], set()).add(item["type"])
 
-    def select_later(self, live_items: Iterable[Object], removed: set[ObjectKey]) -> Iterator[Object]:
+    def select_later(self, live_items: Iterable[Manifest], removed: set[ObjectKey]) -> Iterator[Manifest]:
         """Yield the items that were added after the backup and stay, so that the provider can still delete them."""
         for item in live_items:
             saved_types = self._types_by_name.get(item["name"], set())
@@ -497,7 +499,7 @@ class _SavedItems:
                 yield item
 
 
-def _provider_states(parts: Iterable[Object]) -> dict[tuple[str, str], Object]:
+def _provider_states(parts: Iterable[Manifest]) -> dict[tuple[str, str], Manifest]:
     """Return the last status entry with provider state for each name and type.
 
     The key is not the owner, so that a restored RecordSet takes over the record IDs of the one that replaced it.
@@ -512,7 +514,7 @@ def _provider_states(parts: Iterable[Object]) -> dict[tuple[str, str], Object]:
     return states
 
 
-def _take_states(states: dict[tuple[str, str], Object], items: Iterable[Object]) -> list[Object]:
+def _take_states(states: dict[tuple[str, str], Manifest], items: Iterable[Manifest]) -> list[Manifest]:
     """Return status entries for `items`, and remove them from `states` so that each has one owner."""
     entries = []
     # During a replacement, two items have the same record. The one that is being deleted keeps its state.
@@ -524,7 +526,7 @@ def _take_states(states: dict[tuple[str, str], Object], items: Iterable[Object])
     return entries
 
 
-def _without_conditions(status: Object) -> Object:
+def _without_conditions(status: Manifest) -> Manifest:
     """Remove what describes the earlier spec, so that nothing counts as programmed until the provider has run."""
     status = without(status, "conditions", "observedGeneration")
     if "zone" in status:
@@ -532,7 +534,7 @@ def _without_conditions(status: Object) -> Object:
     return status
 
 
-def _can_revive(ref: ResourceRef, current: Object, saved: Object) -> bool:
+def _can_revive(ref: ResourceRef, current: Manifest, saved: Manifest) -> bool:
     """Return whether a terminating object can be recreated at once. Its records stay, because the ZoneUnits do."""
     if ref not in _IDENTIFYING_FIELDS or not _is_terminating(current) or _is_terminating(saved):
         return False
@@ -541,9 +543,9 @@ def _can_revive(ref: ResourceRef, current: Object, saved: Object) -> bool:
     return has_only_our_finalizers and is_same
 
 
-def _is_terminating(obj: Object) -> bool:
+def _is_terminating(obj: Manifest) -> bool:
     return "deletionTimestamp" in obj["metadata"]
 
 
-def _is_pruned(unit: Object) -> bool:
+def _is_pruned(unit: Manifest) -> bool:
     return _is_terminating(unit) and bool(unit["spec"].get("part")) and not items_of(unit)

@@ -13,10 +13,10 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from controllers.api.zone_unit import Awaited
-from kube.objects import ObjectKey, ResourceRef
-from operations.backup.archive import IDENTITIES, RESOURCES, Object, Objects, referenced_secrets
+from kube.objects import Manifest, ObjectKey, ResourceRef
+from operations.backup.archive import IDENTITIES, RESOURCES, Objects, referenced_secrets
 from operations.backup.holders import select_returning
-from operations.backup.items import is_generated, items_of, owner_of, with_items, zone_of_unit
+from operations.backup.items import is_written_by_controller, items_of, owner_of, with_items, zone_of_unit
 from operations.change.diff import compare_lines
 from operations.output.errors import CommandError
 from operations.read.manifests import zone_ref_key
@@ -79,7 +79,7 @@ def select_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Scope:
 
 
 def _objects_of_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Objects:
-    def where(ref: ResourceRef, belongs: Callable[[Object], bool]) -> dict[ObjectKey, Object]:
+    def where(ref: ResourceRef, belongs: Callable[[Manifest], bool]) -> dict[ObjectKey, Manifest]:
         return {key: each for key, each in backup[ref].items() if belongs(each)}
 
     selected: Objects = {ref: {} for ref in RESOURCES}
@@ -93,7 +93,7 @@ def _objects_of_zone(backup: Objects, live: Objects, zone: ObjectKey) -> Objects
         RECORD_WITHDRAWAL_WAIVERS, lambda each: each["spec"]["claimRef"]["uid"] in claims
     )
     returning = select_returning(backup, live, zone)
-    hand_written = where(RECORD_SETS, lambda each: zone_ref_key(each) == zone and not is_generated(each))
+    hand_written = where(RECORD_SETS, lambda each: zone_ref_key(each) == zone and not is_written_by_controller(each))
     selected[RECORD_SETS] = hand_written | _only(backup[RECORD_SETS], returning)
     for key, unit in where(ZONE_UNITS, lambda each: zone_of_unit(each) == zone).items():
         selected[ZONE_UNITS][key] = with_items(unit, (each for each in items_of(unit) if owner_of(each) in returning))
@@ -122,11 +122,11 @@ def _as_unserved(selected: Objects) -> Objects:
     return selected | {ZONE_UNITS: units, HOSTED_ZONES: {}}
 
 
-def _only(objects: dict[ObjectKey, Object], keys: Collection[ObjectKey]) -> dict[ObjectKey, Object]:
+def _only(objects: dict[ObjectKey, Manifest], keys: Collection[ObjectKey]) -> dict[ObjectKey, Manifest]:
     return {key: each for key, each in objects.items() if key in keys}
 
 
-def zone_of_snapshot(hosted: Object) -> ObjectKey:
+def zone_of_snapshot(hosted: Manifest) -> ObjectKey:
     key = ObjectKey.parse(hosted)
     return key._replace(name=zone_name_of(hosted["spec"].get("page", {}).get("zone", key.name)))
 
@@ -153,12 +153,12 @@ def format_preview(scope: Scope, replaced: Collection[ResourceRef], pruned: Coll
     yield f"Plan: {counts['create']:,} to create, {counts['reset']:,} to reset, {len(pruned):,} to delete"
 
 
-def _differs(current: Object, saved: Object) -> bool:
+def _differs(current: Manifest, saved: Manifest) -> bool:
     is_deleted = ["deletionTimestamp" in each["metadata"] for each in (current, saved)]
     return bool(current["spec"] != saved["spec"]) or is_deleted[0] != is_deleted[1]
 
 
-def _record_lines(record_sets: list[Object], scope: Scope) -> list[str]:
+def _record_lines(record_sets: list[Manifest], scope: Scope) -> list[str]:
     zones, lines = scope.live[ZONES] | scope.backup[ZONES], list[str]()
     for each in record_sets:
         key = ObjectKey(*zone_ref_key(each))

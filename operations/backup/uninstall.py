@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
 from controllers.api.delegation import DELEGATION_FINALIZER
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
@@ -23,7 +22,7 @@ from controllers.manager import LEASE_NAME
 from kube import system
 from kube.client import Client
 from kube.errors import Conflict, NotFound, ResourceNotServed
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef
 from kube.ratelimit import map_concurrently
 from operations.diagnose.doctor.installation import ADMISSION_POLICIES, POLICY_NAME, WEBHOOK_CONFIGURATIONS
 from operations.output.errors import CommandError
@@ -36,8 +35,6 @@ STOP_TIMEOUT_S: Final = 60.0
 POLL_INTERVAL_S: Final = 1.0
 CONCURRENT_PATCHES: Final = 8
 _REMOVE_FIRST: Final = "remove the installation first, for example with `helm uninstall dns-api -n dns-api-system`"
-
-Object = Mapping[str, Any]
 
 
 async def require_stopped(client: Client) -> None:
@@ -70,7 +67,7 @@ async def _wait_for_managers(client: Client) -> None:
     duration. All Leases therefore share one timeout.
     """
     deadline = system.monotonic() + STOP_TIMEOUT_S
-    previous: dict[ObjectKey, Object] = {}
+    previous: dict[ObjectKey, ReadOnlyManifest] = {}
     expires_at: dict[ObjectKey, float] = {}
     while True:
         held = await _list_held_leases(client)
@@ -91,7 +88,7 @@ async def _wait_for_managers(client: Client) -> None:
         await asyncio.sleep(POLL_INTERVAL_S)
 
 
-async def _list_held_leases(client: Client) -> dict[ObjectKey, Object]:
+async def _list_held_leases(client: Client) -> dict[ObjectKey, ReadOnlyManifest]:
     leases = (await client.list(LEASES, field_selector=f"metadata.name={LEASE_NAME}")).items
     # A deleted Lease does not count, because a tenant's finalizer can keep it forever.
     remaining = (each for each in leases if not each["metadata"].get("deletionTimestamp"))
@@ -110,7 +107,7 @@ async def remove_finalizers(client: Client, ref: ResourceRef, *, dry_run: bool) 
     return len(held)
 
 
-async def _release(client: Client, ref: ResourceRef, obj: Object, *, dry_run: bool) -> None:
+async def _release(client: Client, ref: ResourceRef, obj: ReadOnlyManifest, *, dry_run: bool) -> None:
     key = ObjectKey.parse(obj)._asdict()
     with suppress(NotFound):
         while True:
@@ -123,5 +120,5 @@ async def _release(client: Client, ref: ResourceRef, obj: Object, *, dry_run: bo
             obj = await client.get(ref, **key)
 
 
-def _finalizers_of(obj: Object) -> list[str]:
+def _finalizers_of(obj: ReadOnlyManifest) -> list[str]:
     return list(obj["metadata"].get("finalizers") or ())

@@ -16,16 +16,8 @@ from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from controllers.api.zone_unit import ERASED_STATE, UnitRecordSetStatus
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
-from kube.objects import ObjectKey, ResourceRef
-from operations.backup.archive import (
-    RESOURCES,
-    Backup,
-    HeldDomain,
-    Object,
-    Objects,
-    encode_backup,
-    write_private,
-)
+from kube.objects import Manifest, ObjectKey, ResourceRef
+from operations.backup.archive import RESOURCES, Backup, HeldDomain, Objects, encode_backup, write_private
 from operations.backup.items import is_being_deleted, items_of, owner_of, results_of, with_items, without, zone_of_unit
 from operations.change.builder import DEDICATED_ANNOTATION
 from operations.change.proposal import Effect, Proposal, Step, WriteContext
@@ -138,7 +130,7 @@ def _forget_provider_records(objects: Objects) -> None:
         objects[RECORD_SETS][key] = record_set | {"spec": without(record_set["spec"], "adoption")}
 
 
-def _as_erased(result: Object) -> Object:
+def _as_erased(result: Manifest) -> Manifest:
     """Reduce an item's provider state to whether it had records. A refused request must not return as a holder."""
     if "provider" in result and UnitRecordSetStatus.model_validate(result).has_records:
         return result | {"provider": {"state": ERASED_STATE}}
@@ -161,12 +153,12 @@ def _forget_provider_zone(objects: Objects, zone: StoredZone) -> None:
         objects[ZONES][zone.key] = manifest | {"spec": without(spec, "adoption")}
 
 
-def _is_unit_in_use(unit: Object, zone: ObjectKey) -> bool:
+def _is_unit_in_use(unit: Manifest, zone: ObjectKey) -> bool:
     is_emptied_part = "deletionTimestamp" in unit["metadata"] and not items_of(unit) and unit["spec"].get("part")
     return zone_of_unit(unit) == zone and not is_emptied_part
 
 
-async def _read_record_sets(reader: Reader, zone: ObjectKey, units: Iterable[Object]) -> dict[ObjectKey, Object]:
+async def _read_record_sets(reader: Reader, zone: ObjectKey, units: Iterable[Manifest]) -> dict[ObjectKey, Manifest]:
     """Return the RecordSets of a zone. One whose deletion is blocked still has its records, so it is saved as present."""
     published = {owner_of(item) for unit in units for item in items_of(unit) if not is_being_deleted(item)}
     readable = _by_key(each for each in await reader.list_record_sets([zone]) if not is_partial(each))
@@ -195,17 +187,17 @@ def _holds_domain(zone: StoredZone) -> bool:
     return is_condition_true(zone.status.conditions, ConditionType.ACCEPTED) or bool(zone.status.name_servers)
 
 
-async def _list(reader: Reader, ref: ResourceRef, namespace: str, where: Selection) -> list[Object]:
+async def _list(reader: Reader, ref: ResourceRef, namespace: str, where: Selection) -> list[Manifest]:
     with suppress(Forbidden, ResourceNotServed):
         return await reader.list_objects(ref, namespace, where)
     return []
 
 
-async def _get(client: Client, ref: ResourceRef, key: ObjectKey) -> Object | None:
+async def _get(client: Client, ref: ResourceRef, key: ObjectKey) -> Manifest | None:
     with suppress(Forbidden, NotFound, ResourceNotServed):
         return await client.get(ref, **key._asdict())
     return None
 
 
-def _by_key(objects: Iterable[Object]) -> dict[ObjectKey, Object]:
+def _by_key(objects: Iterable[Manifest]) -> dict[ObjectKey, Manifest]:
     return {ObjectKey.parse(each): each for each in objects}

@@ -13,7 +13,7 @@ from controllers.api.zone_class import ZoneClass
 from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding, audit_change
 from controllers.audit.records import check_alone, describe_failure, read_manifest, read_zone
 from kube.errors import Forbidden, KubeError
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.change.audit_selection import select_related
 from operations.change.records import Change
 from operations.diagnose.audit import (
@@ -24,7 +24,7 @@ from operations.diagnose.audit import (
 )
 from operations.diagnose.references import Neighborhood
 from operations.read.glue import header_of
-from operations.read.manifests import Manifest, in_list_order
+from operations.read.manifests import in_list_order
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
 from operations.read.store import StoredRecordSet

@@ -10,9 +10,8 @@ from collections.abc import Set as AbstractSet
 from typing import Final
 
 from controllers.audit.findings import AuditedZone
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.diagnose.references import Entry, read_entries
-from operations.read.manifests import Manifest
 from operations.read.store import StoredRecordSet
 from zonemodel.name import Fqdn, ancestors, is_at_or_below
 

@@ -18,6 +18,7 @@ from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.core.providercontract.field import is_subdomain
 from controllers.providers.hosted.config import CONTROLLER_NAME, PROVIDER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader, build_header, parse_parameters
+from kube.objects import Manifest
 from operations.read.objects import StoredZone
 from zonemodel.name import APEX, MAX_LABEL_OCTETS, Fqdn, OwnerName, WireName
 from zonemodel.records import CORE_TYPES, RecordType
@@ -177,9 +178,6 @@ def head_from_parameters(parameters: Mapping[str, Any], domain: Fqdn) -> ZoneHea
 def head_from_server_names(names: Sequence[str], domain: Fqdn) -> ZoneHeader:
     """Build a zone header with the given name servers and default SOA values. Raises ApexError."""
     return head_from_parameters({"nameServers": [{"name": name} for name in names]}, domain)
-
-
-Manifest = dict[str, Any]
 
 
 class ZoneImportError(ValueError):

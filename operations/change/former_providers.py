@@ -15,8 +15,7 @@ from controllers.api.record_set import RecordSetSpec
 from controllers.api.translation import translate_exactly
 from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.webhook.claims import validate_record_set
-from kube.objects import ObjectKey
-from operations.read.manifests import Manifest
+from kube.objects import Manifest, ObjectKey
 from operations.read.objects import StoredZone
 from operations.read.providers import find_registration
 from operations.read.store import Record

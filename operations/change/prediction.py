@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 
 from controllers.api.group import RECORD_SETS
 from kube.errors import Forbidden
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from kube.timestamp import format_now
 from operations.change.records import Change, find_overridden_copies
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import zone_ref_key
 from operations.read.reader import Reader
 from operations.read.store import ObjectStatus, summarize_status
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn

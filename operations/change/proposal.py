@@ -10,11 +10,11 @@ from typing import TypeVar
 
 from controllers.api.zone_class import ZoneClass
 from kube.client import Client
+from kube.objects import Manifest
 from operations.change.diff import Section
 from operations.change.records import Change
 from operations.output.errors import CommandError
 from operations.output.progress import ProgressCallback, ignore_progress
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 
 _S = TypeVar("_S", bound="Step")

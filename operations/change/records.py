@@ -17,7 +17,7 @@ from controllers.api.routing import ROUTING
 from controllers.api.ttl import DEFAULT_TTL_S
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from kube.ratelimit import map_concurrently
 from operations.change.builder import build_record_set
 from operations.change.manifests import FIELD_MANAGER as APPLY_MANAGER
@@ -26,7 +26,6 @@ from operations.output.errors import CommandError, StalePlanError
 from operations.output.progress import ProgressCallback, counted, ignore_progress
 from operations.read.conditions import ConditionGoal, DeletionGoal, WaitState, pending_reasons
 from operations.read.glue import Glue
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, at_active_place, parse_conditions, parse_meta
 from operations.read.routing import NO_EDIT, RoutingEdit, edit_routing
 from operations.read.store import ObjectStatus, Record, StoredRecordSet, require_writable, summarize_status

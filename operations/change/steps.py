@@ -11,6 +11,7 @@ from typing import Final
 from controllers.api.group import ZONES
 from kube.client import Client
 from kube.errors import Conflict
+from kube.objects import Manifest
 from operations.change.diff import Row, Section, compare_changes
 from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from operations.change.records import REPLACEMENT_TIMEOUT_S, Change, apply_changes, check_changes, wait_for_changes
@@ -18,7 +19,6 @@ from operations.change.waiting import as_wait, wait_for_all, wait_unless_blocked
 from operations.output.errors import StalePlanError
 from operations.output.notices import warn
 from operations.read.conditions import WaitState
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.store import find_owner, short_name
 from operations.read.switches import find_health_warnings

@@ -11,6 +11,7 @@ from controllers.api.group import ZONES
 from controllers.api.zone import BlockCause
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
+from kube.objects import Manifest
 from kube.ratelimit import map_concurrently
 from operations.change.proposal import Wait
 from operations.change.records import MAX_CONCURRENT_WRITES, Change, discard_rejected, wait_for_changes
@@ -18,7 +19,6 @@ from operations.output.errors import CommandError, NotInEffectError
 from operations.output.notices import inform
 from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.conditions import WaitState
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import fetch_zone
 from operations.read.store import blocks_record_changes, guard_message

@@ -12,7 +12,7 @@ from controllers.api.server_group import group_of_class
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from kube.client import Client
 from kube.errors import Forbidden, KubeError
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.change.checks import Evidence, run_checks
 from operations.change.concern import Concern
 from operations.change.manifests import Write
@@ -21,7 +21,7 @@ from operations.change.proposal import Effect, Fate
 from operations.change.records import Change
 from operations.output.errors import CommandError
 from operations.read.glue import read_zone_class
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import CachingReader, Reader
 from operations.read.selection import (

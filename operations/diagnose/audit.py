@@ -13,12 +13,11 @@ from controllers.audit.findings import AuditedRecord, AuditedZone, AuditFinding,
 from controllers.audit.records import DISMISS_ANNOTATION, is_audited, parse_dismissed, read_manifest, read_zone
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from kube.ratelimit import map_concurrently
 from operations.diagnose.references import Neighborhood
 from operations.output.notices import warn
 from operations.output.ordering import name_order
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader
 from operations.read.scan import scan

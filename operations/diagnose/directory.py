@@ -9,7 +9,7 @@ from controllers.api.server_group import group_in, is_private
 from controllers.api.traits import traits_of
 from controllers.api.zone_tree import is_visible
 from operations.read.objects import StoredZone
-from operations.read.published import is_generated
+from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import is_partial
 from operations.read.store import Record, short_name
 from zonemodel.name import Fqdn, NameTree, OwnerName, ancestors, owner_fqdn, relative_to
@@ -38,12 +38,12 @@ class ZoneRecords:
     @property
     def has_all_delegations(self) -> bool:
         """Whether no NS record can come from a primary server or from a namespace that the user cannot read."""
-        return self.is_complete and not is_generated(self.zone) and not self.zone.spec.allowed_record_sets
+        return self.is_complete and not is_secondary_or_catalog(self.zone) and not self.zone.spec.allowed_record_sets
 
     @property
     def is_editable(self) -> bool:
         """Whether the `record` commands change what the zone serves."""
-        return not is_generated(self.zone) and not traits_of(self.zone.spec.provider.name).is_written_by_hand
+        return not is_secondary_or_catalog(self.zone) and not traits_of(self.zone.spec.provider.name).is_written_by_hand
 
     def declared(self, name: str) -> list[Record]:
         """Return the RecordSets with exactly this name, including rejected and disabled ones."""

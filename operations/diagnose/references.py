@@ -12,8 +12,8 @@ from typing import Final, NamedTuple
 
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.audit.records import read_manifest
-from kube.objects import ObjectKey
-from operations.read.manifests import Manifest, domain_of, zone_ref_key
+from kube.objects import Manifest, ObjectKey
+from operations.read.manifests import domain_of, zone_ref_key
 from operations.read.reader import Reader
 from operations.read.selection import (
     EVERYTHING,

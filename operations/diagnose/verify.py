@@ -26,7 +26,7 @@ from controllers.providers.external.config import ExternalConfig
 from controllers.providers.external.parameters import ProbeSettings, evaluate_parameters
 from kube.client import Client
 from kube.errors import NotFound
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from kube.text import format_list
 from operations.diagnose.comparison import Comparison, compare, desired_record_set
 from operations.diagnose.finding import Status
@@ -38,7 +38,6 @@ from operations.diagnose.zone_servers import Target, Verdict, ZoneServers
 from operations.output.errors import CommandError
 from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.connection import RFC2136
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import Reader, fetch_zone
 from operations.read.routing import members_of, routing_of

@@ -53,7 +53,7 @@ from operations.read.glue import header_of, read_zone_class
 from operations.read.installation import installed_name
 from operations.read.name_servers import READY, NameServerInfo, list_name_servers
 from operations.read.objects import SharedZone, StoredZone
-from operations.read.published import is_generated
+from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import Reader
 from operations.read.store import Record
 from operations.read.views import server_group_of
@@ -357,7 +357,7 @@ class ServerFinder:
         )
         self.dns_client.trusted.update(map(Address, listed))
         # The name then comes from the ZoneClass, and the user cannot change its addresses.
-        is_trusted = is_hosted(zone) and not is_generated(zone) and not self._is_in_zones(name)
+        is_trusted = is_hosted(zone) and not is_secondary_or_catalog(zone) and not self._is_in_zones(name)
         if (served := await self.ask_for_addresses(name, direct, is_trusted=is_trusted)) is not None:
             return served
         if declared := self._declared.get((server_group_of(zone), name)):
@@ -510,7 +510,7 @@ async def survey(
 ) -> list[ServerState]:
     """Ask each server for the SOA record and compare the serials. `zone` is None for a zone that others manage."""
     # A secondary zone's own servers can be behind its primary, so they are no reference.
-    trusts_direct = zone is not None and is_hosted(zone) and not is_generated(zone)
+    trusts_direct = zone is not None and is_hosted(zone) and not is_secondary_or_catalog(zone)
 
     async def ask(target: Target) -> ServerState:
         return ServerState(target, await client.ask(target.address, Question(domain, dns.rdatatype.SOA), domain))

@@ -14,7 +14,7 @@ from controllers.probe.address import parse_server
 from controllers.providers.shared.source_zone import SkipReason, SourceZone
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from kube.text import pluralize
 from operations.change.builder import Apex, ImportTarget, ZoneImportError, read_apex, source_header
 from operations.change.diff import Row, Section, compare_lines, compare_remarks
@@ -41,7 +41,6 @@ from operations.output.progress import ProgressCallback
 from operations.read.apex import is_hosted
 from operations.read.connection import RFC2136
 from operations.read.glue import Glue, build_glue, glue_of, header_of, read_zone_class
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.providers import find_registration
 from operations.read.reader import Reader, fetch_zone

@@ -14,6 +14,7 @@ from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.zone_class import ZoneClass
 from controllers.providers.hosted.parameters import ZoneHeader
 from kube.client import Client
+from kube.objects import Manifest
 from operations.change.builder import Apex, ZoneImportError, source_header
 from operations.change.checks import describe_override
 from operations.change.diff import Row, compare_changes, compare_lines
@@ -27,7 +28,6 @@ from operations.imports.importer import ZoneImport, import_zone
 from operations.output.errors import CommandError
 from operations.read.conditions import WaitState
 from operations.read.glue import build_glue, header_of, read_zone_class
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_conditions
 from operations.read.published import read_published_zone
 from operations.read.store import Record, find_owner, list_records

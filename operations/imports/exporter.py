@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
 from controllers.api.derived import EXPORT_MARK, find_derivation
 from controllers.api.group import DESCRIPTION, GROUP, HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
@@ -13,6 +13,7 @@ from controllers.api.move import place_name
 from controllers.api.server_group import PRIVATE_GROUP
 from controllers.providers.hosted.config import CONTROLLER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader
+from kube.objects import ReadOnlyManifest
 from operations.change.builder import ApexError, head_from_parameters, head_from_server_names
 from operations.read.objects import at_active_place
 from operations.read.published import assemble_zone
@@ -24,8 +25,6 @@ from zonemodel.records.model import CoreValidation, ToggleState
 from zonemodel.rrset import ZoneData
 from zonemodel.snapshot import Snapshot, rrsets
 from zonemodel.zonefile.codec import format_zone_file, single_line, with_comment
-
-Manifest = Mapping[str, Any]
 
 _KINDS: Final = frozenset({ZONES.kind, RECORD_SETS.kind, ZONE_CLASSES.kind, HOSTED_ZONES.kind})
 ALIAS_WARNING: Final = "`dns-api zone import` reads the ALIAS lines, but most name servers cannot load them"
@@ -61,7 +60,7 @@ class ZoneExport:
         return format_zone_file(self.zone) + "".join(f"{line}\n" for line in (*self.aliases, *self.disabled))
 
 
-def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: int) -> ZoneExport:
+def export_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions, now_s: int) -> ZoneExport:
     """Export the selected Zone. Raises ZoneExportError.
 
     `now_s` is used as the serial if neither the options nor a HostedZone provide one.
@@ -75,8 +74,8 @@ def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: in
         return _export_published(manifests, zone, options)
     header = _find_header(manifests, zone, domain, options)
     skipped = []
-    members: list[Manifest] = []
-    aliases: list[Manifest] = []
+    members: list[ReadOnlyManifest] = []
+    aliases: list[ReadOnlyManifest] = []
     disabled = []
     for manifest in manifests:
         if _belongs_to_zone(manifest, zone) and Field("", manifest).at("spec.disabled").value is True:
@@ -109,7 +108,7 @@ def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: in
     )
 
 
-def _format_aliases(aliases: Sequence[Manifest]) -> Iterator[str]:
+def _format_aliases(aliases: Sequence[ReadOnlyManifest]) -> Iterator[str]:
     """Yield `NAME TTL IN ALIAS TARGET [KEY=VALUE ...]`. A TTL of 0 means that the alias has none of its own."""
     types: dict[tuple[str, str], list[str]] = {}
     for manifest in aliases:
@@ -136,15 +135,15 @@ def _format_aliases(aliases: Sequence[Manifest]) -> Iterator[str]:
         yield with_comment(f"{line} type={kinds[0]}" if len(kinds) == 1 else line, comment)
 
 
-def _is_routed(manifest: Manifest) -> bool:
+def _is_routed(manifest: ReadOnlyManifest) -> bool:
     return Field("", manifest).at("spec.options.routing").present
 
 
-def _alias_target(manifest: Manifest) -> str:
+def _alias_target(manifest: ReadOnlyManifest) -> str:
     return _text(manifest, "spec.options.alias.dnsName")
 
 
-def _comment(manifest: Manifest) -> str:
+def _comment(manifest: ReadOnlyManifest) -> str:
     """Return the comment of a record. That of a derived one tells an import that it is not the zone's own."""
     metadata = Field("", manifest).child("metadata")
     labels, annotations = (_text_map(metadata.child(each)) for each in ("labels", "annotations"))
@@ -161,7 +160,9 @@ def _text_map(field: Field) -> dict[str, str]:
     return {name: value for name, value in entries.items() if isinstance(value, str)}
 
 
-def _export_published(manifests: Sequence[Manifest], zone: Manifest, options: ExportOptions) -> ZoneExport:
+def _export_published(
+    manifests: Sequence[ReadOnlyManifest], zone: ReadOnlyManifest, options: ExportOptions
+) -> ZoneExport:
     """Export a secondary or catalog zone, whose records are only in its HostedZones."""
     if options.server_names or options.serial is not None:
         raise ZoneExportError(f"{_label(zone)} is exported as it is served; omit --name-server and --serial")
@@ -175,7 +176,7 @@ def _export_published(manifests: Sequence[Manifest], zone: Manifest, options: Ex
     return ZoneExport(data, len(data.rrsets), ())
 
 
-def _select_zone(manifests: Sequence[Manifest], options: ExportOptions) -> Manifest:
+def _select_zone(manifests: Sequence[ReadOnlyManifest], options: ExportOptions) -> ReadOnlyManifest:
     zones = [each for each in manifests if _is_kind(each, ZONES.kind)]
     found = [
         each
@@ -192,7 +193,9 @@ def _select_zone(manifests: Sequence[Manifest], options: ExportOptions) -> Manif
     )
 
 
-def _find_header(manifests: Sequence[Manifest], zone: Manifest, domain: Fqdn, options: ExportOptions) -> ZoneHeader:
+def _find_header(
+    manifests: Sequence[ReadOnlyManifest], zone: ReadOnlyManifest, domain: Fqdn, options: ExportOptions
+) -> ZoneHeader:
     try:
         if options.server_names:
             return head_from_server_names(options.server_names, domain)
@@ -214,19 +217,19 @@ def _find_header(manifests: Sequence[Manifest], zone: Manifest, domain: Fqdn, op
     )
 
 
-def _find_hosted_zone(manifests: Sequence[Manifest], zone: Manifest) -> HostedZoneSpec | None:
+def _find_hosted_zone(manifests: Sequence[ReadOnlyManifest], zone: ReadOnlyManifest) -> HostedZoneSpec | None:
     found = _find(manifests, HOSTED_ZONES.kind, _place_key(zone))
     return None if found is None else HostedZoneSpec.model_validate(found["spec"])
 
 
-def _serial(manifests: Sequence[Manifest], zone: Manifest, options: ExportOptions, now_s: int) -> int:
+def _serial(manifests: Sequence[ReadOnlyManifest], zone: ReadOnlyManifest, options: ExportOptions, now_s: int) -> int:
     if options.serial is not None:
         return options.serial
     hosted = _find_hosted_zone(manifests, zone)
     return now_s % 2**32 if hosted is None or hosted.serial is None else hosted.serial
 
 
-def _record_sets(members: Sequence[Manifest], domain: Fqdn) -> tuple[HostedRecordSet, ...]:
+def _record_sets(members: Sequence[ReadOnlyManifest], domain: Fqdn) -> tuple[HostedRecordSet, ...]:
     """Validate and convert RecordSet manifests. Raises ZoneExportError."""
     errors = [
         f"{_label(member)}: {field_error}"
@@ -235,7 +238,7 @@ def _record_sets(members: Sequence[Manifest], domain: Fqdn) -> tuple[HostedRecor
     ]
     if errors:
         raise ZoneExportError("\n".join(errors))
-    by_name: dict[str, list[Manifest]] = {}
+    by_name: dict[str, list[ReadOnlyManifest]] = {}
     for member in members:
         siblings = by_name.setdefault(_text(member, "spec.name"), [])
         if (other := next((claim for claim in siblings if _conflicts(claim, member)), None)) is not None:
@@ -245,7 +248,7 @@ def _record_sets(members: Sequence[Manifest], domain: Fqdn) -> tuple[HostedRecor
     return tuple(HostedRecordSet.model_validate(member["spec"]) for member in members)
 
 
-def _conflicts(one: Manifest, other: Manifest) -> bool:
+def _conflicts(one: ReadOnlyManifest, other: ReadOnlyManifest) -> bool:
     """Return whether two RecordSets at the same name have the same type or include a CNAME."""
     types = _text(one, "spec.type"), _text(other, "spec.type")
     return types[0] == types[1] or RecordType.CNAME in types
@@ -267,7 +270,7 @@ def _validation_toggle(validation: CoreValidation) -> ToggleState:
     return ToggleState.OFF if validation is CoreValidation.FORBID_TXT_NON_PRINTABLE_ASCII else ToggleState.ON
 
 
-def _skip_reason(manifest: Manifest, zone: Manifest, options: ExportOptions) -> str | None:
+def _skip_reason(manifest: ReadOnlyManifest, zone: ReadOnlyManifest, options: ExportOptions) -> str | None:
     """Return the reason to report for skipping an object, if any."""
     kind = str(manifest.get("kind"))
     if kind not in _KINDS:
@@ -289,28 +292,28 @@ def _skip_reason(manifest: Manifest, zone: Manifest, options: ExportOptions) -> 
     return None
 
 
-def _belongs_to_zone(manifest: Manifest, zone: Manifest) -> bool:
+def _belongs_to_zone(manifest: ReadOnlyManifest, zone: ReadOnlyManifest) -> bool:
     if not _is_kind(manifest, RECORD_SETS.kind):
         return False
     namespace = _text(manifest, "spec.zoneRef.namespace") or _text(manifest, "metadata.namespace")
     return (namespace, _text(manifest, "spec.zoneRef.name")) == _key(zone)
 
 
-def _find(manifests: Iterable[Manifest], kind: str, key: tuple[str, str]) -> Manifest | None:
+def _find(manifests: Iterable[ReadOnlyManifest], kind: str, key: tuple[str, str]) -> ReadOnlyManifest | None:
     return next((manifest for manifest in manifests if _is_kind(manifest, kind) and _key(manifest) == key), None)
 
 
-def _is_kind(manifest: Manifest, kind: str) -> bool:
+def _is_kind(manifest: ReadOnlyManifest, kind: str) -> bool:
     group = str(manifest.get("apiVersion")).partition("/")[0]
     return manifest.get("kind") == kind and (group == GROUP or group.endswith(f".{GROUP}"))
 
 
-def _place_key(zone: Manifest) -> tuple[str, str]:
+def _place_key(zone: ReadOnlyManifest) -> tuple[str, str]:
     namespace, name = _key(zone)
     return namespace, place_name(name, Field("", zone).at("status.move.place").integer)
 
 
-def _class_key(zone: Manifest) -> tuple[str, str]:
+def _class_key(zone: ReadOnlyManifest) -> tuple[str, str]:
     try:
         zone = at_active_place(zone)
     except ValueError as error:
@@ -319,15 +322,15 @@ def _class_key(zone: Manifest) -> tuple[str, str]:
     return namespace, _text(zone, "spec.zoneClassRef.name")
 
 
-def _key(manifest: Manifest) -> tuple[str, str]:
+def _key(manifest: ReadOnlyManifest) -> tuple[str, str]:
     return _text(manifest, "metadata.namespace"), _text(manifest, "metadata.name")
 
 
-def _label(manifest: Manifest) -> str:
+def _label(manifest: ReadOnlyManifest) -> str:
     namespace, name = _key(manifest)
     return f"{manifest.get('kind')} {namespace}/{name}" if namespace else f"{manifest.get('kind')} {name}"
 
 
-def _text(manifest: Manifest, path: str) -> str:
+def _text(manifest: ReadOnlyManifest, path: str) -> str:
     """Return the string at a dotted path, or an empty string."""
     return Field("", manifest).at(path).text or ""

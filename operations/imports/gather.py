@@ -8,9 +8,8 @@ from typing import Any
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
-from kube.objects import ObjectKey, ResourceRef
-from operations.read.manifests import Manifest
-from operations.read.published import is_generated, read_pages
+from kube.objects import Manifest, ObjectKey, ResourceRef
+from operations.read.published import is_secondary_or_catalog, read_pages
 from operations.read.reader import Reader, fetch_zone
 
 
@@ -23,7 +22,7 @@ async def gather(client: Client, name: str, namespace: str) -> list[Manifest]:
     found = [(ZONES, zone.manifest), (ZONE_CLASSES, zone_class), (HOSTED_ZONES, hosted)] + [
         (RECORD_SETS, each) for each in members
     ]
-    if hosted is not None and is_generated(zone):
+    if hosted is not None and is_secondary_or_catalog(zone):
         found += [(HOSTED_ZONES, page) for page in await read_pages(client, hosted)]
     return [{**manifest, **_type_meta(ref)} for ref, manifest in found if manifest is not None]
 

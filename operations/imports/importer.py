@@ -35,11 +35,11 @@ from controllers.providers.shared.source_zone import (
     SourceZone,
     type_name,
 )
+from kube.objects import Manifest
 from kube.text import pluralize
 from operations.change.builder import (
     Apex,
     ImportTarget,
-    Manifest,
     ZoneImportError,
     build_record_set,
     build_zone_manifests,

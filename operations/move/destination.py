@@ -15,11 +15,11 @@ from controllers.api.server_group import group_of_class
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.providers.shared.api import AdoptionMatch
 from kube.errors import Forbidden
+from kube.objects import Manifest
 from operations.change.builder import zone_object_name
 from operations.move.places import Side, read_future
 from operations.output.errors import CommandError
 from operations.read.apex import is_hosted
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_each
 from operations.read.providers import find_registration
 from operations.read.reader import Reader

@@ -17,6 +17,7 @@ from controllers.api.traits import traits_of
 from controllers.api.zone import count_switched, pending_move
 from controllers.core.state.grant import evaluate_zone_grant
 from kube.client import Client
+from kube.objects import Manifest
 from kube.text import format_list
 from operations.change.checks import find_joined_text
 from operations.change.prediction import predict_move
@@ -38,7 +39,7 @@ from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.read.apex import published_by_key
 from operations.read.glue import glue_of
-from operations.read.manifests import Manifest, ManifestFormat, dump_manifests
+from operations.read.manifests import ManifestFormat, dump_manifests
 from operations.read.moves import describe_move, is_moving
 from operations.read.objects import StoredZone
 from operations.read.providers import find_registration

@@ -9,6 +9,7 @@ from functools import partial
 from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.move import MovePhase, MoveStep
 from kube.client import Client
+from kube.objects import Manifest
 from operations.change.diff import Section
 from operations.change.proposal import Effect, Step, Wait, WriteContext
 from operations.change.records import Change
@@ -17,7 +18,6 @@ from operations.output.errors import NotInEffectError
 from operations.output.escaping import escape_line
 from operations.output.notices import inform
 from operations.read.conditions import ConditionGoal, WaitState
-from operations.read.manifests import Manifest
 from operations.read.moves import current_status, describe_move, is_moving
 from operations.read.objects import StoredZone
 from operations.read.store import find_owner

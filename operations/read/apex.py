@@ -14,10 +14,10 @@ from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from controllers.providers.hosted.parameters import ZoneHeader
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
+from kube.objects import Manifest
 from operations.read.glue import build_glue, header_of, read_zone_class
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
-from operations.read.published import is_generated, read_published_zone
+from operations.read.published import is_secondary_or_catalog, read_published_zone
 from operations.read.store import Record, summarize_status
 from zonemodel.name import APEX, OwnerName, owner_fqdn
 from zonemodel.records.rdata import format_rdata
@@ -44,7 +44,7 @@ class ApexRecord:
 
     @property
     def manager(self) -> str:
-        if is_generated(self.zone):
+        if is_secondary_or_catalog(self.zone):
             return "catalog" if self.zone.spec.catalog else "primary server"
         return "zone settings" if is_hosted(self.zone) else "provider"
 
@@ -69,10 +69,10 @@ async def read_apex_records(client: Client, zone: StoredZone, records: Sequence[
     servers = zone.status.name_servers
     if not servers:
         return []  # The zone is not served.
-    if is_generated(zone):
+    if is_secondary_or_catalog(zone):
         with suppress(Forbidden):
             return [_from_rrset(zone, each) for each in (await read_published_zone(client, zone)).rrsets]
-    header = None if is_generated(zone) else header_of(await read_zone_class(client, zone), zone.domain)
+    header = None if is_secondary_or_catalog(zone) else header_of(await read_zone_class(client, zone), zone.domain)
     if header is None:
         return [ApexRecord(zone, APEX, "NS", None, tuple(f"{each.removesuffix('.')}." for each in servers))]
     snapshot = await read_snapshot(client, zone)

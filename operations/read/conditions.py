@@ -6,9 +6,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from kube.objects import ReadOnlyManifest
 from operations.output.escaping import escape_line
-
-Manifest = Mapping[str, Any]
 
 POSITIVE_CONDITIONS: Final = frozenset({"Accepted", "Programmed", "Ready", "Available", "Established", "NamesAccepted"})
 """Condition types whose healthy status is True. The polarity of other types is unknown."""
@@ -43,7 +42,7 @@ class ConditionGoal:
     def label(self) -> str:
         return self.type if self.status == "True" else f"{self.type}={self.status}"
 
-    def evaluate(self, obj: Manifest | None) -> WaitState:
+    def evaluate(self, obj: ReadOnlyManifest | None) -> WaitState:
         """Check an object against the goal. Pass None if the object does not exist."""
         if obj is None:
             return WaitState(False, "not found", terminal=True)
@@ -66,7 +65,7 @@ class DeletionGoal:
 
     label: Final = "deleted"
 
-    def evaluate(self, obj: Manifest | None) -> WaitState:
+    def evaluate(self, obj: ReadOnlyManifest | None) -> WaitState:
         """Check an object against the goal. Pass None if the object does not exist."""
         if obj is None:
             return WaitState(True)
@@ -81,19 +80,19 @@ class DeletionGoal:
 Goal = ConditionGoal | DeletionGoal
 
 
-def get_conditions(obj: Manifest) -> list[dict[str, Any]]:
+def get_conditions(obj: ReadOnlyManifest) -> list[dict[str, Any]]:
     """Return the well-formed entries of `status.conditions`."""
     status = obj.get("status")
     found = status.get("conditions") if isinstance(status, dict) else None
     return [each for each in found if isinstance(each, dict) and "type" in each] if isinstance(found, list) else []
 
 
-def find_condition(obj: Manifest, condition_type: str) -> dict[str, Any] | None:
+def find_condition(obj: ReadOnlyManifest, condition_type: str) -> dict[str, Any] | None:
     """Find a condition by a type that a user has typed, ignoring case. Other callers use `parse_conditions`."""
     return next((each for each in get_conditions(obj) if str(each["type"]).lower() == condition_type.lower()), None)
 
 
-def _state_as_condition(endpoint: Manifest) -> dict[str, Any] | None:
+def _state_as_condition(endpoint: ReadOnlyManifest) -> dict[str, Any] | None:
     """Express the state of an EndpointRecordSet's worst hostname as a Programmed condition."""
     status = endpoint.get("status") or {}
     if not status.get("state"):
@@ -106,19 +105,19 @@ def _state_as_condition(endpoint: Manifest) -> dict[str, Any] | None:
     }
 
 
-def is_current(obj: Manifest, condition: Mapping[str, Any]) -> bool:
+def is_current(obj: ReadOnlyManifest, condition: Mapping[str, Any]) -> bool:
     """Return whether the condition reflects the object's current generation."""
     observed = observed_generation(obj, condition)
     return observed is None or observed >= obj["metadata"].get("generation", 0)
 
 
-def observed_generation(obj: Manifest, condition: Mapping[str, Any]) -> int | None:
+def observed_generation(obj: ReadOnlyManifest, condition: Mapping[str, Any]) -> int | None:
     """Return the condition's observedGeneration, falling back to `status.observedGeneration`."""
     generation = condition.get("observedGeneration", (obj.get("status") or {}).get("observedGeneration") or None)
     return generation if isinstance(generation, int) else None
 
 
-def format_condition(obj: Manifest, condition: Mapping[str, Any], *, plain: bool = False) -> str:
+def format_condition(obj: ReadOnlyManifest, condition: Mapping[str, Any], *, plain: bool = False) -> str:
     """Format a condition as `Programmed is False (Reason): message` or, if `plain`, as `not live (Reason): message`."""
     reason = f" ({condition['reason']})" if condition.get("reason") else ""
     message = f": {condition['message']}" if condition.get("message") else ""
@@ -132,7 +131,7 @@ def format_condition(obj: Manifest, condition: Mapping[str, Any], *, plain: bool
     return f"generation {now} has not been reconciled yet; at generation {then}: {text}"
 
 
-def explain_missing_condition(obj: Manifest, condition_type: str) -> str:
+def explain_missing_condition(obj: ReadOnlyManifest, condition_type: str) -> str:
     if others := pending_reasons(obj) if get_conditions(obj) else []:
         return f"condition {condition_type} is not set yet; {'; '.join(others)}"
     if present := ", ".join(str(each["type"]) for each in get_conditions(obj)):
@@ -141,7 +140,7 @@ def explain_missing_condition(obj: Manifest, condition_type: str) -> str:
     return f"condition {condition_type} is not set yet{hint}"
 
 
-def deletion_blockers(obj: Manifest) -> Iterator[str]:
+def deletion_blockers(obj: ReadOnlyManifest) -> Iterator[str]:
     """Yield the conditions and finalizers that explain why a terminating object still exists."""
     for each in get_conditions(obj):
         if each["type"] in ("Stalled", "Reconciling"):
@@ -154,7 +153,7 @@ def deletion_blockers(obj: Manifest) -> Iterator[str]:
         yield f"blocked by finalizer{'s' if len(finalizers) > 1 else ''} {', '.join(map(str, finalizers))}"
 
 
-def find_unmentioned_block(obj: Manifest) -> str:
+def find_unmentioned_block(obj: ReadOnlyManifest) -> str:
     """Return the message of a Zone's blocked change if its Programmed condition reports a failure instead."""
     programmed = find_condition(obj, "Programmed")
     if programmed is None or programmed.get("reason") in ("ProviderChangePending", "Reconciling"):
@@ -162,7 +161,7 @@ def find_unmentioned_block(obj: Manifest) -> str:
     return str((obj["status"].get("blockedChange") or {}).get("message", ""))
 
 
-def pending_reasons(obj: Manifest, *, plain: bool = False) -> list[str]:
+def pending_reasons(obj: ReadOnlyManifest, *, plain: bool = False) -> list[str]:
     """Return the reasons why an object is not ready, or an empty list if it is. `plain` is as in `format_condition`."""
     if not get_conditions(obj) and obj.get("kind") in RECONCILED_KINDS:
         return ["not reconciled yet; if this lasts, check that the manager runs"]

@@ -11,8 +11,8 @@ from controllers.api.condition import Reason
 from controllers.api.endpoint import LEFT_OUT_BY_CHOICE, HostnameState
 from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from kube.errors import Forbidden, ResourceNotServed
+from kube.objects import Manifest
 from operations.output.escaping import escape_line
-from operations.read.manifests import Manifest
 from operations.read.reader import Reader
 from operations.read.selection import (
     EVERYTHING,

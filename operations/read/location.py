@@ -8,11 +8,11 @@ from typing import Final
 from controllers.api.zone_class import ZoneClass
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
+from kube.objects import Manifest
 from kube.text import format_list
 from operations.output.escaping import escape_line
 from operations.read.apex import is_hosted
 from operations.read.connection import RFC2136, RFC2136_IDENTITIES
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.views import server_group_of
 

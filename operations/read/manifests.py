@@ -11,9 +11,7 @@ import orjson
 import yaml
 
 from kube.documents import DocumentError, parse_sources
-from kube.objects import ObjectKey
-
-Manifest = dict[str, Any]
+from kube.objects import Manifest, ObjectKey
 
 _LINE_WIDTH: Final = 2**20
 """Disables line folding, which makes TXT values hard to read and search."""

@@ -13,12 +13,12 @@ from controllers.probe.address import Address, parse_server
 from controllers.providers.hosted.servers import SERVICE_LABEL, live_endpoints, parse_server_slice
 from kube.client import Client
 from kube.errors import Forbidden
+from kube.objects import Manifest
 from operations.read.installation import NAME_SERVER_ADDRESS, NAME_SERVER_LABEL, installed_name
 from server.credential import SECRET_TYPE
 from server.service import NAMESPACE, SERVICE
 from zonemodel.hosted_zone import group_of_labels, group_service
 
-Object = dict[str, Any]
 READY: Final = "Ready"
 NOT_CONNECTED: Final = "NotConnected"
 NOT_MONITORED: Final = "NotMonitored"
@@ -47,7 +47,7 @@ async def list_name_servers(client: Client, namespace: str = NAMESPACE) -> list[
     """Return the name servers of all groups, sorted by group and name. Raises KubeError."""
     service = await installed_name(client, SERVICE)
     slices = (await client.list(ENDPOINT_SLICES, namespace=namespace, label_selector=SERVICE_LABEL)).items
-    by_group: dict[str, list[Object]] = {}
+    by_group: dict[str, list[Manifest]] = {}
     for each in slices:
         label = each["metadata"]["labels"][SERVICE_LABEL]
         group = label.partition(f"{service}-group-")[2]
@@ -89,7 +89,7 @@ async def describe_locked_out(client: Client, saved: Sequence[Mapping[str, str]]
     ]
 
 
-async def list_credentials(client: Client, namespace: str) -> list[Object]:
+async def list_credentials(client: Client, namespace: str) -> list[Manifest]:
     return list((await client.list(SECRETS, namespace=namespace, label_selector=NAME_SERVER_LABEL)).items)
 
 

@@ -14,12 +14,11 @@ from controllers.api.meta import ApiObject, NamespacedRef
 from controllers.api.server_group import group_in
 from controllers.api.zone import ZoneSpec, ZoneStatus, active_spec, place_key_of
 from controllers.api.zone_tree import Servers
-from kube.objects import ObjectKey, ObjectMeta
+from kube.objects import Manifest, ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.output.notices import warn
 from operations.read.conditions import get_conditions
-from operations.read.manifests import Manifest
 from zonemodel.name import Fqdn
 
 T = TypeVar("T")

@@ -8,9 +8,9 @@ from typing import Any, Final
 from controllers.api.group import HOSTED_ZONES
 from kube.client import Client
 from kube.errors import NotFound
+from kube.objects import Manifest
 from kube.ratelimit import map_concurrently
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from zonemodel.hosted_zone import HostedZoneSpec
 from zonemodel.name import to_wire
@@ -20,7 +20,7 @@ from zonemodel.snapshot import Snapshot, SnapshotError, assemble, rrsets
 _CONCURRENT_READS: Final = 8
 
 
-def is_generated(zone: StoredZone) -> bool:
+def is_secondary_or_catalog(zone: StoredZone) -> bool:
     """Return whether a Zone is a secondary or catalog zone, whose records do not come from RecordSets."""
     return zone.spec.secondary is not None or bool(zone.spec.catalog)
 

@@ -14,9 +14,9 @@ from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.zone import parse_provider_hint
 from kube.client import Client
 from kube.errors import BadRequest, Forbidden, Invalid, KubeError, NotFound, ResourceNotServed
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.output.notices import warn
-from operations.read.manifests import Manifest, domain_of, find_invalid_spec, in_list_order, zone_ref_key
+from operations.read.manifests import domain_of, find_invalid_spec, in_list_order, zone_ref_key
 from operations.read.objects import SharedZone, StoredZone, parse_each, parse_required, select_active_units
 from operations.read.selection import (
     EVERYTHING,

@@ -9,7 +9,7 @@ from typing import Final
 
 from operations.read.apex import ApexRecord, published_by_key
 from operations.read.objects import StoredZone
-from operations.read.published import is_generated
+from operations.read.published import is_secondary_or_catalog
 from operations.read.store import Record, dnssec_status
 
 _LOCAL_NETWORKS: Final = tuple(
@@ -56,7 +56,9 @@ def _is_local(text: str) -> bool:
 
 def build_delegation(zone: StoredZone, apex: Sequence[ApexRecord], records: Sequence[Record]) -> Delegation | None:
     """Return the delegation of a zone from the records that it serves, or None if it has no name servers yet."""
-    if is_generated(zone):  # A catalog is not delegated, and the delegation of a secondary zone is up to its primary.
+    if is_secondary_or_catalog(
+        zone
+    ):  # A catalog is not delegated, and the delegation of a secondary zone is up to its primary.
         return None
     domain = zone.domain
     names = [value.removesuffix(".") for each in apex if each.type == "NS" for value in each.values]

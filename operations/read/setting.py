@@ -16,7 +16,7 @@ import dns.exception
 from controllers.api.zone_class import ChangeGuard
 from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from controllers.providers.hosted.parameters import DEFAULT_NEGATIVE_TTL_S, parse_parameters
-from operations.read.manifests import Manifest
+from kube.objects import Manifest
 from operations.read.objects import StoredZone
 from operations.read.tracking import track_ownership
 from operations.read.values import InputError, parse_name

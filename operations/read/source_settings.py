@@ -9,7 +9,7 @@ from typing import Any, Final
 from controllers.api.meta import LabelSelector
 from controllers.api.zone_sources import AddressFamily, ParentKind, ServiceType, SourceKind
 from controllers.apps.shared.filters import format_selector, parse_selector
-from operations.read.manifests import Manifest
+from kube.objects import Manifest
 from operations.read.objects import StoredZone
 from operations.read.values import InputError, parse_ttl
 from operations.read.views import NONE

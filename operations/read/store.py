@@ -27,14 +27,14 @@ from controllers.api.zone import BlockCause
 from controllers.api.zone_sources import SourceKind
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
-from kube.objects import ObjectKey, ObjectMeta
+from kube.objects import Manifest, ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
 from operations.output.escaping import escape_line
 from operations.output.notices import warn
 from operations.output.ordering import name_order
 from operations.read.classless import classless_name
 from operations.read.conditions import find_unmentioned_block, is_current
-from operations.read.manifests import Manifest, in_list_order, zone_ref_key
+from operations.read.manifests import in_list_order, zone_ref_key
 from operations.read.objects import (
     SharedZone,
     StoredConditions,

@@ -9,7 +9,7 @@ from controllers.api.group import NAMESPACES
 from kube import system
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
-from operations.read.manifests import Manifest
+from kube.objects import Manifest
 from ownership.naming import MAX_OWNER_OCTETS, OwnerID, owner_hash
 
 _UNSAFE: Final = re.compile(r"[^A-Za-z0-9._/:@-]")

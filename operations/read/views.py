@@ -13,9 +13,9 @@ from controllers.api.server_group import group_in
 from controllers.api.zone import Zone, parse_zone
 from kube.client import Client
 from kube.errors import Forbidden
-from kube.objects import ObjectKey, ObjectMeta
+from kube.objects import Manifest, ObjectKey, ObjectMeta
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, fetch_zones
 from operations.read.selection import with_domain

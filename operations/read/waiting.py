@@ -10,11 +10,11 @@ from dataclasses import replace
 from controllers.api.group import RECORD_SETS
 from kube.client import Client
 from kube.errors import BadRequest
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import Manifest, ObjectKey, ResourceRef
 from kube.watch import WatchScope, list_and_watch
 from operations.output.progress import ProgressCallback, ignore_progress
 from operations.read.conditions import WaitState
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import zone_ref_key
 from operations.read.selection import in_zones
 from operations.read.store import short_name
 

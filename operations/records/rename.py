@@ -9,6 +9,7 @@ from controllers.api.condition import Reason
 from controllers.api.group import RECORD_SETS
 from kube.client import Client
 from kube.errors import KubeError
+from kube.objects import Manifest
 from operations.change.diff import Section
 from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from operations.change.records import Change, apply_changes, is_served
@@ -16,7 +17,6 @@ from operations.change.steps import WriteRecords
 from operations.change.waiting import unless_blocked
 from operations.output.errors import CommandError, NotInEffectError
 from operations.read.conditions import WaitState
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.store import Record, StoredRecordSet
 from operations.read.waiting import wait_for

@@ -15,7 +15,7 @@ from controllers.api.group import ZONE_CLASSES
 from controllers.api.routing import ROUTING
 from kube.client import Client
 from kube.errors import Forbidden, Invalid, NotFound
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from kube.ratelimit import map_concurrently
 from operations.change.prediction import predict_changes
 from operations.change.proposal import Effect, Proposal
@@ -24,9 +24,8 @@ from operations.change.steps import WriteRecords
 from operations.output.errors import CommandError
 from operations.read.apex import is_hosted, read_apex_records
 from operations.read.classless import classless_name
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, servers_of
-from operations.read.published import is_generated
+from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import Reader
 from operations.read.routing import POLICIES, listed_values, members_of, routing_of
 from operations.read.search import Address, Network, address_of_name, networks_in, networks_of, overlaps
@@ -161,7 +160,7 @@ class _Planner:
             self._warnings.append(f"you cannot see other teams' records in {domain}")
         if affects(networks_in(zone.primaries)):
             self._skip(f"the primaries of {domain}", "change them in the zone's settings")
-        if is_generated(zone):
+        if is_secondary_or_catalog(zone):
             for copied in await read_apex_records(self._client, zone, ()):
                 if affects(networks_of(copied)):
                     self._skip(f"{copied.fqdn} {copied.type}", f"it comes from the {copied.manager}; change it there")
@@ -246,7 +245,7 @@ class _Planner:
                 cli_fix=fix,
             )
         zone = max(found, key=lambda each: (len(each.domain), each is source))
-        if is_generated(zone):
+        if is_secondary_or_catalog(zone):
             raise CommandError(f"the reverse zone of {address} is a secondary zone; change it on its primary")
         return zone
 

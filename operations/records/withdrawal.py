@@ -23,9 +23,8 @@ from controllers.api.record_withdrawal import (
 from controllers.core.withdrawal.waiver import spec_digest
 from kube.client import Client
 from kube.errors import NotFound
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_required
 from operations.read.store import relative_name
 from operations.read.values import InputError

@@ -12,12 +12,12 @@ from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION
 from controllers.api.group import CONFIRM_CHANGE, ZONES
 from kube.client import Client
 from kube.errors import Forbidden, Invalid, NotFound
+from kube.objects import Manifest
 from operations.change.diff import Row, Section, compare_changes
 from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from operations.change.records import Change, wait_for_changes
 from operations.change.waiting import as_wait
 from operations.read.conditions import WaitState
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import is_partial
 from operations.read.store import ObjectStatus, Record, has_frozen_names, list_units

@@ -15,12 +15,11 @@ from controllers.api.group import SECRETS, ZONE_CLASSES
 from controllers.probe.address import parse_server
 from kube.client import Client
 from kube.errors import NotFound
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.change.builder import DEDICATED_ANNOTATION
 from operations.output.errors import CommandError
 from operations.read.conditions import ConditionGoal
 from operations.read.connection import RFC2136, RFC2136_IDENTITIES
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.store import summarize_status
 from operations.read.tracking import choose_owner_id, track_ownership

@@ -8,11 +8,11 @@ from functools import partial
 
 from controllers.api.group import ZONES
 from kube.client import Client
+from kube.objects import Manifest
 from operations.change.proposal import Effect, Fate, Step, Wait, WriteContext
 from operations.change.records import Change, is_served
 from operations.change.waiting import unless_blocked, wait_error
 from operations.read.conditions import ConditionGoal, WaitState
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_conditions, parse_required
 from operations.read.reader import fetch_zone
 from operations.read.store import format_keys

@@ -18,7 +18,7 @@ from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_class import ZoneClass
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, NotFound, ResourceNotServed
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from kube.text import format_list, pluralize
 from operations.change.checks import describe_override
 from operations.change.diff import Section, compare_changes
@@ -29,7 +29,7 @@ from operations.output.errors import CommandError
 from operations.read.conditions import DeletionGoal
 from operations.read.glue import read_zone_class, retains_records
 from operations.read.location import describe_location
-from operations.read.manifests import Manifest, zone_ref_key
+from operations.read.manifests import zone_ref_key
 from operations.read.objects import StoredZone, parse_conditions
 from operations.read.reader import Reader, is_partial
 from operations.read.selection import in_zones

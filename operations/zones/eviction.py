@@ -14,13 +14,13 @@ from controllers.api.zone_history import content_of
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from kube.client import Client
 from kube.errors import Conflict
+from kube.objects import Manifest
 from operations.change.diff import Section, compare_changes
 from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from operations.change.records import Change
 from operations.change.waiting import as_wait
 from operations.output.errors import CommandError
 from operations.read.conditions import WaitState
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.store import Record, list_units, relative_name
 from operations.read.values import InputError, parse_type

@@ -26,7 +26,7 @@ from controllers.api.zone_history import (
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
-from kube.objects import ObjectKey, ObjectMeta
+from kube.objects import Manifest, ObjectKey, ObjectMeta
 from operations.change.diff import format_values
 from operations.change.prediction import predict_changes
 from operations.change.proposal import Effect, Proposal, Wait, WriteContext
@@ -34,7 +34,6 @@ from operations.change.records import Change, check_changes, with_suitable_provi
 from operations.change.steps import WriteRecords, split_phases
 from operations.output.errors import CommandError, StalePlanError
 from operations.read.glue import Glue, read_glue
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.store import Record, blocks_record_changes, find_owner, list_units

@@ -18,7 +18,7 @@ from controllers.core.state.grant import evaluate_zone_grant
 from controllers.providers.hosted.config import BINDING
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.change.builder import (
     DEDICATED_ANNOTATION,
     Apex,
@@ -32,7 +32,6 @@ from operations.read.connection import RFC2136
 from operations.read.glue import read_zone_class
 from operations.read.identity import has_role
 from operations.read.installation import NAME_SERVER_LABEL, find_up_address, find_up_server
-from operations.read.manifests import Manifest
 from operations.read.moves import classes_in_use
 from operations.read.objects import StoredZone, parse_each, parse_required
 from operations.read.reader import Reader, fetch_zones

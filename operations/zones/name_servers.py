@@ -7,12 +7,11 @@ from dataclasses import dataclass
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES
 from controllers.api.server_group import group_in
 from kube.client import Client
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.change.proposal import Proposal
 from operations.output.errors import CommandError
 from operations.output.notices import warn
-from operations.read.manifests import Manifest
-from operations.read.published import is_generated
+from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import fetch_zones
 from operations.read.setting import NAME_SERVERS, ListMode
 from operations.zones.settings import edit_classes, propose_settings
@@ -34,7 +33,7 @@ async def propose_name_server_edit(client: Client, edit: NameServerEdit, system_
     steps = []
     for zone_class in (await client.list(ZONE_CLASSES)).items:
         key = ObjectKey.parse(zone_class)
-        members = [each for each in zones if each.class_key == key and not is_generated(each)]
+        members = [each for each in zones if each.class_key == key and not is_secondary_or_catalog(each)]
         if not members or not _is_affected(zone_class, edit):
             continue
         try:

@@ -10,13 +10,13 @@ from typing import Final
 from controllers.api.group import REMOVE_ORPHANS, ZONES
 from controllers.api.ownership import OrphanedRecords
 from kube.client import Client
+from kube.objects import Manifest
 from kube.text import pluralize
 from operations.change.diff import Row, Section
 from operations.change.proposal import Effect, Proposal, Step, Wait, WriteContext
 from operations.change.records import Change
 from operations.change.waiting import as_wait
 from operations.read.conditions import WaitState
-from operations.read.manifests import Manifest
 from operations.read.objects import SharedZone, StoredZone
 from operations.read.orphans import TrackedPlace, tracked_places
 from operations.read.waiting import wait_for

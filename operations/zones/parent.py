@@ -17,13 +17,13 @@ from controllers.api.zone import MAX_DELEGATION_TTL_S
 from controllers.api.zone_tree import Servers, nearest_above, select_delegating, view_of_delegation
 from kube.client import Client
 from kube.errors import Forbidden
+from kube.objects import Manifest
 from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
 from operations.read.conditions import WaitState
 from operations.read.glue import read_zone_class, retains_records
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_conditions, servers_of
-from operations.read.published import is_generated
+from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import Reader
 from operations.read.setting import DEFAULT, parse_seconds
 from operations.read.store import describe_delegation, is_refused
@@ -39,7 +39,7 @@ async def with_delegation(client: Client, manifests: Sequence[Manifest], wanted:
     *classes, zone = manifests
     if wanted is None:
         new = StoredZone.parse(zone)
-        wanted = not is_generated(new) and await _has_parent(client, new, classes)
+        wanted = not is_secondary_or_catalog(new) and await _has_parent(client, new, classes)
     return [*classes, zone | {"spec": zone["spec"] | {"delegation": {}}} if wanted else zone]
 
 
@@ -54,7 +54,7 @@ async def _has_parent(client: Client, zone: StoredZone, new_classes: Sequence[Ma
     if all(each.domain == zone.domain for each in zones):
         return False
     for parent in find_delegating_parents(zone, await read_future_group(client, zone, new_classes), zones):
-        is_written = not is_generated(parent) and not traits_of(parent.spec.provider.name).is_written_by_hand
+        is_written = not is_secondary_or_catalog(parent) and not traits_of(parent.spec.provider.name).is_written_by_hand
         if is_written and not retains_records(await read_zone_class(client, parent)):
             return True
     return False

@@ -11,7 +11,7 @@ from controllers.api.zone_unit import parse_zone_unit, select_active
 from controllers.generated.forward_zones import Origins, select_forward_zones
 from kube.client import Client
 from kube.errors import Forbidden
-from operations.read.manifests import Manifest
+from kube.objects import Manifest
 from operations.read.objects import StoredZone, parse_each
 from operations.read.reader import fetch_zones
 from operations.read.source_settings import ALL

@@ -12,12 +12,12 @@ from controllers.api.group import HOSTED_ZONES, SECRETS, ZONE_CLASSES, ZONES
 from controllers.api.zone_class import parse_zone_class
 from kube.client import Client
 from kube.errors import Forbidden, KubeError
+from kube.objects import Manifest
 from kube.timestamp import format_micro_time, utc_now
 from operations.change.records import is_served
 from operations.output.errors import CommandError, NotInEffectError
 from operations.read.conditions import WaitState
 from operations.read.connection import RFC2136
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone, parse_conditions, parse_required
 from operations.read.waiting import wait_for
 from operations.zones.connection import ServerConnection, parse_connection

@@ -15,7 +15,7 @@ from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
 from controllers.providers.hosted.parameters import ZoneHeader, add_transfer_rules
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, NotFound
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.change.builder import ApexError, head_from_parameters
 from operations.change.checks import describe_override
 from operations.change.diff import Row, Section, compare_lines
@@ -27,10 +27,9 @@ from operations.output.notices import warn
 from operations.read.apex import build_apex_records, published_by_key, read_snapshot
 from operations.read.conditions import ConditionGoal, WaitState
 from operations.read.glue import build_glue
-from operations.read.manifests import Manifest
 from operations.read.moves import is_moving
 from operations.read.objects import StoredZone
-from operations.read.published import is_generated
+from operations.read.published import is_secondary_or_catalog
 from operations.read.reader import fetch_zones
 from operations.read.selection import Selection
 from operations.read.setting import (
@@ -266,7 +265,7 @@ def plan_zone(
     old = new = head_from_parameters(new_spec["parameters"], domain)
     with suppress(ApexError):  # The change may repair a class that is invalid.
         old = head_from_parameters(old_spec["parameters"], domain)
-    if is_generated(zone):  # Its NS records do not come from the class.
+    if is_secondary_or_catalog(zone):  # Its NS records do not come from the class.
         reaches_members = zone.spec.catalog and new.transfer != old.transfer
         remarks = [f"the transfer rules also apply to every zone that {domain} lists"] if reaches_members else []
         return replace(effect, header=None if new.transfer == old.transfer else new, notes=remarks)
@@ -379,7 +378,7 @@ async def _wait_for_header(
         live: list[str] = []
         with suppress(Forbidden):
             live = [each.name for each in await list_ready_servers(client, system_namespace, server_group_of(zone))]
-        if is_generated(zone):
+        if is_secondary_or_catalog(zone):
             published = HostedZoneSpec.model_validate({**snapshot["spec"], "recordSets": ()})
             header = replace(header, soa=published.soa or header.soa, name_servers=published.name_servers)
         header = add_transfer_rules(header, await read_catalog_rules(client, zone))
@@ -387,7 +386,7 @@ async def _wait_for_header(
         if problems := await wait_for(client, HOSTED_ZONES, [snapshot], check, timeout_s):
             return problems
 
-    if is_generated(zone):
+    if is_secondary_or_catalog(zone):
         return []
 
     def has_name_servers(obj: Manifest | None) -> WaitState:

@@ -11,12 +11,11 @@ from controllers.api.zone import ANY_NAME, HOSTNAMES, Takeover
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
-from kube.objects import ObjectMeta
+from kube.objects import Manifest, ObjectMeta
 from kube.text import format_list
 from operations.change.proposal import Proposal
 from operations.change.steps import PatchZone
 from operations.read.apex import is_hosted
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.store import list_units, relative_name, require_writable
 from operations.read.values import InputError

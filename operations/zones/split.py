@@ -17,6 +17,7 @@ from controllers.api.translation import PORTABLE_TTLS_S
 from controllers.api.zone_sources import unsupported_defaults
 from kube.client import Client
 from kube.errors import Forbidden
+from kube.objects import Manifest
 from operations.change.builder import record_set_object_name
 from operations.change.checks import find_parents
 from operations.change.diff import Section, compare_changes
@@ -26,7 +27,6 @@ from operations.change.records import Change, apply_changes, check_changes
 from operations.change.steps import AwaitZone, WriteRecords
 from operations.change.waiting import lacks_names, unless_blocked, wait_error, wait_unless_blocked
 from operations.read.apex import is_hosted
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader, fetch_zone
 from operations.read.store import Record, list_records, short_name

@@ -9,10 +9,9 @@ from dataclasses import dataclass, field
 from controllers.api.group import SECRETS
 from kube.client import Client
 from kube.errors import AlreadyExists, Forbidden, NotFound
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.change.builder import DEDICATED_ANNOTATION
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from zonemodel.name import wire_labels
 
 

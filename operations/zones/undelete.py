@@ -21,7 +21,7 @@ from controllers.api.group import (
 from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from kube.client import Client
 from kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid, KubeError, NotFound, ResourceNotServed
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import Manifest, ObjectKey, ResourceRef
 from kube.ratelimit import map_concurrently
 from operations.change.diff import Section, compare_changes
 from operations.change.proposal import Effect, Proposal, Step, WriteContext
@@ -29,7 +29,6 @@ from operations.change.records import MAX_CONCURRENT_WRITES, Change
 from operations.output.errors import CommandError
 from operations.output.notices import warn
 from operations.read.conditions import DeletionGoal
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.store import Record, short_name
 from operations.read.waiting import wait_for

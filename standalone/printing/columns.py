@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
+from kube.objects import ReadOnlyManifest
 from standalone.printing.age import format_age
 
 NONE = "<none>"
 
-Object = Mapping[str, Any]
-CellFunction = Callable[[Object, datetime], Any]
+CellFunction = Callable[[ReadOnlyManifest, datetime], Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,7 +27,7 @@ class Column:
     priority: int = 0
 
 
-def nested_map(obj: Object, *path: str) -> Mapping[str, Any]:
+def nested_map(obj: ReadOnlyManifest, *path: str) -> Mapping[str, Any]:
     """Return the mapping at `path`, or an empty mapping if there is none."""
     node: Any = obj
     for name in path:
@@ -35,18 +35,18 @@ def nested_map(obj: Object, *path: str) -> Mapping[str, Any]:
     return node if isinstance(node, Mapping) else {}
 
 
-def nested_list(obj: Object, *path: str) -> list[Mapping[str, Any]]:
+def nested_list(obj: ReadOnlyManifest, *path: str) -> list[Mapping[str, Any]]:
     """Return the mappings in the list at `path`, or an empty list if there is none."""
     *parents, last = path
     value = nested_map(obj, *parents).get(last)
     return [item for item in value if isinstance(item, Mapping)] if isinstance(value, list) else []
 
 
-def _format_name(obj: Object, _now: datetime) -> Any:
+def _format_name(obj: ReadOnlyManifest, _now: datetime) -> Any:
     return nested_map(obj, "metadata").get("name", "")
 
 
-def _format_age(obj: Object, now: datetime) -> str:
+def _format_age(obj: ReadOnlyManifest, now: datetime) -> str:
     return format_age(nested_map(obj, "metadata").get("creationTimestamp"), now)
 
 
@@ -58,14 +58,14 @@ def field_cell(*path: str, default: Any = "") -> CellFunction:
     """Return a cell function that shows the value at `path`."""
     *parents, last = path
 
-    def read(obj: Object, _now: datetime) -> Any:
+    def read(obj: ReadOnlyManifest, _now: datetime) -> Any:
         value = nested_map(obj, *parents).get(last)
         return default if value is None else value
 
     return read
 
 
-def string_list(obj: Object, name: str) -> list[str]:
+def string_list(obj: ReadOnlyManifest, name: str) -> list[str]:
     """Return a list field's items as strings, or an empty list if it is missing."""
     value = obj.get(name)
     return [str(item) for item in value] if isinstance(value, list) else []
@@ -76,29 +76,29 @@ def count_cell(*fields: str) -> CellFunction:
     return lambda obj, _now: sum(len(obj[item]) for item in fields if isinstance(obj.get(item), Mapping | list))
 
 
-def _get_involved_object(obj: Object) -> Mapping[str, Any]:
+def _get_involved_object(obj: ReadOnlyManifest) -> Mapping[str, Any]:
     """Return the object reference of a core or events.k8s.io Event."""
     return nested_map(obj, "involvedObject") or nested_map(obj, "regarding")
 
 
-def _format_event_object(obj: Object, _now: datetime) -> str:
+def _format_event_object(obj: ReadOnlyManifest, _now: datetime) -> str:
     involved = _get_involved_object(obj)
     kind, name = str(involved.get("kind", "")).lower(), involved.get("name", "")
     return f"{kind}/{name}" if name else kind
 
 
-def _format_event_source(obj: Object, _now: datetime) -> str:
+def _format_event_source(obj: ReadOnlyManifest, _now: datetime) -> str:
     source = nested_map(obj, "source") or nested_map(obj, "deprecatedSource")
     component = source.get("component") or obj.get("reportingComponent") or obj.get("reportingController") or ""
     host = source.get("host") or obj.get("reportingInstance") or ""
     return ", ".join(item for item in (component, host) if item)
 
 
-def _format_first_seen(obj: Object, now: datetime) -> str:
+def _format_first_seen(obj: ReadOnlyManifest, now: datetime) -> str:
     return format_age(obj.get("firstTimestamp") or obj.get("deprecatedFirstTimestamp") or obj.get("eventTime"), now)
 
 
-def _format_last_seen(obj: Object, now: datetime) -> str:
+def _format_last_seen(obj: ReadOnlyManifest, now: datetime) -> str:
     last = (
         nested_map(obj, "series").get("lastObservedTime")
         or obj.get("lastTimestamp")
@@ -107,15 +107,15 @@ def _format_last_seen(obj: Object, now: datetime) -> str:
     return format_age(last, now) if last else _format_first_seen(obj, now)
 
 
-def _event_count(obj: Object, _now: datetime) -> int:
+def _event_count(obj: ReadOnlyManifest, _now: datetime) -> int:
     return int(nested_map(obj, "series").get("count") or obj.get("count") or obj.get("deprecatedCount") or 1)
 
 
-def _format_message(obj: Object, _now: datetime) -> str:
+def _format_message(obj: ReadOnlyManifest, _now: datetime) -> str:
     return str(obj.get("message") or obj.get("note") or "").strip()
 
 
-def _format_sub_object(obj: Object, _now: datetime) -> str:
+def _format_sub_object(obj: ReadOnlyManifest, _now: datetime) -> str:
     return str(_get_involved_object(obj).get("fieldPath") or "")
 
 
@@ -133,7 +133,7 @@ EVENT_COLUMNS = (
 )
 
 
-def _format_external_ip(obj: Object, _now: datetime) -> str:
+def _format_external_ip(obj: ReadOnlyManifest, _now: datetime) -> str:
     spec = nested_map(obj, "spec")
     if spec.get("type") == "ExternalName":
         return str(spec.get("externalName") or NONE)
@@ -145,7 +145,7 @@ def _format_external_ip(obj: Object, _now: datetime) -> str:
     return ",".join([*ingress_addresses, *addresses]) or "<pending>"
 
 
-def _format_service_ports(obj: Object, _now: datetime) -> str:
+def _format_service_ports(obj: ReadOnlyManifest, _now: datetime) -> str:
     return ",".join(_format_service_port(port) for port in nested_list(obj, "spec", "ports")) or NONE
 
 
@@ -154,26 +154,26 @@ def _format_service_port(port: Mapping[str, Any]) -> str:
     return f"{port.get('port')}{node_port}/{port.get('protocol', 'TCP')}"
 
 
-def _format_selector(obj: Object, _now: datetime) -> str:
+def _format_selector(obj: ReadOnlyManifest, _now: datetime) -> str:
     labels = nested_map(obj, "spec", "selector")
     return ",".join(f"{key}={labels[key]}" for key in sorted(labels)) or NONE
 
 
-def _format_ingress_hosts(obj: Object, _now: datetime) -> str:
+def _format_ingress_hosts(obj: ReadOnlyManifest, _now: datetime) -> str:
     return _join_truncated([rule["host"] for rule in nested_list(obj, "spec", "rules") if rule.get("host")], "*")
 
 
-def _format_ingress_address(obj: Object, _now: datetime) -> str:
+def _format_ingress_address(obj: ReadOnlyManifest, _now: datetime) -> str:
     points = nested_list(obj, "status", "loadBalancer", "ingress")
     return ",".join(sorted({each.get("ip") or each.get("hostname", "") for each in points}))
 
 
-def _format_slice_ports(obj: Object, _now: datetime) -> str:
+def _format_slice_ports(obj: ReadOnlyManifest, _now: datetime) -> str:
     ports = [str(item.get("port") or item.get("name") or "<unset>") for item in nested_list(obj, "ports")]
     return _join_truncated(ports, "<unset>")
 
 
-def _format_slice_endpoints(obj: Object, _now: datetime) -> str:
+def _format_slice_endpoints(obj: ReadOnlyManifest, _now: datetime) -> str:
     addresses = [address for item in nested_list(obj, "endpoints") for address in string_list(item, "addresses")]
     return _join_truncated(addresses, "<unset>")
 
@@ -183,26 +183,26 @@ def _join_truncated(values: list[str], placeholder: str, limit: int = 3) -> str:
     return ",".join(values[:limit]) + more or placeholder
 
 
-def _format_versions(obj: Object, _now: datetime) -> str:
+def _format_versions(obj: ReadOnlyManifest, _now: datetime) -> str:
     served = (item for item in nested_list(obj, "spec", "versions") if item.get("served"))
     return ",".join(sorted(f"{item.get('name')}{'(storage)' if item.get('storage') else ''}" for item in served))
 
 
-def _format_short_names(obj: Object, _now: datetime) -> str:
+def _format_short_names(obj: ReadOnlyManifest, _now: datetime) -> str:
     return ",".join(string_list(nested_map(obj, "spec", "names"), "shortNames"))
 
 
-def _is_established(obj: Object, _now: datetime) -> bool:
+def _is_established(obj: ReadOnlyManifest, _now: datetime) -> bool:
     conditions = nested_list(obj, "status", "conditions")
     return any(item.get("type") == "Established" and item.get("status") == "True" for item in conditions)
 
 
-def _format_api_service(obj: Object, _now: datetime) -> str:
+def _format_api_service(obj: ReadOnlyManifest, _now: datetime) -> str:
     service = nested_map(obj, "spec", "service")
     return f"{service.get('namespace')}/{service.get('name')}" if service else "Local"
 
 
-def _format_available(obj: Object, _now: datetime) -> str:
+def _format_available(obj: ReadOnlyManifest, _now: datetime) -> str:
     for condition in nested_list(obj, "status", "conditions"):
         if condition.get("type") == "Available":
             status = condition.get("status", "Unknown")

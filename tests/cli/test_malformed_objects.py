@@ -10,8 +10,7 @@ import pytest
 from controllers.api.group import GROUP, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.update_key import UPDATE_KEYS
 from kube.client import Client, ObjectList
-from kube.objects import MAX_METADATA_ENTRIES, ResourceRef
-from operations.read.manifests import Manifest
+from kube.objects import MAX_METADATA_ENTRIES, Manifest, ResourceRef
 from tests.cli.command import Cli
 
 pytestmark = pytest.mark.slow

@@ -10,7 +10,8 @@ import yaml
 from typer.testing import CliRunner
 
 from cli.zone.command import ZoneQuery, build_zone_app
-from operations.read.manifests import Manifest, ManifestError
+from kube.objects import Manifest
+from operations.read.manifests import ManifestError
 from tests.cli.command import Cli, Result
 from tests.operations.test_zone_export import (
     ZONES,

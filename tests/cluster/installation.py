@@ -11,13 +11,14 @@ from typing import Any, Final
 
 import yaml
 
+from kube.objects import Manifest
 from tests.controllers.apps.gateway_api import definitions as gateway_definitions
 from tests.helm.chart import PROVIDERS, container, find_object, only_providers
 from tests.helm.rbac import Permission, granted_permissions
 from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
 from tools.certificates import CertificateAuthority, KeyPairFiles
-from tools.chart import BIN, CHART, NAMESPACE, Manifest, helm, render
+from tools.chart import BIN, CHART, NAMESPACE, helm, render
 from tools.control_plane import ControlPlane
 
 SETTINGS: Final = (*only_providers(*PROVIDERS), "endpoint.gatewaySource.enabled=true")

@@ -23,8 +23,9 @@ from typing import Final
 import pytest
 
 from controllers.api.zone_history import ZoneHistorySpec
+from kube.objects import Manifest
 from tests.cluster.site import Api, ApiError, HostedDomain, Site, condition, grant, new_object, object_path, wait_until
-from tools.chart import NAMESPACE, Manifest
+from tools.chart import NAMESPACE
 
 SERVED_WITHIN_S: Final = 15.0
 """Generous, because it only detects starvation. The simulator asserts the work that is ahead of an edit."""

@@ -18,11 +18,11 @@ import dns.query
 import dns.rcode
 import urllib3
 
+from kube.objects import Manifest
 from kube.tls import client_context
 from tests.product import claim
 from tests.standalone.kubectl.command import Command
 from tests.support import objects
-from tools.chart import Manifest
 from tools.polling import poll_until
 
 TIMEOUT_S: Final = 300.0

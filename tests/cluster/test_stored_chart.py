@@ -13,6 +13,7 @@ from typing import Any, Final
 import pytest
 import yaml
 
+from kube.objects import Manifest
 from tests.cluster.installation import ADMISSION
 from tests.helm.chart import ALL_ENABLED
 from tests.helm.documented import PRESETS, documented_values, documented_views
@@ -20,7 +21,7 @@ from tests.helm.test_console import GROUPS
 from tests.helm.test_install import FOREIGN, foreign_definition
 from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
-from tools.chart import BIN, CHART, NAMESPACE, Manifest, helm
+from tools.chart import BIN, CHART, NAMESPACE, helm
 from tools.control_plane import run_control_plane
 
 MANAGER: Final = "chart"

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from tools.chart import Manifest, template
+from kube.objects import Manifest
+from tools.chart import template
 
 ALL_ENABLED = (
     "providers.hosted.enabled=true",

@@ -16,6 +16,7 @@ import yaml
 
 from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.registry import REGISTRATIONS
+from kube.objects import Manifest
 from standalone.apiserver.server import ApiServer
 from standalone.up.controllers import serve_conversions
 from tests.cli.command import Process, spawn
@@ -29,7 +30,7 @@ from tests.helm.rbac_proxy import RbacProxy, background_loop, write_kubeconfig
 from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.kubectl.command import Command
 from tools.certificates import CertificateAuthority, KeyPairFiles
-from tools.chart import BIN, NAMESPACE, Manifest, render
+from tools.chart import BIN, NAMESPACE, render
 from tools.ports import free_port
 
 SETTINGS = (*only_providers(*PROVIDERS), "manager.log.level=debug")

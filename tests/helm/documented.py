@@ -6,8 +6,8 @@ from typing import Final
 
 import yaml
 
+from kube.objects import Manifest
 from tests.readme.shell import code_blocks, read_page
-from tools.chart import Manifest
 
 PRESETS: Final = ("hosted", "route53", "cloudflare")
 """The providers that have a values file in the chart, in the order of the guide."""

@@ -14,6 +14,7 @@ from controllers.apps.endpoint.limit import MAX_HOSTNAMES_PER_NAMESPACE
 from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
 from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.registry import REGISTRATIONS
+from kube.objects import Manifest
 from tests.effort import effort
 from tests.helm.chart import (
     ALL_DISABLED,
@@ -27,7 +28,7 @@ from tests.helm.chart import (
     strings,
 )
 from tests.helm.validation import validate_object
-from tools.chart import CHART, NAMESPACE, Manifest, helm, render, render_text, template
+from tools.chart import CHART, NAMESPACE, helm, render, render_text, template
 
 pytestmark = pytest.mark.slow
 

@@ -10,10 +10,11 @@ from typing import Final
 import pytest
 import yaml
 
+from kube.objects import Manifest
 from tests.helm.chart import ALL_ENABLED, container, only_providers, render_error
 from tests.helm.consistency import check_consistency
 from tests.helm.validation import validate_object as schema_errors
-from tools.chart import NAMESPACE, Manifest, render, template
+from tools.chart import NAMESPACE, render, template
 
 pytestmark = pytest.mark.slow
 

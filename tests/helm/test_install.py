@@ -17,6 +17,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from kube.objects import Manifest
 from standalone.apiserver.kinds.resources import BUILTIN_RESOURCES
 from standalone.resource import Resource
 from tests.helm.chart import ALL_DISABLED, ALL_ENABLED, PROVIDERS, names, only_providers
@@ -24,7 +25,7 @@ from tests.helm.rbac_proxy import background_loop
 from tests.helm.test_consistency import ROWS, rendered
 from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.kubectl.command import Command
-from tools.chart import BIN, CHART, KUSTOMIZE, NAMESPACE, Manifest, render
+from tools.chart import BIN, CHART, KUSTOMIZE, NAMESPACE, render
 
 REAL_URL = os.environ.get("DNS_API_KUBE_URL", "")
 REAL_TOKEN = os.environ.get("DNS_API_KUBE_TOKEN", "")

@@ -12,10 +12,11 @@ from typing import Any
 import pytest
 import yaml
 
+from kube.objects import Manifest
 from tests.helm.chart import container
 from tests.helm.validation import validate_object
 from tests.support.objects import new_namespace
-from tools.chart import BIN, KUSTOMIZE, NAMESPACE, ROOT, Manifest
+from tools.chart import BIN, KUSTOMIZE, NAMESPACE, ROOT
 from tools.chart_files import kept_definitions
 from tools.kustomization import COMPONENTS, OVERLAYS, installed, json_patch, object_id
 

@@ -8,9 +8,10 @@ from typing import Any
 
 import pytest
 
+from kube.objects import Manifest
 from tests.helm.chart import find_object, only_providers
 from tests.helm.test_console import GROUPS
-from tools.chart import Manifest, render
+from tools.chart import render
 
 pytestmark = pytest.mark.slow
 

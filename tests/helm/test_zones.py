@@ -10,12 +10,13 @@ import yaml
 from controllers.api.provider import Provider, parse_provider
 from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.registry import REGISTRATIONS
+from kube.objects import Manifest
 from tests.helm.chart import find_object, names
 from tests.helm.documented import PRESETS, documented_values, documented_views
 from tests.helm.rbac import Permission, granted_permissions
 from tests.readme.shell import read_page
 from tests.standalone.kubectl.command import Command, Result
-from tools.chart import BIN, CHART, NAMESPACE, Manifest
+from tools.chart import BIN, CHART, NAMESPACE
 from tools.chart_files import NO_PRUNE_ANNOTATIONS
 
 DERIVED_DOMAINS = (

@@ -22,6 +22,7 @@ import yaml
 
 from bench import coredns
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS
+from kube.objects import Manifest
 from kube.timestamp import format_now
 from tests.controllers.apps.gateway_api import definition, definitions
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
@@ -33,7 +34,7 @@ from tests.interop.check_forwarders import CLUSTER_SERVER, documented
 from tests.product.product import Product
 from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
-from tools.chart import BIN, CHART, NAMESPACE, Manifest, helm
+from tools.chart import BIN, CHART, NAMESPACE, helm
 from tools.polling import poll_until
 from tools.ports import free_port
 

@@ -32,13 +32,12 @@ from controllers.api.switches import HEALTH_CHECKS, UP_SETTINGS_ANNOTATION
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.providers.hosted.contract import provider_manifest
 from kube.client import Client
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.change import checks
 from operations.change.checks import Evidence
 from operations.change.concern import Concern, Severity
 from operations.change.writes import check_deletions
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.reader import Reader
 from tests.cli.command import Cli, Result
 from tests.kube.fake_api import FakeApi

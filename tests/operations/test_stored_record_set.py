@@ -7,8 +7,7 @@ from typing import Any
 import pytest
 
 from controllers.api.derived import DERIVATIONS, Derivation, derivation_of, source_of
-from kube.objects import ObjectKey
-from operations.read.manifests import Manifest
+from kube.objects import Manifest, ObjectKey
 from operations.read.objects import parse_conditions
 from operations.read.store import ObjectStatus, StoredRecordSet, summarize_status
 from tests.operations.zone.objects import DELETING, INCLUDED, REJECTED, SERVED, content, record, record_set, status

@@ -8,9 +8,9 @@ from unittest.mock import AsyncMock
 import pytest
 
 from kube.errors import Forbidden
+from kube.objects import Manifest
 from operations.change.builder import DEDICATED_ANNOTATION
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.zones.lifecycle import ZoneRequest, build_zone, parse_provider
 from tests.support.objects import zone_class

@@ -16,13 +16,12 @@ from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.manifests import definitions
 from kube.client import Client
 from kube.errors import NotFound
-from kube.objects import ResourceRef
+from kube.objects import Manifest, ResourceRef
 from kube.transport import ClientConfig
 from operations.change.builder import ImportTarget
 from operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
 from operations.imports.gather import gather
 from operations.imports.importer import import_zone
-from operations.read.manifests import Manifest
 from tests.standalone.insecure import InsecureApiServer
 from tests.support import objects
 from tests.support.data import find_zone_file

@@ -11,7 +11,8 @@ import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from operations.read.manifests import Manifest, ManifestFormat, dump_manifests, load_manifests
+from kube.objects import Manifest
+from operations.read.manifests import ManifestFormat, dump_manifests, load_manifests
 
 TEXTS = st.one_of(
     st.text(st.characters(codec="utf-8", exclude_categories=["Cs"])),

@@ -10,9 +10,10 @@ from typing import Final
 
 import pytest
 
+from kube.objects import Manifest
 from tests.cluster.site import HostedDomain, Site, wait_until
 from tests.pods.cluster import Cluster, on_node, setting
-from tools.chart import NAMESPACE, ROOT, Manifest
+from tools.chart import NAMESPACE, ROOT
 
 EXAMPLE: Final = ROOT / "examples" / "bootstrap"
 DIRECTORY: Final = "/var/lib/dns-api-bootstrap"

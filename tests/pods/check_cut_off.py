@@ -9,11 +9,12 @@ from typing import Final
 
 import pytest
 
+from kube.objects import Manifest
 from tests.cluster.site import HostedDomain, Site, condition, object_path, wait_until
 from tests.pods.cluster import Cluster, dropping, is_ready
 from tests.pods.load import errors, repeated
 from tests.pods.updates import create_update_key, nsupdate
-from tools.chart import NAMESPACE, Manifest
+from tools.chart import NAMESPACE
 
 pytestmark = pytest.mark.usefixtures("no_restarts")
 

@@ -6,9 +6,9 @@ from contextlib import suppress
 
 import pytest
 
+from kube.objects import Manifest
 from tests.cluster.site import ApiError, Site, condition, grant, object_path, wait_until
 from tests.pods.cluster import Cluster, is_ready
-from tools.chart import Manifest
 
 pytestmark = pytest.mark.usefixtures("no_restarts")
 

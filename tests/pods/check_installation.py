@@ -8,10 +8,11 @@ from typing import Final
 
 import pytest
 
+from kube.objects import Manifest
 from tests.cluster.site import ApiError, HostedDomain, Site, new_object, object_path, wait_until
 from tests.pods.cluster import COMPONENTS, Cluster, memory_limit_bytes
 from tests.pods.updates import create_update_key, nsupdate
-from tools.chart import NAMESPACE, Manifest
+from tools.chart import NAMESPACE
 
 pytestmark = pytest.mark.usefixtures("no_restarts")
 

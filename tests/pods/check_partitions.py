@@ -10,12 +10,13 @@ from typing import Final
 
 import pytest
 
+from kube.objects import Manifest
 from tests.cluster.site import HostedDomain, Site, condition, wait_until
 from tests.pods.cluster import COMPONENTS, PODS, Cluster, dropping, is_ready, setting
 from tests.pods.load import errors, repeated
 from tests.pods.updates import create_update_key, nsupdate
 from tools import second_node
-from tools.chart import NAMESPACE, ROOT, Manifest
+from tools.chart import NAMESPACE, ROOT
 
 pytestmark = [
     pytest.mark.usefixtures("no_restarts"),

@@ -8,9 +8,10 @@ from typing import Final
 
 import pytest
 
+from kube.objects import Manifest
 from tests.cluster.site import HostedDomain, Site, new_object, object_path, wait_until
 from tests.pods.cluster import Cluster
-from tools.chart import NAMESPACE, Manifest
+from tools.chart import NAMESPACE
 
 PORTS: Final = {"first": 8888, "second": 8889}
 PROVIDER: Final = {"name": "webhook.dns.appthrust.io", "version": "v1alpha1"}

@@ -18,6 +18,7 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from bench.external_dns import binary_path
+from kube.objects import Manifest
 from tests.cluster.site import new_object, object_path
 from tests.controllers.apps.gateway_api import definitions
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
@@ -29,7 +30,7 @@ from tests.pods.__main__ import image_name
 from tests.pods.check_one_install import environment_flag, eventually, succeeds, wait_for_state
 from tests.pods.cluster import Cluster, namespace
 from tools import node
-from tools.chart import CHART, NAMESPACE, Manifest
+from tools.chart import CHART, NAMESPACE
 
 pytestmark = pytest.mark.skipif(not os.environ.get("DNS_API_PODS_CAN_ADD_NODE"), reason="the fakes run on the node")
 

@@ -13,10 +13,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
+from kube.objects import Manifest
 from tests.cluster.site import Api, ApiError, Site, condition, new_object, object_path, wait_until
 from tests.product.claim import zone_class
 from tests.standalone.kubectl.command import Command
-from tools.chart import BIN, CHART, NAMESPACE, Manifest
+from tools.chart import BIN, CHART, NAMESPACE
 
 COMPONENTS: Final = ("manager", "server", "update-gateway")
 PODS: Final = f"/api/v1/namespaces/{NAMESPACE}/pods"

@@ -14,14 +14,13 @@ from controllers.probe.address import Address
 from controllers.probe.answer import Question
 from controllers.probe.client import NetworkDnsClient
 from kube.errors import Forbidden
-from kube.objects import ResourceRef
+from kube.objects import Manifest, ResourceRef
 from operations.diagnose.doctor.checks import build_checks, run_check
 from operations.diagnose.finding import Status
 from operations.diagnose.trace.result import Trace
 from operations.diagnose.trace.run import TraceRequest, trace_name
 from operations.diagnose.verify import VerifyRequest, verify_zone
 from operations.diagnose.zone_servers import published_names
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.reader import Reader
 from operations.read.selection import EVERYTHING, Selection

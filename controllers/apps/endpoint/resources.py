@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Set
+from collections.abc import Iterable, Iterator, Set
 from ipaddress import ip_address
 from typing import Any, Final
 
@@ -30,6 +30,7 @@ from controllers.api.endpoint_group import (
 from controllers.api.record_withdrawal import is_canonical_address
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.core.providercontract.field import require_object_name
+from kube.objects import ReadOnlyManifest
 from zonemodel.field import (
     Field,
     FieldError,
@@ -43,8 +44,6 @@ from zonemodel.field import (
 )
 from zonemodel.name import validate_absolute_name, validate_domain_name
 from zonemodel.records.rdata import is_too_large
-
-Manifest = Mapping[str, Any]
 
 MAX_OVERRIDE_TARGETS: Final = 10_000
 """Bounds the time that admission takes. A headless Service needs two targets for each Pod."""
@@ -85,7 +84,7 @@ CAPABILITY_KIND: Final = KindDefinition(
 )
 
 
-def validate_endpoint(new: Manifest, old: Manifest | None) -> list[FieldError]:
+def validate_endpoint(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> list[FieldError]:
     """Validate the name and spec of an EndpointRecordSet."""
     root = Field("", new)
     spec = root.child("spec")
@@ -154,7 +153,7 @@ def _validate_targets(targets: Field, *, required: bool) -> Iterator[FieldError]
     yield from validate_unique(list(targets.items()), _target_identity, "target")
 
 
-def validate_endpoint_status(new: Manifest, old: Manifest | None) -> list[FieldError]:
+def validate_endpoint_status(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> list[FieldError]:
     """Validate the status of an EndpointRecordSet."""
     root = Field("", new)
     status, generation = root.child("status"), root.at("metadata.generation").integer or 0
@@ -172,7 +171,7 @@ def validate_endpoint_status(new: Manifest, old: Manifest | None) -> list[FieldE
     return errors
 
 
-def validate_capability(new: Manifest, old: Manifest | None) -> list[FieldError]:
+def validate_capability(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> list[FieldError]:
     """Validate an EndpointProviderCapability. Duplicates are detected later, by the controller."""
     spec = Field("", new).child("spec")
     errors = list(require_object(spec.child("provider"), "an object with the name and version of a Provider"))

@@ -133,7 +133,10 @@ class AffectedHostnames:
         source = self.endpoints.get(owner) if owner is not None else None
         if source is None or source.status.generated_record_set_count or record_set.status.conditions:
             return False
-        return is_generated(source) and record_set.meta.annotations.get(HOSTNAME_ANNOTATION) in source.spec.hostnames
+        return (
+            is_managed_by_source_controller(source)
+            and record_set.meta.annotations.get(HOSTNAME_ANNOTATION) in source.spec.hostnames
+        )
 
     def _sharing_weights(self, source: EndpointRecordSet) -> Iterator[HostnameKey]:
         """Yield the hostnames of all namespaces whose RecordSets can have a source's weighted members."""
@@ -162,7 +165,7 @@ class AffectedHostnames:
             yield from endpoint_hostnames(each)
 
 
-def is_generated(source: EndpointRecordSet) -> bool:
+def is_managed_by_source_controller(source: EndpointRecordSet) -> bool:
     return source.meta.labels.get(MANAGED_BY_LABEL) in SOURCE_MANAGERS
 
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from controllers.api.condition import Cause, ConditionResult, Reason, condition_unknown
-from controllers.api.derived import derivation_of, is_generated
+from controllers.api.derived import derivation_of, is_for_source
 from controllers.api.endpoint import CONVERTED_TYPES
 from controllers.api.meta import ApiObject, NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec, RecordSetStatus
@@ -150,9 +150,9 @@ def without_contested(copies: Copies, active: MergedZoneUnit, stored: MergedZone
 def _explain_rejection(rejection: ConditionResult, claim: RecordSet, provider: ProviderRef) -> ConditionResult:
     """Point to the source of a generated RecordSet, because its controller would undo an edit."""
     is_about_form = rejection.reason in (Reason.PROVIDER_MISMATCH, Reason.INVALID_PROVIDER_PAYLOAD)
-    if is_generated(claim) and is_about_form and _has_portable_form(claim.spec, provider):
+    if is_for_source(claim) and is_about_form and _has_portable_form(claim.spec, provider):
         return AWAITING_CONVERSION
-    if is_generated(claim) or derivation_of(claim) is not None:
+    if is_for_source(claim) or derivation_of(claim) is not None:
         return replace(
             rejection, message=f"{rejection.message} The RecordSet is generated, so make the change in its source."
         )

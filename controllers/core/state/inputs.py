@@ -9,7 +9,7 @@ from operator import attrgetter
 from typing import Any, Final
 
 from controllers.api.condition import ConditionResult
-from controllers.api.derived import CHILD_DS, DELEGATION, derivation_of, is_generated, source_of, tenant_of
+from controllers.api.derived import CHILD_DS, DELEGATION, derivation_of, is_for_source, source_of, tenant_of
 from controllers.api.endpoint_group import FROZEN_BY_ANNOTATION, SELECTED_BY_ANNOTATION
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
@@ -400,7 +400,7 @@ def child_keys_of(claim: RecordSet) -> tuple[ObjectKey, ...]:
 
 def settings_keys_of(claim: RecordSet) -> list[SettingsKey]:
     """Return a RecordSet's keys in SETTINGS_INDEX."""
-    if claim.deleting or not is_generated(claim):
+    if claim.deleting or not is_for_source(claim):
         return []
     annotations = claim.meta.annotations
     names = (each for each in (SELECTED_BY_ANNOTATION, FROZEN_BY_ANNOTATION) if each in annotations)

@@ -29,22 +29,22 @@ from controllers.api.group import ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.core.providercontract.field import format_errors
-from controllers.core.webhook.claims import Manifest, validate_waiver, validate_zone, validate_zone_class
+from controllers.core.webhook.claims import validate_waiver, validate_zone, validate_zone_class
 from controllers.core.webhook.handler import AdmissionHook
 from controllers.core.webhook.moves import require_finished_moves, validate_moves
 from controllers.runtime.controller import Channel, Controller, Watches
 from kube.client import Client
 from kube.errors import Conflict, NotFound, from_status
 from kube.informer import Informer
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef
 from kube.timestamp import format_now
 from zonemodel.field import FieldError
 
 _Key = tuple[ResourceRef, ObjectKey]
-_Validator = Callable[[Manifest], Iterable[FieldError]]
+_Validator = Callable[[ReadOnlyManifest], Iterable[FieldError]]
 
 
-async def admit(hooks: Iterable[AdmissionHook], ref: ResourceRef, manifest: Manifest) -> None:
+async def admit(hooks: Iterable[AdmissionHook], ref: ResourceRef, manifest: ReadOnlyManifest) -> None:
     """Raise the KubeError with which the webhook would deny the creation of an object, if any."""
     for hook in hooks:
         if hook.resource == ref and hook.subresource is None:
@@ -94,7 +94,11 @@ class InvalidObjects:
             yield controller
 
     def _decode(
-        self, ref: ResourceRef, validate: _Validator | None, decode: Callable[[Manifest], object], obj: Manifest
+        self,
+        ref: ResourceRef,
+        validate: _Validator | None,
+        decode: Callable[[ReadOnlyManifest], object],
+        obj: ReadOnlyManifest,
     ) -> object:
         key = ref, ObjectKey.parse(obj)
         self._patches.pop(key, None)
@@ -106,7 +110,7 @@ class InvalidObjects:
             self._schedule_report(key, obj, _build_status(ref, obj, _describe(error)))
             raise
 
-    def _schedule_report(self, key: _Key, obj: Manifest, status: Mapping[str, Any]) -> None:
+    def _schedule_report(self, key: _Key, obj: ReadOnlyManifest, status: Mapping[str, Any]) -> None:
         if status == obj.get("status"):
             return
         self._patches[key] = {"metadata": {"resourceVersion": obj["metadata"]["resourceVersion"]}, "status": status}
@@ -123,7 +127,7 @@ class InvalidObjects:
             del self._patches[key]
 
 
-def _validate_zone(zone: Manifest) -> Iterator[FieldError]:
+def _validate_zone(zone: ReadOnlyManifest) -> Iterator[FieldError]:
     yield from validate_zone(zone, None, None)
     yield from validate_moves(zone, None)
     yield from require_finished_moves(zone)
@@ -136,7 +140,7 @@ def _describe(error: ValueError) -> str:
     return f"The object is not reconciled until you correct it: {problem}."[:MAX_MESSAGE_CHARS]
 
 
-def _build_status(ref: ResourceRef, obj: Manifest, message: str) -> dict[str, Any]:
+def _build_status(ref: ResourceRef, obj: ReadOnlyManifest, message: str) -> dict[str, Any]:
     status, generation = dict(obj.get("status") or {}), obj["metadata"]["generation"]
     is_endpoint = ref == ENDPOINT_RECORD_SETS
     rejection = Condition(

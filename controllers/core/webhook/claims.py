@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from typing import Final
 
 from controllers.api.meta import ProviderRef, SelectorOperator
 from controllers.api.pattern import Pattern, PatternError
@@ -43,6 +43,7 @@ from controllers.core.webhook.zone_sources import (
     validate_reverse,
     validate_sources,
 )
+from kube.objects import ReadOnlyManifest
 from zonemodel.field import (
     Field,
     FieldError,
@@ -75,12 +76,11 @@ from zonemodel.records.model import (
     validate_host,
 )
 
-Manifest = Mapping[str, Any]
 Resolution = Contract | UnresolvedVersion | None
 """The result of resolving `spec.provider`, or None if the reference is malformed."""
 
 
-def provider_ref(manifest: Manifest) -> ProviderRef | None:
+def provider_ref(manifest: ReadOnlyManifest) -> ProviderRef | None:
     """Return the well-formed `spec.provider` of a manifest, or None."""
     provider = Field("", manifest).at("spec.provider")
     name, version = provider.child("name").text, provider.child("version").text
@@ -110,7 +110,7 @@ class ClaimRules:
     no other.
     """
 
-    def __init__(self, contract: Contract | None, target: ClaimKind, manifest: Manifest) -> None:
+    def __init__(self, contract: Contract | None, target: ClaimKind, manifest: ReadOnlyManifest) -> None:
         self.failures: list[FieldError] = []
         self._has_contract = contract is not None
         self._rule_set = contract.rule_set(target) if contract else None
@@ -241,7 +241,9 @@ MAX_RECORD_COUNT: Final = 2**31 - 1
 _PATH: Final = re.compile(r"[A-Za-z0-9/._~%!$&'()*+,;=:-]+\Z")
 
 
-def validate_zone_class(new: Manifest, old: Manifest | None, resolution: Resolution) -> list[FieldError]:
+def validate_zone_class(
+    new: ReadOnlyManifest, old: ReadOnlyManifest | None, resolution: Resolution
+) -> list[FieldError]:
     spec = Field("", new).child("spec")
     contract = resolution if isinstance(resolution, Contract) else None
     rules = ClaimRules(contract, ClaimKind.ZONE_CLASS, new)
@@ -490,7 +492,7 @@ def _is_namespace_name(field: Field) -> bool:
 ZONE_IMMUTABLE_FIELDS: Final = ("domainName", "zoneClassRef", "provider", "catalog")
 
 
-def validate_zone(new: Manifest, old: Manifest | None, resolution: Resolution) -> list[FieldError]:
+def validate_zone(new: ReadOnlyManifest, old: ReadOnlyManifest | None, resolution: Resolution) -> list[FieldError]:
     spec = Field("", new).child("spec")
     contract = resolution if isinstance(resolution, Contract) else None
     rules = ClaimRules(contract, ClaimKind.ZONE, new)
@@ -525,7 +527,7 @@ RECORD_SET_IMMUTABLE_FIELDS: Final = ("zoneRef", "provider", "type", "name")
 
 
 def validate_record_set(
-    new: Manifest, old: Manifest | None, resolution: Resolution, domain: str | None
+    new: ReadOnlyManifest, old: ReadOnlyManifest | None, resolution: Resolution, domain: str | None
 ) -> list[FieldError]:
     """Return all errors in a RecordSet. `domain` is its Zone's domain name, or None if the Zone does not exist."""
     spec = Field("", new).child("spec")
@@ -550,7 +552,7 @@ def validate_record_set(
     return errors or rules.failures
 
 
-def tenant_warnings(new: Manifest, namespace: str, zone: Zone) -> Iterator[str]:
+def tenant_warnings(new: ReadOnlyManifest, namespace: str, zone: Zone) -> Iterator[str]:
     """Yield warnings if a valid RecordSet in another namespace's Zone is evicted or uses a name server's name."""
     if namespace == zone.meta.namespace:
         return
@@ -598,7 +600,9 @@ _DIGEST: Final = re.compile(DIGEST_PATTERN)
 _KIND: Final = re.compile(r"[A-Z][A-Za-z0-9]*\Z")
 
 
-def validate_withdrawal(new: Manifest, old: Manifest | None, resolution: Resolution) -> list[FieldError]:
+def validate_withdrawal(
+    new: ReadOnlyManifest, old: ReadOnlyManifest | None, resolution: Resolution
+) -> list[FieldError]:
     """Return all errors in a RecordWithdrawal. `resolution` is None if the spec is unchanged."""
     root = Field("", new)
     spec, metadata = root.child("spec"), root.child("metadata")
@@ -615,7 +619,7 @@ def validate_withdrawal(new: Manifest, old: Manifest | None, resolution: Resolut
     return errors
 
 
-def validate_waiver(new: Manifest, old: Manifest | None) -> list[FieldError]:
+def validate_waiver(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> list[FieldError]:
     root = Field("", new)
     spec = root.child("spec")
     errors = list(_forbid_owners_and_finalizers(root.child("metadata")))

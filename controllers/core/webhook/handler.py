@@ -27,7 +27,6 @@ from controllers.core.providercontract.contract import ContractCache
 from controllers.core.providercontract.extension_kind import ExtensionKind, ObjectValidator
 from controllers.core.providercontract.field import is_subdomain
 from controllers.core.webhook.claims import (
-    Manifest,
     Resolution,
     provider_ref,
     tenant_warnings,
@@ -49,7 +48,7 @@ from controllers.core.webhook.status import (
 )
 from controllers.core.webhook.zone_unit import validate_zone_unit, validate_zone_unit_delete, validate_zone_unit_status
 from kube.decoding import UNREADABLE_REASON, is_readable
-from kube.objects import ObjectKey, ResourceRef, find_oversized_metadata
+from kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef, find_oversized_metadata
 from zonemodel.field import Field, FieldError
 from zonemodel.name import Fqdn, owner_fqdn
 
@@ -229,7 +228,7 @@ class AdmissionHook:
         path = f"/validate/{self.resource.group}/{self.resource.version}/{self.resource.plural}"
         return f"{path}/{self.subresource}" if self.subresource else path
 
-    async def review(self, new: Manifest, old: Manifest | None) -> dict[str, Any]:
+    async def review(self, new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> dict[str, Any]:
         """Return the response to a write, without an API server. `old` is None for a creation."""
         ref = self.resource
         request = {
@@ -486,7 +485,7 @@ def _status_hook(ref: ResourceRef, validate: Validator) -> AdmissionHook:
 
 
 def _with_contract(
-    validate: Callable[[Manifest, Manifest | None, Resolution], list[FieldError]],
+    validate: Callable[[ReadOnlyManifest, ReadOnlyManifest | None, Resolution], list[FieldError]],
     resolve: Callable[[AdmissionRequest], Awaitable[Resolution]],
 ) -> Validator:
     async def run(request: AdmissionRequest) -> list[FieldError]:

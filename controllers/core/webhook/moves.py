@@ -6,11 +6,12 @@ from collections.abc import Iterator, Sequence
 
 from controllers.api.move import MAX_MOVES, MoveStep
 from controllers.core.providercontract.field import validate_reference
-from controllers.core.webhook.claims import Manifest, require_provider
+from controllers.core.webhook.claims import require_provider
+from kube.objects import ReadOnlyManifest
 from zonemodel.field import Field, FieldError, FieldErrorType, require_list, validate_enum
 
 
-def validate_moves(new: Manifest, old: Manifest | None) -> Iterator[FieldError]:
+def validate_moves(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> Iterator[FieldError]:
     root = Field("", new)
     moves = root.at("spec.moves")
     if moves.value not in (None, []) and (errors := list(require_list(moves, "a list of moves", MAX_MOVES))):
@@ -29,7 +30,7 @@ def validate_moves(new: Manifest, old: Manifest | None) -> Iterator[FieldError]:
         yield from _keep_switched(moves, entries, Field("", old))
 
 
-def require_finished_moves(stored: Manifest) -> Iterator[FieldError]:
+def require_finished_moves(stored: ReadOnlyManifest) -> Iterator[FieldError]:
     """Reject a stored Zone that has lost the entry of a move that has taken effect."""
     root = Field("", stored)
     moves, switched = root.at("spec.moves"), root.at("status.move.switched").integer or 0

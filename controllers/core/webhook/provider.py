@@ -15,7 +15,7 @@ from controllers.core.providercontract.compiler import (
     expressions_too_long_error,
 )
 from controllers.core.providercontract.field import MAX_LABEL_CHARS, is_subdomain
-from controllers.core.webhook.claims import Manifest
+from kube.objects import ReadOnlyManifest
 from zonemodel.field import (
     Field,
     FieldError,
@@ -38,7 +38,7 @@ _REASON: Final = re.compile(r"[A-Z][A-Za-z0-9]{0,127}\Z")
 _KIND: Final = re.compile(r"[A-Z][A-Za-z0-9]{0,62}\Z")
 
 
-def validate_provider(new: Manifest) -> list[FieldError]:
+def validate_provider(new: ReadOnlyManifest) -> list[FieldError]:
     root = Field("", new)
     spec, name = root.child("spec"), root.at("metadata.name").text or "the Provider"
     versions = spec.child("versions")

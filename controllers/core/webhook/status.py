@@ -26,7 +26,7 @@ from controllers.api.condition import (
 from controllers.api.record_withdrawal import WAIVER_REASONS, WITHDRAWAL_REASONS
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract, UnresolvedVersion
-from controllers.core.webhook.claims import Manifest
+from kube.objects import ReadOnlyManifest
 from zonemodel.field import (
     Field,
     FieldError,
@@ -122,7 +122,9 @@ StorageResolution = Contract | UnresolvedVersion | None
 """The result of resolving the Provider's storage version, or None if `spec.provider` is malformed."""
 
 
-def validate_zone_status(new: Manifest, old: Manifest | None, storage: StorageResolution) -> list[FieldError]:
+def validate_zone_status(
+    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: StorageResolution
+) -> list[FieldError]:
     status, before = _status_field(new), _status_field(old)
     conditions, data = status.child("conditions"), status.at("provider.data")
     errors = list(_validate_generation(status, new))
@@ -137,7 +139,9 @@ def validate_zone_status(new: Manifest, old: Manifest | None, storage: StorageRe
     return errors
 
 
-def validate_record_set_status(new: Manifest, old: Manifest | None, storage: StorageResolution) -> list[FieldError]:
+def validate_record_set_status(
+    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: StorageResolution
+) -> list[FieldError]:
     status, before = _status_field(new), _status_field(old)
     conditions, data = status.child("conditions"), status.at("provider.data")
     errors = list(_validate_generation(status, new))
@@ -151,14 +155,14 @@ def validate_record_set_status(new: Manifest, old: Manifest | None, storage: Sto
     return errors
 
 
-def validate_zone_class_status(new: Manifest) -> list[FieldError]:
+def validate_zone_class_status(new: ReadOnlyManifest) -> list[FieldError]:
     status = _status_field(new)
     errors = list(_validate_generation(status, new))
     errors += validate_conditions(status.child("conditions"), ZONE_CLASS_REASONS, lambda *_: False, generation_of(new))
     return errors
 
 
-def generation_of(manifest: Manifest) -> int:
+def generation_of(manifest: ReadOnlyManifest) -> int:
     return Field("", manifest).at("metadata.generation").integer or 0
 
 
@@ -193,7 +197,7 @@ def validate_name_servers(servers: Field) -> Iterator[FieldError]:
     yield from validate_unique(items, lambda item: item.text, "name server")
 
 
-def _status_field(manifest: Manifest | None) -> Field:
+def _status_field(manifest: ReadOnlyManifest | None) -> Field:
     return Field("", manifest).child("status")
 
 
@@ -201,14 +205,14 @@ def _is_unchanged(field: Field, before: Field) -> bool:
     return field.value == before.value
 
 
-def _validate_generation(status: Field, manifest: Manifest) -> Iterator[FieldError]:
+def _validate_generation(status: Field, manifest: ReadOnlyManifest) -> Iterator[FieldError]:
     """Reject an observedGeneration that is greater than the object's generation."""
     observed = status.child("observedGeneration")
     if observed.present:
         yield from require_integer(observed, 0, generation_of(manifest))
 
 
-def _validate_zone(zone: Field, manifest: Manifest) -> Iterator[FieldError]:
+def _validate_zone(zone: Field, manifest: ReadOnlyManifest) -> Iterator[FieldError]:
     """Require `status.zone` to contain only a reference that matches `spec.zoneRef`."""
     root = Field("", manifest)
     reference = root.at("spec.zoneRef")
@@ -242,7 +246,9 @@ def _forbid_state(status: Field) -> Iterator[FieldError]:
 MAX_MESSAGE_BYTES: Final = 2048
 
 
-def validate_withdrawal_status(new: Manifest, old: Manifest | None, storage: StorageResolution) -> list[FieldError]:
+def validate_withdrawal_status(
+    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: StorageResolution
+) -> list[FieldError]:
     status, before = Field("", new).child("status"), Field("", old).child("status")
     errors = list(_validate_generation(status, new))
     errors += validate_withdrawal_conditions(status.child("conditions"), WITHDRAWAL_REASONS, generation_of(new))
@@ -253,7 +259,7 @@ def validate_withdrawal_status(new: Manifest, old: Manifest | None, storage: Sto
     return errors
 
 
-def validate_waiver_status(new: Manifest) -> list[FieldError]:
+def validate_waiver_status(new: ReadOnlyManifest) -> list[FieldError]:
     status = Field("", new).child("status")
     errors = list(_validate_generation(status, new))
     errors += validate_withdrawal_conditions(status.child("conditions"), WAIVER_REASONS, generation_of(new))

@@ -28,7 +28,6 @@ from controllers.core.webhook.claims import (
     EXPECTED_ADDRESS,
     EXPECTED_DIGEST,
     MAX_UID_CHARS,
-    Manifest,
     require_provider,
     require_reservation,
 )
@@ -44,6 +43,7 @@ from controllers.core.webhook.status import (
     validate_provider_data,
     validate_withdrawal_conditions,
 )
+from kube.objects import ReadOnlyManifest
 from zonemodel.field import (
     Field,
     FieldError,
@@ -194,7 +194,9 @@ CONTROL_FIELDS: Final = frozenset(
 UNIT_REASONS: Final = {pair: ZONE_REASONS[pair] | RECORD_SET_REASONS[pair] for pair in ZONE_REASONS}
 
 
-def validate_zone_unit(new: Manifest, old: Manifest | None, storage: StorageResolution) -> list[FieldError]:
+def validate_zone_unit(
+    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: StorageResolution
+) -> list[FieldError]:
     spec, before = Field("", new).child("spec"), Field("", old).child("spec")
     contract = storage if isinstance(storage, Contract) else None
     errors = list(require_provider(spec))
@@ -213,7 +215,9 @@ def validate_zone_unit(new: Manifest, old: Manifest | None, storage: StorageReso
     return errors
 
 
-def validate_zone_unit_status(new: Manifest, old: Manifest | None, storage: StorageResolution) -> list[FieldError]:
+def validate_zone_unit_status(
+    new: ReadOnlyManifest, old: ReadOnlyManifest | None, storage: StorageResolution
+) -> list[FieldError]:
     status, before = Field("", new).child("status"), Field("", old).child("status")
     errors: list[FieldError] = []
     observed = status.child("observedGeneration")
@@ -247,7 +251,7 @@ def validate_zone_unit_status(new: Manifest, old: Manifest | None, storage: Stor
     return errors
 
 
-def validate_zone_unit_delete(unit: Manifest, zone_active: bool, *, names_uid: bool = False) -> str | None:
+def validate_zone_unit_delete(unit: ReadOnlyManifest, zone_active: bool, *, names_uid: bool = False) -> str | None:
     """Return why a ZoneUnit must not be deleted, or None if deletion is allowed.
 
     `zone_active` means that its Zone exists and is not terminating. A part other than 0 can be deleted if it is empty,
@@ -298,7 +302,7 @@ def _validate_part(spec: Field) -> Iterator[FieldError]:
     yield from validate_unique(items, lambda item: item.integer, "part")
 
 
-def _validate_object_name(new: Manifest) -> Iterator[FieldError]:
+def _validate_object_name(new: ReadOnlyManifest) -> Iterator[FieldError]:
     root = Field("", new)
     ref, part = root.at("spec.zone.ref"), root.at("spec.part").integer or 0
     name, namespace = root.at("metadata.name"), root.at("metadata.namespace")

@@ -11,7 +11,7 @@ from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field
 from typing import Final
 
-from controllers.api.derived import is_generated
+from controllers.api.derived import is_for_source
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
 from controllers.api.record_set import RecordSet
 from kube.objects import ObjectKey
@@ -57,7 +57,7 @@ class Bursts:
 
     def try_gather(self, zone: ObjectKey, claim: RecordSet, tenant: str) -> bool:
         """Count a new or edited RecordSet, and return whether it has joined its zone's batch."""
-        if not is_generated(claim) or claim.deleting:
+        if not is_for_source(claim) or claim.deleting:
             return False
         now = self._clock()
         self._forget_streaks(before=now - MAX_GATHER_S)

@@ -28,7 +28,7 @@ from controllers.api.condition import (
     status_cache_key,
     summarize_condition,
 )
-from controllers.api.derived import is_generated, tenant_of
+from controllers.api.derived import is_for_source, tenant_of
 from controllers.api.group import RECORD_SETS, UNDELETE, ZONES
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet, RecordSetStatus
@@ -468,8 +468,8 @@ class CoreReconciler:
         if inputs.zone is None or inputs.zone.deleting:
             return set()  # The endpoint controller reads from Accepted whether a hostname may leave such a Zone.
         changed = [claim for claim in inputs.record_sets if claim.key in self._unreported]
-        by_hand = Counter(claim.meta.namespace for claim in changed if not is_generated(claim))
-        return {claim.key for claim in changed if is_generated(claim) or by_hand[claim.meta.namespace] > SHARE_OBJECTS}
+        by_hand = Counter(claim.meta.namespace for claim in changed if not is_for_source(claim))
+        return {claim.key for claim in changed if is_for_source(claim) or by_hand[claim.meta.namespace] > SHARE_OBJECTS}
 
     def _projections(
         self, inputs: ZoneInputs, composition: Composition, cache: CompositionCache, quiet: Collection[ObjectKey]
@@ -727,7 +727,7 @@ def _changed_record_sets(
                 cache.mark_up_to_date(key, cache_key)
                 # Hand-written ones stay pending, because only their number there makes them quiet.
                 # During a move, the change guard looks there for the new form of a deleted RecordSet.
-                if acceptance == ACCEPTED and is_generated(claim) and not has_moves:
+                if acceptance == ACCEPTED and is_for_source(claim) and not has_moves:
                     cache.mark_if_converged(claim, item)
                     cache.set_aside.add(key)
                 continue

@@ -11,7 +11,7 @@ from controllers.api.condition import (
     condition_false,
     condition_unknown,
 )
-from controllers.api.derived import has_source_beside_it, is_generated
+from controllers.api.derived import has_source_beside_it, is_for_source
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.zone_unit import ZoneUnitSpec, is_torn_down
 from controllers.core.declaration.zone_rule import (
@@ -96,7 +96,7 @@ def is_kept_by_source(draft: Draft, key: ObjectKey) -> bool:
     if claim.deleting:
         return False
     if key.namespace in draft.inputs.namespaces.endpoint:
-        return is_generated(claim)
+        return is_for_source(claim)
     return has_source_beside_it(key.namespace, claim.meta.labels)
 
 

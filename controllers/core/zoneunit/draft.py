@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 
 from controllers.api.condition import ConditionResult
-from controllers.api.derived import is_generated
+from controllers.api.derived import is_for_source
 from controllers.api.endpoint_group import LEAVING_ANNOTATION, RELEASED
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
@@ -130,7 +130,7 @@ class Draft:
         """Return whether a RecordSet is deleted because its source no longer asks for the name."""
         terminating = self.inputs.namespaces.terminating
         is_zone_leaving = self.state is ZoneState.TERMINATING or self.inputs.key.namespace in terminating
-        if not claim.deleting or not is_generated(claim) or is_zone_leaving:
+        if not claim.deleting or not is_for_source(claim) or is_zone_leaving:
             return False
         # The deletion of a namespace can reach the RecordSet before the source.
         is_namespace_deleted = self.inputs.tenant_of(claim) in terminating

@@ -25,7 +25,7 @@ from controllers.api.condition import (
     condition_unknown,
     is_condition_true,
 )
-from controllers.api.derived import gives_way, has_source_beside_it, is_generated
+from controllers.api.derived import gives_way, has_source_beside_it, is_for_source
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
 from controllers.api.source_history import selected_by
@@ -232,7 +232,7 @@ def _confirmed_removals(inputs: ZoneInputs) -> Iterator[ObjectKey]:
     if confirmed is None:
         return
     for claim in inputs.record_sets:
-        if claim.deleting and is_generated(claim) and selected_by(claim) != confirmed:
+        if claim.deleting and is_for_source(claim) and selected_by(claim) != confirmed:
             yield claim.key
 
 

@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_unknown
-from controllers.api.derived import derivation_of, gives_way, is_generated
+from controllers.api.derived import derivation_of, gives_way, is_for_source
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec, ownership_of
 from controllers.core.declaration.eviction import EVICTED, is_claim_evicted
@@ -179,7 +179,7 @@ class ItemComposer:
             return ACCEPTED
         # The owner chooses the Zone of a hand-written RecordSet on purpose. The owner's Ingresses choose no Zone, so
         # generated RecordSets are checked like any tenant's.
-        if item.tenant == self.zone.meta.namespace and not is_generated(claim):
+        if item.tenant == self.zone.meta.namespace and not is_for_source(claim):
             return relatives.check_adoption(item)
         return relatives.check(item, local_holders)
 
@@ -312,7 +312,7 @@ class ItemComposer:
             return {0: sorted(items, key=lambda item: item.key)}
         unchanged = [specs[part] for part in specs.keys() - changed]
         reserved_bytes = len(self.draft.inputs.withdrawals.claims) * WITHDRAWAL_BYTES
-        from_sources = any(map(is_generated, additions))
+        from_sources = any(map(is_for_source, additions))
         return assign_parts(items, self.draft.stored, unchanged, reserved_bytes, from_sources=from_sources)
 
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.condition import is_condition_true
-from controllers.api.derived import is_generated
+from controllers.api.derived import is_for_source
 from controllers.api.group import CORE_FINALIZER, CORE_FINALIZERS
 from controllers.api.record_set import RecordSet, RecordSetSpec, is_active
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalSpec, WithdrawalCondition
@@ -80,7 +80,7 @@ def find_backlog(inputs: ZoneInputs, waiting: Sequence[ObjectKey], items: Collec
     for claim in filter(None, map(claims.get, waiting)):
         tenant = inputs.tenant_of(claim)
         positions[tenant] += 1
-        is_addition = is_generated(claim) and is_active(claim) and claim.key not in items
+        is_addition = is_for_source(claim) and is_active(claim) and claim.key not in items
         # The Zone's own namespace has no share, and waits only for the end of a burst.
         if is_addition and positions[tenant] > SHARE_OBJECTS and tenant != inputs.key.namespace:
             backlog[claim.key] = tenant

@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.providers.cloudflare.identity.resource import IDENTITY_CONDITIONS, IDENTITY_KIND
 from controllers.providers.shared.secret_identity import validate_identity_status, validate_secret_ref
+from kube.objects import ReadOnlyManifest
 from zonemodel.field import Field, FieldError
 
-Manifest = Mapping[str, Any]
 
-
-def validate_spec(new: Manifest, old: Manifest | None) -> list[FieldError]:
+def validate_spec(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> list[FieldError]:
     return validate_secret_ref(Field("", new).at("spec.accessToken.secretRef"))
 
 
-def validate_status(new: Manifest, old: Manifest | None) -> list[FieldError]:
+def validate_status(new: ReadOnlyManifest, old: ReadOnlyManifest | None) -> list[FieldError]:
     return validate_identity_status(new, IDENTITY_CONDITIONS)
 
 

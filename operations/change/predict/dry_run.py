@@ -31,7 +31,7 @@ from controllers.core.preview.dry_run import ClusterState, FieldChange, diff_fie
 from controllers.core.webhook.handler import AdmissionHandlers, AdmissionHook
 from kube.documents import Document, DocumentError
 from kube.errors import Conflict, StatusCause
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from kube.objects import Manifest, ObjectKey, ObjectMeta, ResourceRef
 from operations.change.manifests import FIELD_MANAGER, ApplyOptions, Write, format_object_name
 from operations.output.errors import format_api_error
 from standalone.apiserver.metadata.object_meta import update_generation
@@ -41,8 +41,6 @@ from standalone.fields.merge_schema import derive_merge_schema
 from standalone.openapi.builtin import get_builtin_schema
 from standalone.schema.structural import StructuralSchema, parse_node
 from standalone.status import ApiError
-
-Manifest = dict[str, Any]
 
 
 @cache

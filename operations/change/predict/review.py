@@ -9,13 +9,12 @@ from controllers.api.condition import ConditionResult, ConditionStatus, Reason, 
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.record_set import RecordSet
 from controllers.core.preview.dry_run import ClusterState, DryRunPlan, PlanAction, RecordSetDiff
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.change.concern import Concern
 from operations.change.manifests import Write
 from operations.change.predict.dry_run import DryRun
 from operations.change.prediction import summarize_plan
 from operations.change.writes import check_writes
-from operations.read.manifests import Manifest
 from operations.read.reader import Reader
 
 

@@ -10,9 +10,9 @@ from typing import Final
 
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.diagnose.references import Neighborhood
-from operations.read.manifests import Manifest, domain_of, in_list_order, zone_ref_key
+from operations.read.manifests import domain_of, in_list_order, zone_ref_key
 from operations.read.moves import classes_in_use
 from operations.read.objects import StoredZone, parse_object
 from operations.read.reader import Reader

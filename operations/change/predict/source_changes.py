@@ -19,10 +19,9 @@ from controllers.core.preview.dry_run import ClusterState
 from kube.client import Client
 from kube.documents import Document
 from kube.errors import NotFound, ResourceNotServed
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.change.predict.sources import Endpoints, SourcePrediction, predict_endpoints, predict_record_sets
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.switches import read_switches
 
 

@@ -31,11 +31,10 @@ from controllers.manager import build_app_context
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from kube.timestamp import format_now
 from operations.output.errors import CommandError
 from operations.output.notices import warn
-from operations.read.manifests import Manifest
 from operations.read.store import describe_source
 
 Endpoints = Mapping[ObjectKey, EndpointRecordSet]

@@ -21,7 +21,7 @@ from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import Forbidden, Invalid, KubeError, NotFound, ResourceNotServed
 from kube.leader_election import LEASES
-from kube.objects import ResourceRef, has_condition
+from kube.objects import ReadOnlyManifest, ResourceRef, has_condition
 from kube.text import pluralize
 from kube.timestamp import utc_now
 from operations.diagnose.doctor.rbac import DEPLOYMENTS
@@ -55,8 +55,6 @@ _RENEW_HINT: Final = (
     "certificate, replace it in its Secret (no restart needed)"
 )
 
-Object = Mapping[str, Any]
-
 
 async def check_webhook(client: Client, namespace: str) -> AsyncIterator[Finding]:
     """Check the webhook configuration, Service endpoints, serving certificate and APIServices.
@@ -86,7 +84,7 @@ async def check_webhook(client: Client, namespace: str) -> AsyncIterator[Finding
             yield from_api_error("webhook", subject, error)
 
 
-def check_webhook_configuration(configuration: Object, now: datetime) -> Iterator[Finding]:
+def check_webhook_configuration(configuration: ReadOnlyManifest, now: datetime) -> Iterator[Finding]:
     """Check that the CA bundles are valid and that every core webhook is registered."""
     labels = ("webhook", CONFIGURATION_NAME)
     hooks = configuration.get("webhooks") or ()
@@ -182,7 +180,7 @@ async def _check_api_services(client: Client, _: str) -> AsyncIterator[Finding]:
             yield check_api_service(each)
 
 
-def check_api_service(service: Object) -> Finding:
+def check_api_service(service: ReadOnlyManifest) -> Finding:
     """Report the Available condition of an APIService."""
     labels = ("webhook", f"apiservices/{service['metadata']['name']}")
     conditions = {each["type"]: each for each in (service.get("status") or {}).get("conditions") or ()}

@@ -7,10 +7,9 @@ from typing import Final
 
 from controllers.api.group import GROUP, ZONE_CLASSES, ZONES
 from controllers.api.zone import count_switched
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.diagnose.doctor.report import ok, warning
 from operations.diagnose.finding import Finding
-from operations.read.manifests import Manifest
 from operations.read.objects import Malformed, StoredZone, parse_object
 from operations.read.providers import find_registration
 from operations.read.reader import Reader

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
-from typing import Any, Final
+from typing import Final
 
 from controllers.api.condition import ORDINARY_CHANGE_S, AdvisoryType, Reason, is_progress
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
@@ -16,7 +16,7 @@ from controllers.providers.hosted.servers import live_endpoints, unready_servers
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import KubeError, ResourceNotServed
-from kube.objects import ResourceRef
+from kube.objects import ReadOnlyManifest, ResourceRef
 from kube.text import pluralize
 from kube.timestamp import parse_time, utc_now
 from operations.diagnose.doctor.report import failed, from_api_error, ok, skipped, warning
@@ -41,8 +41,6 @@ MAX_REPORTED_OBJECTS: Final = 50
 """Maximum number of objects listed individually for each kind."""
 _IDENTITIES: Final = [provider.identity.ref for provider in REGISTRATIONS if provider.identity]
 _RECONCILED_RESOURCES: Final = (ZONE_CLASSES, *_IDENTITIES, ZONES, RECORD_SETS)
-
-Object = Mapping[str, Any]
 
 
 async def check_objects(reader: Reader) -> AsyncIterator[Finding]:
@@ -82,7 +80,7 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
             yield report("objects", ref.plural, f"{more} more not ready", f"dns-api get {ref.plural} -A")
 
 
-def _is_recent_change(obj: Object) -> bool:
+def _is_recent_change(obj: ReadOnlyManifest) -> bool:
     """Return whether an object that is not ready reports no error, and began to change only a moment ago."""
     conditions = [each for each in get_conditions(obj) if each["type"] in POSITIVE_CONDITIONS]
     unmet = [each for each in conditions if each.get("status") != "True"]
@@ -101,14 +99,14 @@ def _is_recent_change(obj: Object) -> bool:
     return began is not None and utc_now() - began < timedelta(seconds=ORDINARY_CHANGE_S)
 
 
-def _is_waiting_source(obj: Object) -> bool:
+def _is_waiting_source(obj: ReadOnlyManifest) -> bool:
     """Return whether an object is a RecordSet that was generated for a source, and waits for its name."""
     conditions = (obj.get("status") or {}).get("conditions") or ()
     has_conflict = any(each.get("reason") == Reason.RECORD_SET_CONFLICT for each in conditions)
     return has_conflict and OWNER_NAME_LABEL in (obj["metadata"].get("labels") or {})
 
 
-def _health_problem(obj: Object) -> str | None:
+def _health_problem(obj: ReadOnlyManifest) -> str | None:
     """Return what a RecordSet's health check has found, unless all is well or the first results are pending."""
     for each in (obj.get("status") or {}).get("conditions") or ():
         is_healthy = each.get("reason") in (Reason.HEALTHY, Reason.HEALTH_CHECK_PENDING)
@@ -201,7 +199,7 @@ async def check_dnssec(reader: Reader) -> AsyncIterator[Finding]:
             yield evaluate_dnssec(str(zone.key), status, utc_now())
 
 
-def evaluate_dnssec(name: str, status: Object, now: datetime) -> Finding:
+def evaluate_dnssec(name: str, status: ReadOnlyManifest, now: datetime) -> Finding:
     """Evaluate a Zone's DNSSEC status."""
     phase, expiry = status["phase"], status.get("signaturesExpire")
     if phase == "Error":
@@ -221,12 +219,12 @@ def evaluate_dnssec(name: str, status: Object, now: datetime) -> Finding:
     return ok("dnssec", name, f"{phase}; signatures are valid until {expiry}")
 
 
-def _name(obj: Object) -> str:
+def _name(obj: ReadOnlyManifest) -> str:
     metadata = obj["metadata"]
     return f"{metadata['namespace']}/{metadata['name']}" if metadata.get("namespace") else str(metadata["name"])
 
 
-def _remedy(plural: str, obj: Object) -> str:
+def _remedy(plural: str, obj: ReadOnlyManifest) -> str:
     metadata = obj["metadata"]
     scope = f"-n {metadata['namespace']} " if metadata.get("namespace") else ""
     unmet = (each for each in get_conditions(obj) if each.get("status") != "True")

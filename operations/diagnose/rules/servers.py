@@ -18,7 +18,7 @@ from operations.diagnose.zone_servers import ServerState, Target, Verdict, ZoneS
 from operations.read.apex import is_hosted
 from operations.read.name_servers import NameServerInfo, format_add_command
 from operations.read.objects import StoredZone
-from operations.read.published import is_generated
+from operations.read.published import is_secondary_or_catalog
 from operations.read.store import Record, short_name
 from operations.read.views import server_group_of
 
@@ -138,7 +138,7 @@ def _advise_repair(seen: ZoneObservation, zone: StoredZone, state: ServerState) 
     if seen.is_registered(state.target):
         return f"check that {name} runs, that this machine can reach it, and what it logs"
     repair = "start it" if is_silent else "have it load the current zone"
-    if not is_hosted(zone) or is_generated(zone):
+    if not is_hosted(zone) or is_secondary_or_catalog(zone):
         return f"{repair}, or {_advise_replacement(seen, name)}"
     joined = next((each for each in seen.joined if each.name == name and each.credential), None)
     if joined is not None and is_silent:  # Without a credential, it would still answer.
@@ -156,7 +156,7 @@ def _advise_repair(seen: ZoneObservation, zone: StoredZone, state: ServerState) 
 def _advise_replacement(seen: ZoneObservation, name: str) -> str:
     """Say how to take a wrong name server out of a zone."""
     zone = seen.zone
-    if zone is None or not is_hosted(zone) or is_generated(zone):
+    if zone is None or not is_hosted(zone) or is_secondary_or_catalog(zone):
         return "remove it from the zone's NS records at the primary server or provider"
     command = f"dns-api zone set {short_name(zone.key)}"
     if len(seen.own.hosts) > 1:

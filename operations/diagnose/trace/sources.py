@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.read.hostnames import RequestedHostname, requested_hostnames
-from operations.read.manifests import Manifest
 from operations.read.store import describe_source
 
 

@@ -12,11 +12,10 @@ from controllers.core.preview.dry_run import ClusterState
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.change.predict.dry_run import parse_state
 from operations.imports.external_dns.values import declared_objects
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 
 EXISTING_ZONES: Final = "existing-zones"
 """The name under which the user accepts that the values replace Zones."""

@@ -11,9 +11,8 @@ from typing import Final
 from controllers.providers.shared.account import ExternalDnsFlags, SettingError
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import Manifest, ObjectKey, ResourceRef
 from operations.imports.external_dns.flags import Gap
-from operations.read.manifests import Manifest
 
 DEPLOYMENTS: Final = ResourceRef("apps", "v1", "deployments", "Deployment")
 _SECRETS: Final = ResourceRef("", "v1", "secrets", "Secret")

@@ -15,10 +15,10 @@ from controllers.providers.shared.lifecycle.peers import (
 )
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.registry import SHARED_OWNER_ID, read_entries
+from kube.objects import Manifest
 from kube.text import format_list
 from operations.imports.external_dns.workloads import MAX_LISTED, Workloads
 from operations.imports.external_dns.zones import MigratedZone
-from operations.read.manifests import Manifest
 from operations.read.store import Record
 from ownership.naming import is_ownership_name
 from zonemodel.name import Fqdn

@@ -201,8 +201,8 @@ def _find_migrated(state: ClusterState) -> Iterator[_MigratedZone]:
         hand_written: list[UnitRecordSet] = []
         published = sorted(_find_published(state, zone), key=lambda each: each[0].meta.creation_timestamp, reverse=True)
         for record_set, item in published:
-            is_generated = has_endpoint_label(record_set.meta.labels)
-            (from_sources if is_generated else hand_written).append(item)
+            is_for_source = has_endpoint_label(record_set.meta.labels)
+            (from_sources if is_for_source else hand_written).append(item)
         yield _MigratedZone(zone, registries, from_sources, hand_written)
 
 

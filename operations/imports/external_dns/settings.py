@@ -16,9 +16,9 @@ from controllers.apps.source.annotations import PREFIXES, parse_ttl
 from controllers.providers.shared.account import AccountZone, ExternalDnsFlags, SettingError
 from controllers.providers.shared.lifecycle.registry import HOST_TYPES, SHARED_OWNER_ID
 from controllers.providers.webhook.codec import DomainFilter
+from kube.objects import Manifest
 from operations.imports.external_dns.flags import Gap, find_unsupported_flags
 from operations.imports.external_dns.instances import Instance
-from operations.read.manifests import Manifest
 from zonemodel.name import is_at_or_below
 
 WEBHOOK: Final = "webhook"

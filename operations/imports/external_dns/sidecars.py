@@ -11,9 +11,9 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from controllers.providers.webhook.account import DEFAULT_URL
+from kube.objects import Manifest
 from operations.imports.external_dns.flags import FLAGS, Gap
 from operations.imports.external_dns.instances import Instance
-from operations.read.manifests import Manifest
 
 _DEFAULT_IMAGE: Final = "registry.k8s.io/external-dns/external-dns:v0.24.0"
 _FIRST_WITH_WEBHOOK_SERVER: Final = (0, 14)

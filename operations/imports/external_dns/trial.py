@@ -39,7 +39,7 @@ from controllers.providers.shared.lifecycle.state import RecordSetState
 from controllers.providers.webhook.account import DEFAULT_URL
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from kube.text import format_list
 from kube.timestamp import format_now
 from operations.change.predict.dry_run import parse_state
@@ -54,7 +54,6 @@ from operations.imports.external_dns.values import Release, declared_objects
 from operations.imports.external_dns.workloads import MAX_LISTED, Workloads, describe_legacy_routes
 from operations.imports.external_dns.zones import Adoption, Entry, MigratedZone, group_zones, number_repeats, zone_name
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from ownership.naming import OwnerID
 from zonemodel.extras import missing_extra_message
 from zonemodel.field import Field

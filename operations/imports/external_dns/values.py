@@ -15,12 +15,11 @@ from controllers.apps.registry import SOURCES, AppsConfig
 from controllers.core.webhook.claims import validate_grants
 from controllers.providers.shared.api import DeletionPolicy
 from controllers.registry import REGISTRATIONS
-from kube.objects import ResourceRef
+from kube.objects import Manifest, ResourceRef
 from operations.imports.external_dns.settings import WEBHOOK, escape_name, without_empty
 from operations.imports.external_dns.sidecars import Sidecars
 from operations.imports.external_dns.zones import Entry, GrantedName, MigratedZone, build_registries, zone_name
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.setting import OFF
 from operations.read.tracking import derive_owner_id, track_ownership
 from ownership.naming import OwnerID

@@ -30,9 +30,8 @@ from controllers.providers.shared.lifecycle.registry import (
 )
 from controllers.providers.shared.lifecycle.rrset import RRset
 from controllers.providers.shared.ownership import ImportRegistry
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.imports.external_dns.settings import WEBHOOK, Settings
-from operations.read.manifests import Manifest
 from zonemodel.hostname import hostnames_of
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import RecordType

@@ -22,9 +22,9 @@ from controllers.providers.external.contract import ENDPOINT as EXTERNAL
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.providers.registration import ProviderOptions
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
-from kube.client import Client, Manifest
+from kube.client import Client
 from kube.errors import NotFound
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import ObjectKey, ReadOnlyManifest, ResourceRef
 from standalone.up.config import SYSTEM_NAMESPACE
 from standalone.up.controllers import serve_conversions
 from standalone.up.install import install
@@ -54,7 +54,7 @@ class ConvertingClient(Client):
     fault: Fault | None = None
     calls = 0
 
-    async def create(self, ref: ResourceRef, obj: Manifest, **options: Any) -> dict[str, Any]:
+    async def create(self, ref: ResourceRef, obj: ReadOnlyManifest, **options: Any) -> dict[str, Any]:
         if ref.plural == CONVERSION_PLURAL:
             self.calls += 1
             if self.fault is not None:

@@ -19,9 +19,8 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.apps.registry import AppsConfig
 from controllers.providers.external.contract import ENDPOINT as EXTERNAL
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
-from kube.client import Manifest
 from kube.errors import Unauthorized
-from kube.objects import ResourceRef
+from kube.objects import ReadOnlyManifest, ResourceRef
 from tests.controllers.apps.conftest import NAMESPACE, Harness, grant
 from tests.controllers.apps.provider_harness import PROVIDER, READY, ProviderHarness
 from tests.controllers.providers.shared.example_provider import BINDING, Notebook
@@ -269,9 +268,9 @@ async def test_failed_withdrawal_is_retried_before_record_set_is_deleted(
     harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     create = harness.converting.create
-    failed: list[Manifest] = []
+    failed: list[ReadOnlyManifest] = []
 
-    async def fail_once(ref: ResourceRef, obj: Manifest, **options: Any) -> dict[str, Any]:
+    async def fail_once(ref: ResourceRef, obj: ReadOnlyManifest, **options: Any) -> dict[str, Any]:
         if ref == RECORD_WITHDRAWALS and not failed:
             failed.append(obj)
             raise Unauthorized("the token has expired", code=401)

@@ -9,9 +9,9 @@ from functools import partial
 from itertools import count
 from random import Random
 
+from kube.objects import Manifest
 from tests.interop.external_dns import workloads as make
 from tests.interop.external_dns.workloads import DOMAIN
-from tools.chart import Manifest
 
 SECOND_DOMAIN = "example.org"
 """Its apex gets an application only after the switch."""

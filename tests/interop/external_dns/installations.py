@@ -27,6 +27,7 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 from moto.route53.models import route53_backends
 
+from kube.objects import Manifest
 from tests.cli.command import Cli
 from tests.cluster.product import ClusterProduct
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
@@ -36,7 +37,7 @@ from tests.interop.external_dns.scenario import TIMEOUT_S, Cluster, install_sour
 from tests.support.data import read_yaml
 from tests.support.name_servers import wait_for
 from tests.support.objects import new_namespace
-from tools.chart import CHART, NAMESPACE, Manifest, helm
+from tools.chart import CHART, NAMESPACE, helm
 from tools.process import ManagedProcess
 
 pytestmark = pytest.mark.real_process

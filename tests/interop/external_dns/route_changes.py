@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from itertools import count, cycle, product
 from random import Random
 
+from kube.objects import Manifest
 from tests.interop.external_dns import workloads as make
 from tests.interop.external_dns.changes import Step
-from tools.chart import Manifest
 
 PROTOCOLS = {"HTTPRoute": "HTTP", "GRPCRoute": "HTTP", "TLSRoute": "TLS", "TCPRoute": "TCP", "UDPRoute": "UDP"}
 GATEWAYS = ("east", "west", "north")

@@ -21,6 +21,7 @@ from moto.server import ThreadedMotoServer
 
 from controllers.api.switches import source_switch
 from controllers.apps.registry import SOURCES as OUR_SOURCES
+from kube.objects import Manifest
 from operations.imports.external_dns.values import declared_objects
 from standalone.up.config import SYSTEM_NAMESPACE
 from tests.cluster.installation import SETTINGS, Installation
@@ -41,7 +42,7 @@ from tests.interop.external_dns.workloads import (
 )
 from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
-from tools.chart import BIN, Manifest
+from tools.chart import BIN
 from tools.control_plane import ControlPlane
 from tools.process import ROOT
 

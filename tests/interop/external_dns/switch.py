@@ -14,6 +14,7 @@ import pytest
 from moto.core.responses import BaseResponse
 from moto.route53.models import Route53Backend
 
+from kube.objects import Manifest
 from tests.cli.command import Cli, with_overrides
 from tests.cluster.installation import ValuesInstallation
 from tests.cluster.product import ClusterProduct
@@ -41,7 +42,7 @@ from tests.interop.external_dns.workloads import (
     with_metadata,
 )
 from tests.support.objects import new_namespace
-from tools.chart import NAMESPACE, Manifest
+from tools.chart import NAMESPACE
 from tools.ports import free_port
 from tools.process import ManagedProcess
 

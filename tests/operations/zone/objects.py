@@ -12,8 +12,8 @@ from controllers.api.group import API_VERSION, ENDPOINT_SLICES, HOSTED_ZONES, SE
 from controllers.api.include import INCLUDE_MANAGER
 from controllers.api.zone import BlockCause, BlockedChange
 from controllers.api.zone_history import CONTENT_FIELDS
+from kube.objects import Manifest
 from operations.change.builder import DEDICATED_ANNOTATION
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.store import Record, find_owner
 from tests.kube.fake_api import FakeApi, Request, error_response

@@ -9,9 +9,9 @@ import pytest
 from controllers.api.meta import ProviderRef
 from kube.client import Client
 from kube.errors import Forbidden
+from kube.objects import Manifest
 from operations.change.builder import DEDICATED_ANNOTATION, Apex
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.zones.lifecycle import (
     ZoneRequest,

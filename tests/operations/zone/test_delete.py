@@ -12,9 +12,9 @@ from controllers.api.group import CONFIRM_CHANGE, CORE_FINALIZER, UNDELETE
 from controllers.api.zone import Eviction
 from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
 from kube.client import Client
+from kube.objects import Manifest
 from operations.backup.archive import load_backup
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.store import Record, find_owner
 from operations.zones.approval import Approve, propose_approval

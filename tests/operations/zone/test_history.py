@@ -13,11 +13,10 @@ import pytest
 from controllers.api.zone_history import RecordChange, Revision, ZoneHistorySpec, content_of, record_checksum
 from controllers.api.zone_unit import ZoneUnitSpec
 from kube.client import Client
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.change.prediction import Prediction
 from operations.change.proposal import Proposal
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.reader import Reader
 from operations.zones import history
 from operations.zones.history import History, RollBack, format_content, propose_rollback, read_history, select_revisions

@@ -14,7 +14,7 @@ from controllers.api.group import DESCRIPTION
 from controllers.api.record_set import parse_record_set
 from controllers.providers.shared.source_zone import SourceZone
 from kube.client import Client
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.change.diff import format_rows
 from operations.diagnose.comparison import Comparison, desired_record_set
 from operations.diagnose.verify import IMPORT_SAMPLE_SIZE, sample_record_sets
@@ -22,7 +22,6 @@ from operations.imports.apply import ImportOptions, ImportRecords, PatchHeader, 
 from operations.imports.convergence import _breaks_routing, _merge_fields
 from operations.imports.formats.master_file import read_master_text
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.reader import Reader
 from operations.zones.creation import CreateZone, _is_accepted
 from operations.zones.lifecycle import ZoneRequest, parse_provider

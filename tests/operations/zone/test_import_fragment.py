@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from kube.client import Client
+from kube.objects import Manifest
 from operations.imports.apply import ImportOptions, ProposedImport, propose_import
 from operations.imports.formats.master_file import read_pasted_text
-from operations.read.manifests import Manifest
 from operations.read.reader import Reader
 from operations.zones.lifecycle import ZoneRequest
 from tests.kube.fake_api import FakeApi

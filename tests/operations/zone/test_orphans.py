@@ -5,12 +5,11 @@ from __future__ import annotations
 import pytest
 
 from cli.console.cluster import _find_zone_problems
-from kube.objects import ObjectKey
+from kube.objects import Manifest, ObjectKey
 from operations.diagnose.doctor.ownership import _evaluate
 from operations.diagnose.finding import Status
 from operations.diagnose.health import Health
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.objects import SharedZone, StoredZone
 from operations.read.orphans import tracked_places
 from operations.zones.orphans import RemoveOrphans, propose_orphan_removal

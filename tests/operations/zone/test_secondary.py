@@ -8,13 +8,13 @@ import pytest
 
 from kube.client import Client
 from kube.errors import Forbidden
+from kube.objects import Manifest
 from operations.change.proposal import WriteContext
 from operations.imports import conversion
 from operations.imports.apply import PatchHeader
 from operations.imports.conversion import BecomePrimary, StageRecords, propose_conversion
 from operations.imports.formats.master_file import read_master_text
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.zones.secondary import (
     create_with_key,

@@ -11,10 +11,10 @@ from controllers.api.group import CORE_FINALIZER
 from controllers.providers.hosted.dnssec.keys import Role
 from controllers.providers.hosted.dnssec.secret import NO_DS_ANNOTATION, RETIRE_ANNOTATION
 from kube.client import Client
+from kube.objects import Manifest
 from operations.change.builder import head_from_parameters
 from operations.change.proposal import WriteContext
 from operations.output.errors import CommandError
-from operations.read.manifests import Manifest
 from operations.read.objects import StoredZone
 from operations.read.setting import ListMode
 from operations.read.views import _check_included_records

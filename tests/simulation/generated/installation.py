@@ -244,10 +244,10 @@ class ZoneView(View):
 
     def _is_declared_by(self, record_set: Object, change: Change) -> bool:
         metadata, spec = record_set["metadata"], record_set["spec"]
-        is_generated = metadata.get("labels", {}).get(MANAGED_BY_LABEL, "").startswith("dns-api-")
+        is_managed = metadata.get("labels", {}).get(MANAGED_BY_LABEL, "").startswith("dns-api-")
         found = (metadata["namespace"], spec["zoneRef"]["name"], spec["name"], spec["type"])
         is_match = found == (change.author, self.name, change.label, change.type)
-        return is_match and not is_generated and "deletionTimestamp" not in metadata
+        return is_match and not is_managed and "deletionTimestamp" not in metadata
 
 
 def view_of(cluster: Cluster, zone: Zone) -> ZoneView:

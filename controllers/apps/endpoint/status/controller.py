@@ -26,7 +26,7 @@ from controllers.apps.endpoint.status.report import (
     build_status,
     find_private_addresses,
 )
-from controllers.apps.endpoint.watches import changed_domains, is_generated, is_same_request
+from controllers.apps.endpoint.watches import changed_domains, is_managed_by_source_controller, is_same_request
 from controllers.apps.shared.context import AppContext
 from controllers.generated.unreported import UnreportedChanges
 from controllers.runtime.controller import BATCH_DELAY_S, FOLLOW_UPS, Controller, Requeue, Watches, same_cost
@@ -106,7 +106,11 @@ class StatusController:
             status = build_status(endpoint, reports, context, format_time(context.wall_clock()))
         if status == endpoint.status:
             return None
-        if is_generated(endpoint) and key in self._unreported and adds_only_progress(endpoint.status, status):
+        if (
+            is_managed_by_source_controller(endpoint)
+            and key in self._unreported
+            and adds_only_progress(endpoint.status, status)
+        ):
             if quiet_s := self._unreported.remaining_s(key):
                 self._count_hostnames(key, status)
                 return Requeue(quiet_s)
@@ -146,7 +150,7 @@ class StatusController:
         known = set(find_private_addresses(endpoint.status))
         if message := next((each for each in find_private_addresses(status) if each not in known), None):
             self._context.recorder.event(regarding, EventType.WARNING, PRIVATE_ADDRESS_EVENT, message)
-        if is_generated(endpoint):
+        if is_managed_by_source_controller(endpoint):
             return  # A source reports on its own object, and knows which hostnames to keep quiet about.
         is_first_status = find_condition(endpoint.status.conditions, RESOLVED) is None
         for each in changed_conditions(endpoint.status.conditions, status.conditions):

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from controllers.api.condition import ConditionResult, Reason, condition_unknown
-from controllers.api.derived import gives_way, is_generated, possible_tenants
+from controllers.api.derived import gives_way, is_for_source, possible_tenants
 from controllers.api.endpoint_group import LEAVING_ANNOTATION
 from controllers.api.equal_requests import is_answered_by
 from controllers.api.record_set import RecordSet, is_active
@@ -65,7 +65,7 @@ def _is_leaving(claim: RecordSet | None, draft: Draft) -> bool:
     """Return whether a RecordSet still exists, but the endpoint controller or its namespace will delete it."""
     if claim is None or not is_active(claim):
         return False
-    if draft.state is ZoneState.TERMINATING and is_generated(claim):
+    if draft.state is ZoneState.TERMINATING and is_for_source(claim):
         return True
     return LEAVING_ANNOTATION in claim.meta.annotations or claim.meta.namespace in draft.inputs.namespaces.terminating
 
@@ -76,7 +76,7 @@ def is_heir(draft: Draft, claim: RecordSet, item: UnitRecordSet) -> bool:
     Suppose that `shop` holds `www`, and `blog` requests the same address, so both are reported as live. When `shop`
     leaves, `blog` precedes any older request for another address, and the answer does not change.
     """
-    if not is_generated(claim):
+    if not is_for_source(claim):
         return False
     for key in draft.stored.keys_at.get(item.name, ()):
         old, result = draft.items.get(key) or draft.stored.items[key], draft.stored.results.get(key)
@@ -126,7 +126,7 @@ def hold_in_accepted_zone(draft: Draft) -> Iterator[Hold]:
         claim = draft.claims[key]
         is_dual_stack = (claim.spec.name, _OTHER_ADDRESS_TYPE.get(claim.spec.type)) in live
         # A controller always deletes the second RecordSet. A user might not, so that wait has a time limit.
-        if is_generated(claim):
+        if is_for_source(claim):
             yield Hold(key, awaiting_replacement(candidates[key]))
         elif is_dual_stack and _was_deleted_recently(claim, draft.inputs.replacement.cutoff):
             yield Hold(key, awaiting_replacement(candidates[key]), POLL_S)
@@ -152,7 +152,7 @@ def find_reserved(draft: Draft) -> set[ObjectKey]:
     `www` before the CNAME is admitted.
     """
     candidates = _match_deletions(draft, draft.additions)
-    return {key for key in candidates if is_generated(draft.claims[key])}
+    return {key for key in candidates if is_for_source(draft.claims[key])}
 
 
 def hold_in_rejected_zone(draft: Draft) -> Iterator[Hold]:
@@ -204,7 +204,7 @@ def _may_be_admitted_later(draft: Draft, claim: RecordSet) -> bool:
     """Return whether a new RecordSet was rejected for a reason that can pass without anyone editing it."""
     if claim.key in draft.items:
         return False
-    return is_generated(claim) or draft.results[claim.key].reason is Reason.RECORD_SET_CONFLICT
+    return is_for_source(claim) or draft.results[claim.key].reason is Reason.RECORD_SET_CONFLICT
 
 
 def _match_deletions(draft: Draft, waiting: Iterable[RecordSet]) -> dict[ObjectKey, ObjectKey]:
@@ -216,7 +216,7 @@ def _match_deletions(draft: Draft, waiting: Iterable[RecordSet]) -> dict[ObjectK
     for item in draft.new_deletions():
         if not item.allowed:  # Without a grant, a namespace has no right to keep the name.
             continue
-        if not draft.inputs.has_atomic_replacement and not is_generated(draft.claims[item.key]):
+        if not draft.inputs.has_atomic_replacement and not is_for_source(draft.claims[item.key]):
             continue
         for claim in by_requester[_requester_of(draft.claims[item.key])]:
             if can_replace(claim.spec.type, item.type):
