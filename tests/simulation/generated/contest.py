@@ -9,6 +9,7 @@ from copy import deepcopy
 from typing import Final
 
 from controllers.api.group import ZONE_UNITS, ZONES
+from controllers.api.zone import parse_zone
 from operations.read.objects import parse_conditions
 from tests.simulation.cluster import Cluster, Object
 from tests.simulation.generated.dice import Dice
@@ -36,6 +37,14 @@ def _request(cluster: Cluster, namespace: str, hostname: str, address: str) -> N
     obj = _build_request(namespace, hostname, address)
     cluster.apply(without(obj, "status"))
     cluster.apply(without(obj, "spec"), subresource="status")
+
+
+def _is_decodable(zone: Object) -> bool:
+    try:
+        parse_zone(zone)
+    except ValueError:
+        return False
+    return True
 
 
 def _without_grant(zones: list[Object], namespace: str) -> list[Object]:
@@ -139,8 +148,14 @@ class ContestedRelease(Release):
         done = cluster.cli.run(*command, "--yes")
         self.note(f"  confirm the removal of {hostnames} from {name}: exit code {done.code}")
         cluster.world.sleep(SETTLE_S)
-        status = (cluster.find(ZONES, name=name, namespace=PLATFORM) or {})["status"]
-        if status.get("blockedChange", {}).get("cause") == "FrozenNames":
+        zone = cluster.find(ZONES, name=name, namespace=PLATFORM) or {}
+        if not _is_decodable(zone):
+            # Without admission, an edit can store a Zone that the manager cannot decode. The manager then keeps the
+            # last valid version and does not see the confirmation, so the command must not report success.
+            if done.code == 0:
+                self.report("command_does_what_it_says", f"the manager cannot read {name}, but: {done}")
+            return
+        if zone["status"].get("blockedChange", {}).get("cause") == "FrozenNames":
             self.report("command_does_what_it_says", f"{name} still has frozen names: {done}")
         # The names are free now. The rival leaves them, so that the rollback must return them to their sources.
         for hostname in [each for each in self._contested if each in hostnames]:
