@@ -142,6 +142,15 @@ def is_in_other_view(parent: Servers, child: Servers, child_view: str | None = N
     return find_link(parent, child, child_view) is Link.NONE
 
 
+def is_cut_off(parent: Servers, children: Iterable[tuple[Zone, Servers]]) -> bool:
+    """Return whether the clients of a parent can reach none of the Zones of one child domain.
+
+    If lab.example.com has only an internal Zone, the clients of the public example.com are cut off from that domain.
+    A second, public Zone for lab.example.com connects them again. `children` pairs each Zone with its servers.
+    """
+    return all(is_in_other_view(parent, servers, view_of_delegation(zone)) for zone, servers in children)
+
+
 def view_of_delegation(child: Zone) -> str | None:
     """Return the `child_view` of a Zone for `find_link`."""
     return child.spec.delegation.server_group if child.spec.delegation is not None else None

@@ -15,8 +15,8 @@ from typing import Final
 from controllers.api.group import GROUP, ZONES
 from controllers.api.server_group import PRIVATE_GROUP, group_in
 from controllers.api.traits import traits_of
-from controllers.api.zone import covers_child
-from controllers.api.zone_tree import Servers, is_in_other_view, nearest_above, view_of_delegation
+from controllers.api.zone import covers_child, is_usable
+from controllers.api.zone_tree import Servers, is_cut_off, nearest_above
 from kube.errors import Forbidden
 from kube.text import format_list
 from operations.change.concern import Concern, Severity
@@ -228,19 +228,23 @@ async def sources_of_other_views(evidence: Evidence) -> AsyncIterator[Concern]:
             below = find_answered_below(await evidence.read_records(view), domain)
             if affected := [each for each in below if each.is_for_source]:
                 text = _describe_taken(view, domain, format_list(affected, _MAX_LISTED), is_frozen=is_frozen)
-                fix = "; to prevent that, turn on the option cover-child-zones in that Zone's sources"
-                yield Concern(text + fix if can_cover else text, Severity.OUTAGE)
+                fix = (
+                    "; to prevent that, turn on the option cover-child-zones in that Zone's sources, "
+                    "which then also publishes the internal sources that it selects there"
+                )
+                # Only the core controller knows whether a parent consents to a Zone of another namespace.
+                caveat = "; without that Zone's consent, the new zone is rejected and nothing is frozen"
+                yield Concern(text + (fix if can_cover else caveat), Severity.OUTAGE)
 
 
 def _would_freeze(parent: StoredZone, child: Effect, zones: Sequence[StoredZone], evidence: Evidence) -> bool:
-    """Return whether all Zones of a new zone's domain will be in other views than `parent`."""
+    """Return whether the clients of `parent` will reach no Zone of a new zone's domain."""
     domain = child.zone.domain
-    groups = [(each, group_in(each.provider_data)) for each in zones if each.domain == domain]
-    groups += [(each.zone, each.server_group) for each in evidence.having(Fate.CREATED) if each.zone.domain == domain]
-    servers = Servers.of_zone(parent, group_in(parent.provider_data))
-    return all(
-        is_in_other_view(servers, Servers.of_zone(zone, group), view_of_delegation(zone)) for zone, group in groups
-    )
+    existing = [each for each in zones if each.domain == domain and is_usable(each)]
+    created = [each for each in evidence.having(Fate.CREATED) if each.zone.domain == domain]
+    children = [(each, servers_of(each)) for each in existing]
+    children += [(each.zone, Servers.of_zone(each.zone, each.server_group)) for each in created]
+    return is_cut_off(servers_of(parent), children)
 
 
 def _describe_taken(view: StoredZone, domain: str, records: str, *, is_frozen: bool) -> str:

@@ -309,7 +309,7 @@ ProxyRequired:
   action: Select the source in a Zone at Cloudflare, or set spec.sources.ignoreTargetAnnotations in the Zone to publish the source's own address.
 RemovalNotConfirmed:
   meaning: An edit or another view leaves the hostname out. Its records are frozen.
-  action: Undo the Zone's edit, or select its public classes or Gateways in spec.sources. For a child Zone in another view, set spec.sources.coverChildZones. `dns-api zone confirm ZONE` deletes the records.
+  action: Undo the Zone's edit, or select its public classes or Gateways in spec.sources. For a child Zone in another view, follow the advice in the Zone's status. `dns-api zone confirm ZONE` deletes the records.
 SourceDisabled:
   meaning: The source for this type of Service is not enabled.
   action: Enable the source that the message names, or set a target annotation on the Service.

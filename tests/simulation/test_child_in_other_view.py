@@ -200,3 +200,19 @@ def test_child_of_a_tenant_with_the_parents_consent_freezes_names_until_that_is_
     scene.site.cluster.patch(public.zone(), {"spec": {"allowedRecordSets": EVERYONE}})
     scene.expose("app.lab", "198.51.100.2")
     assert (public.answers("app.lab"), scene.state("app.lab"), scene.blocked()) == (only("198.51.100.2"), LIVE, "")
+
+
+def test_command_predicts_frozen_names_beside_a_rejected_public_child() -> None:
+    with run_scene(HOSTED, PLATFORM) as scene:
+        cluster, child = scene.site.cluster, scene.child()
+        rejected = View(cluster, "public-lab", child.domain, namespace=OUTSIDER)
+        cluster.apply(rejected.zone_class())
+        scene.add(rejected)
+        created = cluster.cli.run(
+            "zone", "create", child.domain, "-n", PLATFORM, "--name=lab", "--zone-class=lab", "--yes"
+        )
+        assert "app.lab.example.test A in Zone platform/example will be frozen" in created.stderr
+        assert created.code == 0, created.stderr
+        assert "also publishes the internal sources" in created.stderr
+        scene.settle()
+        assert (scene.site.public.answers("app.lab"), scene.state("app.lab")) == (only(PUBLIC), FROZEN)

@@ -34,7 +34,7 @@ from controllers.api.server_group import group_of_class
 from controllers.api.traits import traits_of
 from controllers.api.zone import Zone, covers_child, is_usable
 from controllers.api.zone_class import ZoneClass
-from controllers.api.zone_tree import Servers, is_in_other_view, trusts, view_of_delegation
+from controllers.api.zone_tree import Servers, is_cut_off, trusts
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.state.grant import evaluate_grants, evaluate_zone_grant, is_granted_to_anyone
 from controllers.core.state.name_servers import name_server_names
@@ -173,15 +173,15 @@ class ZoneDirectory:
         for child in filter(self._takes_hostnames, self.zones_at(f".{zone.spec.domain_name}")):
             by_domain.setdefault(child.spec.domain_name, []).append(child)
 
-        def is_separate(child: Zone) -> bool:
-            return is_in_other_view(servers, self._servers_of(child), view_of_delegation(child))
-
         found: list[Zone] = []
         for candidates in by_domain.values():
-            if not any(map(is_separate, candidates)):
+            pairs = [(each, self._servers_of(each)) for each in candidates]
+            # Most children are in the parent's view. Skip them here, because `is_denied` can be expensive.
+            if not any(is_cut_off(servers, [pair]) for pair in pairs):
                 continue
-            children = [each for each in candidates if not self.is_denied(each)]
-            if all(map(is_separate, children)) and not all(covers_child(zone, each) for each in children):
+            pairs = [(child, child_servers) for child, child_servers in pairs if not self.is_denied(child)]
+            children = [child for child, _ in pairs]
+            if is_cut_off(servers, pairs) and not all(covers_child(zone, each) for each in children):
                 found += (each for each in children if self._is_admitted_below(each, zone))
         return sorted(found, key=lambda each: each.key)
 

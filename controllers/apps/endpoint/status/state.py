@@ -178,8 +178,9 @@ def with_frozen_records(state: Publication | None, zone: ObjectKey, cause: Verdi
     message = f"Zone {zone} now leaves out records, which stay as they were. {cause.message}"
     frozen = explain(HostnameState.FROZEN, EndpointReason.REMOVAL_NOT_CONFIRMED, message)
     if cause.is_in_child_zone:
+        # How to keep the name depends on who owns the child Zone, so only `advise_on_children` gives that advice.
         fix = (
-            f"Ask the owner of Zone {zone} to publish the name again, for example with spec.sources.coverChildZones, "
+            f"Ask the owner of Zone {zone} to keep the name, as that Zone's status describes, "
             "or to delete its records with `dns-api zone confirm`."
         )
         return frozen.model_copy(update={"fix": fix})
