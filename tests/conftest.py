@@ -31,6 +31,40 @@ from tests.support import requirements
 if TYPE_CHECKING:
     from tests.product.run import Products, SharedProducts
 
+# Only in test modules does pytest show the values of a failed assertion. Do the same for these helper modules.
+pytest.register_assert_rewrite(
+    "tests.cli.console.browser",
+    "tests.cli.console.roles",
+    "tests.cli.console.session",
+    "tests.conformance.contract",
+    "tests.controllers.core.celruntime.expressions",
+    "tests.controllers.core.state.nested_zones",
+    "tests.controllers.providers.hosted.reconciling",
+    "tests.controllers.providers.route53.builders",
+    "tests.controllers.providers.route53.iam_policy",
+    "tests.controllers.providers.shared.health.failover",
+    "tests.controllers.providers.shared.lifecycle.tracked_zone",
+    "tests.controllers.runtime.harness",
+    "tests.helm.chart",
+    "tests.interop.machines",
+    "tests.interop.signed_network",
+    "tests.kube.informers",
+    "tests.product.availability.fixtures",
+    "tests.product.change_guard",
+    "tests.server.fuzzing",
+    "tests.server.matcher_pair",
+    "tests.simulation.delegations",
+    "tests.simulation.hostnames",
+    "tests.simulation.migration",
+    "tests.simulation.moving_zones",
+    "tests.simulation.orphans",
+    "tests.simulation.site_setups",
+    "tests.simulation.tracked_zones",
+    "tests.simulation.zone_edits",
+    "tests.standalone.apiserver.objects",
+    "tests.standalone.roles",
+)
+
 # A busy machine must not fail a property test. Only runs with a seed draw new examples, so CI is reproducible.
 settings.register_profile(
     "dns-api",

@@ -221,3 +221,25 @@ def run_process(*args: str, environment: Mapping[str, str], folder: Path = ROOT)
     with spawn(*args, environment=environment, folder=folder) as process:
         code = process.wait()
         return Result(code, process.stdout.read_all(), process.stderr.read_all())
+
+
+def write_kubeconfig(path: Path, server: str = "http://127.0.0.1:1", **more: Any) -> Path:
+    content = {
+        "current-context": "here",
+        "contexts": [{"name": "here", "context": {"cluster": "c", "user": "u", "namespace": "team"}}],
+        "clusters": [{"name": "c", "cluster": {"server": server}}],
+        "users": [{"name": "u", "user": {}}],
+        **more,
+    }
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(yaml.safe_dump(content), encoding="utf-8")
+    path.chmod(0o600)
+    return path
+
+
+def run_import(*arguments: str | Path) -> Result:
+    return Cli({}).run("zone", "import", *map(str, arguments))
+
+
+def documents(result: Result) -> list[dict[str, Any]]:
+    return list(yaml.safe_load_all(result.stdout))

@@ -9,14 +9,13 @@ import socket
 import subprocess
 import sys
 from pathlib import Path
-from typing import Any
 
 import pytest
 import yaml
 
 from kube.config import find_files, read_context
 from kube.errors import ConfigError
-from tests.cli.command import ROOT, Cli, run_process
+from tests.cli.command import ROOT, Cli, run_process, write_kubeconfig
 from tests.product.product import Up
 
 HEAVY_MODULES = {
@@ -32,20 +31,6 @@ HEAVY_MODULES = {
 }
 
 
-def kubeconfig(path: Path, server: str = "http://127.0.0.1:1", **more: Any) -> Path:
-    content = {
-        "current-context": "here",
-        "contexts": [{"name": "here", "context": {"cluster": "c", "user": "u", "namespace": "team"}}],
-        "clusters": [{"name": "c", "cluster": {"server": server}}],
-        "users": [{"name": "u", "user": {}}],
-        **more,
-    }
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(yaml.safe_dump(content), encoding="utf-8")
-    path.chmod(0o600)
-    return path
-
-
 @pytest.fixture
 def unused_url() -> str:
     """An address on which nothing listens."""
@@ -59,11 +44,11 @@ def test_kubeconfig_sources_are_tried_in_precedence_order(tmp_path: Path) -> Non
     environ = {"HOME": str(home)}
     with pytest.raises(ConfigError, match=r"no API server configured: .*\n.*set --kubeconfig"):
         find_files(None, environ)
-    at_home = kubeconfig(home / ".kube/config")
+    at_home = write_kubeconfig(home / ".kube/config")
     assert find_files(None, environ).paths == (at_home,)  # type: ignore[union-attr]
     pod = {**environ, "KUBERNETES_SERVICE_HOST": "10.0.0.1", "KUBERNETES_SERVICE_PORT": "443"}
     assert find_files(None, pod) is None
-    named = kubeconfig(tmp_path / "named")
+    named = write_kubeconfig(tmp_path / "named")
     listed = {**pod, "KUBECONFIG": f"{tmp_path / 'absent'}:{named}"}
     assert find_files(None, listed).paths == (named,)  # type: ignore[union-attr]
     assert find_files(at_home, listed).paths == (at_home,)  # type: ignore[union-attr]
@@ -81,7 +66,7 @@ def test_unreadable_kubeconfig_raises_config_error(tmp_path: Path) -> None:
 
 
 def test_explicit_kubeconfig_must_exist(tmp_path: Path) -> None:
-    kubeconfig(tmp_path / ".kube/config")
+    write_kubeconfig(tmp_path / ".kube/config")
     environ = {"HOME": str(tmp_path)}
     with pytest.raises(ConfigError, match=r"--kubeconfig: file not found: .*nix"):
         find_files(tmp_path / "nix", environ)
@@ -90,9 +75,9 @@ def test_explicit_kubeconfig_must_exist(tmp_path: Path) -> None:
 
 
 def test_first_kubeconfig_wins_when_merging(tmp_path: Path) -> None:
-    one = kubeconfig(tmp_path / "1", "http://one")
+    one = write_kubeconfig(tmp_path / "1", "http://one")
     other = {"name": "there", "context": {"cluster": "d"}}
-    two = kubeconfig(
+    two = write_kubeconfig(
         tmp_path / "2", "http://two", contexts=[other], clusters=[{"name": "d", "cluster": {"server": "http://d"}}]
     )
     files = find_files(None, {"KUBECONFIG": f"{one}:{two}"})
@@ -129,7 +114,7 @@ def test_invalid_kubeconfig_error_names_the_file_and_field(cli: Cli, tmp_path: P
 def test_invalid_ca_data_is_reported(tmp_path: Path, cli: Cli) -> None:
     for data in ("%", base64.b64encode(b"no certificate").decode()):
         cluster = {"server": "https://127.0.0.1:1", "certificate-authority-data": data}
-        path = kubeconfig(tmp_path / "k", clusters=[{"name": "c", "cluster": cluster}])
+        path = write_kubeconfig(tmp_path / "k", clusters=[{"name": "c", "cluster": cluster}])
         stderr = cli.fails("get", "zones", "--kubeconfig", str(path))
         assert "certificate-authority-data: invalid certificate" in stderr
 
@@ -145,7 +130,7 @@ def test_invalid_ca_data_is_reported(tmp_path: Path, cli: Cli) -> None:
     ],
 )
 def test_unreachable_api_server_is_reported_once(home: Path, tmp_path: Path, unused_url: str, args: list[str]) -> None:
-    path = kubeconfig(tmp_path / "k", unused_url)
+    path = write_kubeconfig(tmp_path / "k", unused_url)
     stderr = Cli({"HOME": str(home)}).fails(*args, "--kubeconfig", str(path))
     assert stderr.startswith(f"error: cannot connect to the API server {unused_url} ({path})\n")
     assert "select another server with --kubeconfig or KUBECONFIG" in stderr
@@ -153,7 +138,7 @@ def test_unreachable_api_server_is_reported_once(home: Path, tmp_path: Path, unu
 
 
 def test_stopped_local_server_error_suggests_dns_api_up(tmp_path: Path, home: Path, unused_url: str) -> None:
-    kubeconfig(tmp_path / ".dns-api/kubeconfig", unused_url)
+    write_kubeconfig(tmp_path / ".dns-api/kubeconfig", unused_url)
     result = run_process("get", "zones", environment={"HOME": str(home)}, folder=tmp_path)
     assert result.code == 1
     assert f"cannot connect to the API server {unused_url} (.dns-api/kubeconfig from `dns-api up`)" in result.stderr

@@ -13,8 +13,7 @@ from kube.config import KubeconfigFiles, read_context
 from kube.errors import ConfigError
 from standalone.up import instances
 from standalone.up.instances import DEFAULT_KUBECONFIG, UP_CONTEXT, register_instance, select_files, selection_flag
-from tests.cli.command import Cli, spawn
-from tests.cli.test_connection import kubeconfig
+from tests.cli.command import Cli, spawn, write_kubeconfig
 
 
 @pytest.fixture(autouse=True)
@@ -47,9 +46,9 @@ def test_printed_commands_work_from_another_directory_until_up_dies(tmp_path: Pa
 
 
 def test_configured_cluster_wins_with_a_warning(tmp_path: Path) -> None:
-    cluster = kubeconfig(tmp_path / ".kube/config")
+    cluster = write_kubeconfig(tmp_path / ".kube/config")
     assert select() == (cluster, False)
-    with register_instance(local := kubeconfig(DEFAULT_KUBECONFIG)):
+    with register_instance(local := write_kubeconfig(DEFAULT_KUBECONFIG)):
         assert (select(), select("here"), select(UP_CONTEXT)) == ((cluster, True), (cluster, False), (local, False))
         assert selection_flag(local) == ["--context", UP_CONTEXT]
         cluster.write_text("a: [")
@@ -59,16 +58,16 @@ def test_configured_cluster_wins_with_a_warning(tmp_path: Path) -> None:
 
 
 def test_only_the_working_directory_decides_between_several(tmp_path: Path) -> None:
-    with register_instance(kubeconfig(tmp_path / "a")), register_instance(kubeconfig(tmp_path / "b")):
+    with register_instance(write_kubeconfig(tmp_path / "a")), register_instance(write_kubeconfig(tmp_path / "b")):
         with pytest.raises(ConfigError, match="several"):
             select()
-        with register_instance(kubeconfig(DEFAULT_KUBECONFIG)):
+        with register_instance(write_kubeconfig(DEFAULT_KUBECONFIG)):
             assert select() == (DEFAULT_KUBECONFIG, False)
 
 
 @pytest.mark.parametrize("attack", ["writable", "symlink", "other user"])
 def test_files_that_others_control_are_ignored(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, attack: str) -> None:
-    path = kubeconfig(DEFAULT_KUBECONFIG)
+    path = write_kubeconfig(DEFAULT_KUBECONFIG)
     if attack == "writable":
         path.chmod(0o666)
     elif attack == "symlink":
@@ -80,7 +79,7 @@ def test_files_that_others_control_are_ignored(tmp_path: Path, monkeypatch: pyte
 
 
 def test_discovered_file_cannot_run_a_program() -> None:
-    path = kubeconfig(DEFAULT_KUBECONFIG, users=[{"name": "u", "user": {"exec": {"command": "false"}}}])
+    path = write_kubeconfig(DEFAULT_KUBECONFIG, users=[{"name": "u", "user": {"exec": {"command": "false"}}}])
     with pytest.raises(ConfigError, match="more than a server and token"):
         read_context(KubeconfigFiles((path,), "local", discovered=True), None)
 

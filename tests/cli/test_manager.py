@@ -17,7 +17,7 @@ from kube.config import connect
 from kube.leader_election import LEASES
 from standalone.up.config import SERVER_NAME
 from tests.cli.command import run_process, spawn
-from tests.controllers.core.webhook.test_handler import review
+from tests.controllers.core.webhook.build import review
 from tests.product.product import Up
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.ports import free_port

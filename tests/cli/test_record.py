@@ -8,8 +8,6 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Any
 from unittest.mock import AsyncMock, Mock
 
-import dns.message
-import dns.query
 import pytest
 import yaml
 
@@ -26,17 +24,13 @@ from operations.output.errors import StalePlanError
 from operations.read.store import get_zone, list_records
 from operations.read.values import parse_value
 from tests.cli.command import TIMEOUT_S, Cli
-from tests.operations.test_record_editor import WWW
+from tests.cli.queries import resolve
+from tests.operations.record_editing import WWW
 from tests.product.product import Up
 from tests.support.objects import manifest, record_set, to_yaml, zone_class
 from tools.polling import poll_until
 from zonemodel.records import RecordType
 from zonemodel.records.rdata import format_rdata
-
-
-def resolve(up: Up, name: str, kind: str) -> list[str]:
-    reply = dns.query.tcp(dns.message.make_query(name, kind), up.dns.host, TIMEOUT_S, up.dns.port)
-    return sorted(f"{rrset.ttl} {each}" for rrset in reply.answer for each in rrset)
 
 
 @pytest.mark.parametrize(

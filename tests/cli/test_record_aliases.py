@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from tests.cli.command import Cli
-from tests.cli.test_record import resolve
-from tests.operations.test_zone_formats import CLOUDFLARE
+from tests.cli.queries import resolve
+from tests.operations.zone_files import CLOUDFLARE
 from tests.product.product import Up
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.cli.command import Cli, printed_restore
-from tests.cli.test_record import resolve
+from tests.cli.queries import resolve
 from tests.product.product import Up
 from tests.support.objects import to_yaml, zone_class
 from tools.polling import poll_until

@@ -9,7 +9,7 @@ from ipaddress import ip_address
 import pytest
 
 from tests.cli.command import Cli
-from tests.cli.test_record import resolve
+from tests.cli.queries import resolve
 from tests.product.product import Up
 from tools.polling import poll_until
 

@@ -10,7 +10,7 @@ import dns.xfr
 import pytest
 
 from tests.cli.command import TIMEOUT_S, Cli
-from tests.cli.test_record import resolve
+from tests.cli.queries import resolve
 from tests.product.product import Up
 from tests.support.objects import to_yaml, zone
 from tools.polling import poll_until

@@ -13,13 +13,7 @@ from cli.zone.command import ZoneQuery, build_zone_app
 from kube.objects import Manifest
 from operations.read.manifests import ManifestError
 from tests.cli.command import Cli, Result
-from tests.operations.test_zone_export import (
-    ZONES,
-    address,
-    comparable,
-    zone,
-    zone_class,
-)
+from tests.operations.zone_files import ZONES, address, comparable, zone, zone_class
 from zonemodel.zonefile.codec import parse_zone_text, read_zone_file
 
 

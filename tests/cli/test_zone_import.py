@@ -16,8 +16,8 @@ from controllers.api.record_set import RecordSetSpec
 from controllers.api.zone import ZoneSpec
 from controllers.providers.shared.source_zone import SkipReason
 from operations.imports.importer import import_zone
-from tests.cli.command import Cli, Result
-from tests.operations.test_zone_import import HEAD, TARGET, ZONES, imported, specs
+from tests.cli.command import documents, run_import
+from tests.operations.zone_files import HEAD, TARGET, ZONES, imported, specs
 from tests.ownership.primary import KINDS, ZONE, ZONE_TEXT, run_primary
 from tests.server.transfer.daemon import ALGORITHM, KEY_NAME, SECRET
 from tests.support.data import ZONE_NAMES, find_zone_file
@@ -26,16 +26,8 @@ from zonemodel.records import CORE_TYPES
 from zonemodel.zonefile.codec import read_zone_file
 
 
-def run(*arguments: str | Path) -> Result:
-    return Cli({}).run("zone", "import", *map(str, arguments))
-
-
-def documents(result: Result) -> list[dict[str, Any]]:
-    return list(yaml.safe_load_all(result.stdout))
-
-
 def test_import_supports_all_record_types() -> None:
-    result = run(ZONES / "small.zone")
+    result = run_import(ZONES / "small.zone")
     assert result.code == 0
     assert "skipped" not in result.stderr
     _, zone, *record_sets = documents(result)
@@ -54,7 +46,7 @@ def test_import_supports_all_record_types() -> None:
 
 
 def test_imported_manifests_match_the_api_models() -> None:
-    _, zone, *record_sets = documents(run(ZONES / "small.zone"))
+    _, zone, *record_sets = documents(run_import(ZONES / "small.zone"))
     assert ZoneSpec.model_validate(zone["spec"]).domain_name == "small.example"
     for each in record_sets:
         spec = RecordSetSpec.model_validate(each["spec"])
@@ -63,7 +55,7 @@ def test_imported_manifests_match_the_api_models() -> None:
 
 
 def test_record_data_is_converted_to_spec_fields() -> None:
-    by_name = {each["metadata"]["name"]: each["spec"] for each in documents(run(ZONES / "small.zone"))[2:]}
+    by_name = {each["metadata"]["name"]: each["spec"] for each in documents(run_import(ZONES / "small.zone"))[2:]}
     assert by_name["apex-a.small.example"]["a"] == {"addresses": ["192.0.2.10", "192.0.2.11"]}
     assert by_name["ns1-aaaa.small.example"]["aaaa"] == {"addresses": ["2001:db8::53"]}
     assert by_name["apex-mx.small.example"]["mx"]["records"] == [
@@ -85,11 +77,11 @@ def test_record_data_is_converted_to_spec_fields() -> None:
 
 
 def test_numeric_looking_strings_are_quoted() -> None:
-    assert '- "1e3"\n' in run(ZONES / "small.zone").stdout
+    assert '- "1e3"\n' in run_import(ZONES / "small.zone").stdout
 
 
 def test_soa_and_apex_ns_are_printed_as_zone_class_parameters() -> None:
-    result = run(ZONES / "small.zone", "--zone-class", "existing")
+    result = run_import(ZONES / "small.zone", "--zone-class", "existing")
     comment = "".join(line[2:] + "\n" for line in result.stdout.splitlines() if line.startswith("# "))
     parameters = yaml.safe_load(comment[comment.index("  parameters:") :])["parameters"]
     assert parameters == {
@@ -114,7 +106,7 @@ def test_soa_and_apex_ns_are_printed_as_zone_class_parameters() -> None:
 
 def test_with_zone_class_generates_a_zone_class() -> None:
     zone_class, zone, *_ = documents(
-        run(ZONES / "small.zone", "--with-zone-class", "--zone-class", "ours", "-n", "dns")
+        run_import(ZONES / "small.zone", "--with-zone-class", "--zone-class", "ours", "-n", "dns")
     )
     assert zone_class["kind"] == "ZoneClass"
     assert zone_class["metadata"] == {"name": "ours", "namespace": "dns", "annotations": ANY}
@@ -125,28 +117,30 @@ def test_with_zone_class_generates_a_zone_class() -> None:
 
 
 def test_conversion_says_that_nothing_was_changed() -> None:
-    result = run(ZONES / "small.zone")
+    result = run_import(ZONES / "small.zone")
     assert "imported" not in result.output
     assert "nothing was changed; to import the records, add --apply\n" in result.stderr
 
 
 def test_manifests_include_a_class_only_for_a_hosted_zone_that_names_none() -> None:
-    assert documents(run(ZONES / "small.zone")) == documents(run(ZONES / "small.zone", "--with-zone-class"))
-    assert documents(run(ZONES / "small.zone", "--zone-class", "existing"))[0]["kind"] == "Zone"
-    at_provider = run(ZONES / "small.zone", "--provider", "route53")
+    assert documents(run_import(ZONES / "small.zone")) == documents(
+        run_import(ZONES / "small.zone", "--with-zone-class")
+    )
+    assert documents(run_import(ZONES / "small.zone", "--zone-class", "existing"))[0]["kind"] == "Zone"
+    at_provider = run_import(ZONES / "small.zone", "--provider", "route53")
     assert documents(at_provider)[0]["kind"] == "Zone"
     assert "ZoneClass route53 must exist" in at_provider.stderr
 
 
 def test_with_zone_class_requires_the_hosted_provider() -> None:
-    result = run(ZONES / "small.zone", "--with-zone-class", "--provider", "route53.dns.appthrust.io/v1alpha1")
+    result = run_import(ZONES / "small.zone", "--with-zone-class", "--provider", "route53.dns.appthrust.io/v1alpha1")
     assert result.code == 1
     assert "got route53.dns.appthrust.io" in result.stderr
 
 
 def test_with_zone_class_rejects_an_invalid_apex(tmp_path: Path) -> None:
     (tmp_path / "bare.zone").write_text("t.example. 1 SOA . . 1 2 3 4 5\n")
-    result = run(tmp_path / "bare.zone", "--with-zone-class")
+    result = run_import(tmp_path / "bare.zone", "--with-zone-class")
     assert result.code == 1
     assert (
         "cannot build a ZoneClass from the SOA and NS records of t.example: spec.parameters.soa.mname: found"
@@ -156,7 +150,7 @@ def test_with_zone_class_rejects_an_invalid_apex(tmp_path: Path) -> None:
 
 def test_flags_set_names_and_references() -> None:
     options = ("-n", "team", "--name", "mine", "--zone-class", "c", "--zone-class-namespace", "infra")
-    zone, first, *_ = documents(run(ZONES / "small.zone", *options, "--provider", "p.example/v2"))
+    zone, first, *_ = documents(run_import(ZONES / "small.zone", *options, "--provider", "p.example/v2"))
     assert zone["metadata"] == {"name": "mine", "namespace": "team"}
     assert zone["spec"]["zoneClassRef"] == {"name": "c", "namespace": "infra"}
     assert first["metadata"] == {"name": "ns1-a.mine", "namespace": "team"}
@@ -165,7 +159,7 @@ def test_flags_set_names_and_references() -> None:
 
 
 def test_skipped_records_are_listed_and_exit_with_code_3() -> None:
-    result = run(ZONES / "odd.zone")
+    result = run_import(ZONES / "odd.zone")
     assert result.code == 3
     assert "skipped: under.old A: occluded by a delegation or DNAME" in result.stderr
     assert "below the DNAME of old.odd.example" in result.stderr
@@ -178,7 +172,7 @@ def test_skipped_records_are_listed_and_exit_with_code_3() -> None:
 def import_text(path: Path, text: str, provider: str) -> tuple[dict[str, Any], str]:
     """Return the specs by name and type, and the report."""
     path.write_text(text)
-    result = run(path, "--provider", f"{provider}.dns.appthrust.io/v1alpha1")
+    result = run_import(path, "--provider", f"{provider}.dns.appthrust.io/v1alpha1")
     assert result.code == (3 if "skipped" in result.stderr else 0), result
     found = [each["spec"] for each in documents(result) if each["kind"] == "RecordSet"]
     return {"{name} {type}".format(**spec): spec for spec in found}, result.stderr
@@ -240,7 +234,7 @@ def test_invalid_line_is_skipped_and_reported(tmp_path: Path, lines: str, newlin
     assert f"{path}:6: " in report
     assert (f"{path}:7: " in report) == ("orphan" in lines)
     assert "(serial 7)" in report
-    strict = run(path, "--strict")
+    strict = run_import(path, "--strict")
     assert (strict.code, strict.stdout) == (3, "")
 
 
@@ -261,7 +255,7 @@ def test_invalid_line_is_skipped_and_reported(tmp_path: Path, lines: str, newlin
 )
 def test_line_that_affects_others_rejects_the_file(tmp_path: Path, lines: str) -> None:
     (tmp_path / "z").write_text(f"{HEAD}{lines}\nz A 192.0.2.1\n")
-    result = run(tmp_path / "z")
+    result = run_import(tmp_path / "z")
     assert (result.code, result.stdout) == (1, "")
     assert "z:5: " in result.stderr
 
@@ -283,12 +277,12 @@ async def test_signed_transfer_matches_the_zone_file(tmp_path: Path, kind: str) 
     (wrong := tmp_path / "wrong").write_text(f"{ALGORITHM}:{KEY_NAME}:AAAA")
     async with run_primary(kind, tmp_path, text) as primary:
         axfr = ("--axfr", f"{HOST}:{primary.port}", "--origin", ZONE, "--with-zone-class")
-        result = await asyncio.to_thread(run, *axfr, "--tsig-keys", keys, "--tsig-key", KEY_NAME)
+        result = await asyncio.to_thread(run_import, *axfr, "--tsig-keys", keys, "--tsig-key", KEY_NAME)
         assert result.code == 0, result
-        expected = documents(run(primary.zone_file, "--with-zone-class"))
+        expected = documents(run_import(primary.zone_file, "--with-zone-class"))
         assert sorted(documents(result), key=str) == sorted(expected, key=str)
         for flags in ((), ("--tsig-keys", wrong), ("--tsig-keys", keys, "--tsig-key", "unknown")):
-            result = await asyncio.to_thread(run, *axfr, *flags)
+            result = await asyncio.to_thread(run_import, *axfr, *flags)
             assert (result.code, result.stdout) == (1, "")
             assert "rejected the transfer" in result.stderr
 
@@ -298,9 +292,9 @@ async def test_transfer_decompresses_old_types_and_is_bounded(tmp_path: Path, mo
     (keys := tmp_path / "keys").write_text(f"{ALGORITHM}:{KEY_NAME}:{SECRET}")
     async with run_primary("knot", tmp_path, f"{ZONE_TEXT}x MINFO a b\n") as primary:  # dnspython cannot decompress it.
         axfr = ("--axfr", f"{HOST}:{primary.port}", "--origin", ZONE, "--tsig-keys", keys)
-        result = await asyncio.to_thread(run, *axfr)
+        result = await asyncio.to_thread(run_import, *axfr)
         monkeypatch.setattr("operations.read.zone_transfer.MAX_TRANSFER_BYTES", 500)
-        too_large = await asyncio.to_thread(run, *axfr)
+        too_large = await asyncio.to_thread(run_import, *axfr)
     assert (result.code, len(documents(result))) == (0, 6)
     assert (too_large.code, "would exceed" in too_large.stderr) == (1, True)
 
@@ -336,7 +330,7 @@ def test_limit_imports_the_first_record_sets_and_counts_the_rest() -> None:
     found = imported("c A 192.0.2.1\nb A 192.0.2.1\na SRV 1 1 1 x\na A 192.0.2.1\n", limit=2)
     assert [spec["name"] for spec in specs(found)] == ["c", "b"]
     assert found.over_limit == 2
-    result = run(ZONES / "small.zone", "--limit", "3")
+    result = run_import(ZONES / "small.zone", "--limit", "3")
     assert result.code == 0
     assert len(documents(result)) == 5
     assert "omitted because of --limit: 15 record sets" in result.stderr
@@ -344,21 +338,21 @@ def test_limit_imports_the_first_record_sets_and_counts_the_rest() -> None:
 
 def test_strict_writes_nothing_when_records_are_skipped(tmp_path: Path) -> None:
     output = tmp_path / "manifests.yaml"
-    result = run(ZONES / "odd.zone", "--strict", "--output-file", output)
+    result = run_import(ZONES / "odd.zone", "--strict", "--output-file", output)
     assert (result.code, result.stdout, output.exists()) == (3, "", False)
     assert "no manifests written because of --strict" in result.stderr
-    assert run(ZONES / "small.zone", "--strict", "--output-file", output).code == 0
+    assert run_import(ZONES / "small.zone", "--strict", "--output-file", output).code == 0
     assert len(list(yaml.safe_load_all(output.read_text()))) == 20
 
 
 def test_json_output_is_a_kubernetes_list() -> None:
-    written = json.loads(run(ZONES / "small.zone", "-o", "json").stdout)
+    written = json.loads(run_import(ZONES / "small.zone", "-o", "json").stdout)
     assert (written["apiVersion"], written["kind"]) == ("v1", "List")
-    assert written["items"] == documents(run(ZONES / "small.zone"))
+    assert written["items"] == documents(run_import(ZONES / "small.zone"))
 
 
 def test_import_is_deterministic() -> None:
-    assert run(ZONES / "small.zone").stdout == run(ZONES / "small.zone").stdout
+    assert run_import(ZONES / "small.zone").stdout == run_import(ZONES / "small.zone").stdout
 
 
 @pytest.mark.parametrize(
@@ -372,7 +366,7 @@ def test_import_is_deterministic() -> None:
 )
 def test_invalid_zone_file_is_reported(tmp_path: Path, text: str, message: str) -> None:
     (tmp_path / "bad.zone").write_text(text)
-    result = run(tmp_path / "bad.zone")
+    result = run_import(tmp_path / "bad.zone")
     assert (result.code, result.stdout) == (1, "")
     assert message in result.stderr
     assert result.stderr.startswith("error: ")
@@ -389,19 +383,19 @@ def test_invalid_zone_file_is_reported(tmp_path: Path, text: str, message: str) 
     ],
 )
 def test_invalid_flag_error_states_the_expected_value(options: tuple[str, str], message: str) -> None:
-    result = run(ZONES / "small.zone", *options)
+    result = run_import(ZONES / "small.zone", *options)
     assert result.code == 2
     assert message in " ".join(result.stderr.replace("│", " ").split())
 
 
 def test_invalid_origin_is_rejected() -> None:
-    result = run(ZONES / "small.zone", "--origin", "a..b")
+    result = run_import(ZONES / "small.zone", "--origin", "a..b")
     assert result.code == 1
     assert "invalid origin 'a..b'" in result.stderr
 
 
 def test_missing_file_is_reported() -> None:
-    result = run(ZONES / "absent.zone")
+    result = run_import(ZONES / "absent.zone")
     assert result.code == 1
     assert "absent.zone: No such file or directory" in result.stderr
 
@@ -412,7 +406,7 @@ def test_real_zones_are_imported_except_the_root(name: str) -> None:
     path = find_zone_file(name)
     zone = read_zone_file(path, None)
     if zone.origin == b"\0":
-        assert "cannot import zone .: " in run(path).stderr
+        assert "cannot import zone .: " in run_import(path).stderr
         return
     found = import_zone(zone, TARGET)
     apex_sets = sum(each.owner == zone.origin and each.rdtype in {2, 6} for each in zone.rrsets)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.cli.command import Cli, Result, with_defaults
-from tests.cli.test_record import resolve
+from tests.cli.queries import resolve
 from tests.product.product import Up
 from tests.support.objects import record_set, to_yaml, zone_class
 

@@ -14,8 +14,8 @@ from kube.config import connect
 from kube.errors import Forbidden
 from operations.read.identity import read_identity
 from tests.cli.command import spawn, with_overrides
-from tests.cli.console.test_roles import SECRET, proxy_headers, submit
-from tests.cli.console.test_server import Session, form_value
+from tests.cli.console.roles import SECRET, proxy_headers, submit
+from tests.cli.console.session import Session, form_value
 from tests.cluster.installation import WITH_UPDATE_GATEWAY, Installation
 from tests.cluster.product import ClusterProduct
 from tests.helm.chart import container

@@ -15,8 +15,8 @@ from server.credential import JOIN_VARIABLE, JoinCode
 from tests.cli.command import Cli
 from tests.cluster.installation import Installation
 from tests.cluster.product import ClusterProduct
+from tests.product.existing_zones import zone_text
 from tests.product.server_process import run_server
-from tests.product.test_secondary import zone_text
 from tests.server.transfer.daemon import KEY_LINE, Bind, Role
 from tests.server.transfer.zone import wait_for_serial
 from tests.support.name_servers import HOST

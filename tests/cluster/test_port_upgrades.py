@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from tests.cli.command import Cli
-from tests.cluster.test_stored_chart import store
-from tests.helm.test_install import FOREIGN, foreign_definition
+from tests.cluster.release import store
+from tests.helm.chart import FOREIGN_KINDS, foreign_definition
 from tests.readme.shell import code_blocks, read_page
 from tests.standalone.kubectl.command import Command
 from tools.chart import BIN, CHART, NAMESPACE
@@ -24,7 +24,7 @@ from tools.control_plane import run_control_plane
 def kubectl(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Command]:
     with run_control_plane(programs, tmp_path_factory.mktemp("plane")) as plane:
         command = Command(BIN / "kubectl", plane.folder, NAMESPACE)
-        store(command, [foreign_definition(*each) for each in FOREIGN])
+        store(command, [foreign_definition(*each) for each in FOREIGN_KINDS])
         command.ok("wait", "--for=condition=Established", "crd", "--all", "--timeout=25s")
         upgrade(command)
         yield command

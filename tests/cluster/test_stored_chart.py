@@ -15,19 +15,17 @@ import yaml
 
 from kube.objects import Manifest
 from tests.cluster.installation import ADMISSION
-from tests.helm.chart import ALL_ENABLED
+from tests.cluster.release import MANAGER, as_list, store
+from tests.helm.chart import ALL_ENABLED, CONSOLE_GROUPS, FOREIGN_KINDS, foreign_definition
 from tests.helm.documented import PRESETS, documented_values, documented_views
-from tests.helm.test_console import GROUPS
-from tests.helm.test_install import FOREIGN, foreign_definition
 from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace
 from tools.chart import BIN, CHART, NAMESPACE, helm
 from tools.control_plane import run_control_plane
 
-MANAGER: Final = "chart"
 EVERYTHING: Final = (
     *ALL_ENABLED,
-    *GROUPS,
+    *CONSOLE_GROUPS,
     "providers.hosted.serverGroups.internal.hostNetwork=true",
     "providers.hosted.server.hostPort=53",
     "providers.hosted.server.hostIP=192.0.2.1",
@@ -62,7 +60,9 @@ def configurations() -> Iterator[Any]:
 def kubectl(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Command]:
     with run_control_plane(programs, tmp_path_factory.mktemp("plane")) as plane:
         command = Command(BIN / "kubectl", plane.folder)
-        store(command, [*map(new_namespace, (NAMESPACE, "shop")), *(foreign_definition(*each) for each in FOREIGN)])
+        store(
+            command, [*map(new_namespace, (NAMESPACE, "shop")), *(foreign_definition(*each) for each in FOREIGN_KINDS)]
+        )
         store(command, definitions())
         command.ok("wait", "--for=condition=Established", "crd", "--all", "--timeout=25s")
         yield command
@@ -70,17 +70,6 @@ def kubectl(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterato
 
 def definitions() -> list[Manifest]:
     return [yaml.load(each.read_text(), Loader=yaml.CSafeLoader) for each in sorted((CHART / "crds").glob("*.yaml"))]
-
-
-def as_list(manifests: list[Manifest]) -> str:
-    return json.dumps({"apiVersion": "v1", "kind": "List", "items": manifests})
-
-
-def store(kubectl: Command, manifests: list[Manifest]) -> list[Manifest]:
-    """Apply the objects, and return them as the API server has stored them."""
-    options = ("--server-side", f"--field-manager={MANAGER}", "--show-managed-fields", "--output=json")
-    stored = json.loads(kubectl.ok("apply", *options, "-f", "-", stdin=as_list(manifests)))
-    return list(stored.get("items", [stored]))
 
 
 def find_differences(rendered: Any, stored: Any, owned: dict[str, Any], path: str) -> Iterator[str]:

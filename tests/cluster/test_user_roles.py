@@ -18,7 +18,7 @@ from cli.console.cluster import Cluster
 from cli.console.command import VIEWS
 from cli.console.server import Console
 from tests.cli.command import TIMEOUT_S, Cli
-from tests.cli.console.test_server import Session, form_value, sign_in
+from tests.cli.console.session import Session, form_value, sign_in
 from tests.cluster.installation import DNSSEC, WITH_UPDATE_GATEWAY, Installation
 from tests.cluster.product import ClusterProduct
 from tests.standalone.kubectl.command import Command

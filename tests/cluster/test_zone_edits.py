@@ -15,7 +15,7 @@ from controllers.apps.shared.deletion_delay import DELETION_DELAY_S
 from tests.cli.command import Cli, with_overrides
 from tests.cluster.installation import Installation
 from tests.cluster.product import ClusterProduct
-from tests.cluster.test_release import for_any_server
+from tests.cluster.release import for_any_server
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.readme.shell import code_blocks, read_page

@@ -16,7 +16,7 @@ from controllers.providers.shared.lifecycle.abilities import CodecAbilities
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.lifecycle.rrset import RRset, RRsetCodec
 from kube.errors import Invalid
-from tests.conformance import test_providers as shared
+from tests.conformance import contract
 from tests.conformance.drivers import TTL, Driver, Object
 from tests.conformance.existing_zones import INTERVALS
 from tests.conformance.harness import Harness, start_harness
@@ -27,17 +27,17 @@ from zonemodel.records import RecordType
 pytestmark = pytest.mark.slow
 
 CHECKS = (
-    shared.test_every_advertised_type_is_created_updated_and_deleted,
-    shared.test_ttl_change_is_applied,
-    shared.test_conflicting_record_set_takes_over_after_the_first_is_deleted,
-    shared.test_cname_replaces_addresses_only_once_it_resolves,
-    shared.test_drift_is_corrected,
-    shared.test_restart_writes_nothing_and_applies_missed_changes,
-    shared.test_outage_is_reported_and_changes_resume_afterwards,
-    shared.test_retain_policy_applies_after_the_class_is_deleted,
-    shared.test_foreign_records_at_other_names_are_preserved,
-    shared.test_foreign_records_at_the_same_name_are_a_conflict,
-    shared.test_records_are_adopted_only_if_they_match,
+    contract.test_every_advertised_type_is_created_updated_and_deleted,
+    contract.test_ttl_change_is_applied,
+    contract.test_conflicting_record_set_takes_over_after_the_first_is_deleted,
+    contract.test_cname_replaces_addresses_only_once_it_resolves,
+    contract.test_drift_is_corrected,
+    contract.test_restart_writes_nothing_and_applies_missed_changes,
+    contract.test_outage_is_reported_and_changes_resume_afterwards,
+    contract.test_retain_policy_applies_after_the_class_is_deleted,
+    contract.test_foreign_records_at_other_names_are_preserved,
+    contract.test_foreign_records_at_the_same_name_are_a_conflict,
+    contract.test_records_are_adopted_only_if_they_match,
 )
 
 

@@ -17,7 +17,8 @@ import yaml
 
 from controllers.api.group import CORE_FINALIZERS
 from tests.cluster.product import ClusterProduct
-from tests.conformance import test_providers as shared
+from tests.conformance import contract
+from tests.conformance.contract import NEW, OLD
 from tests.conformance.drivers import Object, rrset
 from tests.conformance.harness import key_of
 from tests.conformance.provider_process import (
@@ -28,7 +29,6 @@ from tests.conformance.provider_process import (
     attach_provider,
     has_condition,
 )
-from tests.conformance.test_providers import NEW, OLD
 from tests.effort import effort
 from tests.product.run import run_product
 from tests.standalone.kubectl.command import Command
@@ -38,13 +38,13 @@ pytestmark = pytest.mark.slow
 only_the_example = pytest.mark.skipif(COMMAND is not None, reason="tests the example, not the contract")
 
 SHARED_CHECKS = (
-    shared.test_every_advertised_type_is_created_updated_and_deleted,
-    shared.test_unusual_names_and_null_mx_converge,
-    shared.test_ttl_change_is_applied,
-    shared.test_conditions_and_finalizers,
-    shared.test_class_of_another_controller_is_ignored,
-    shared.test_conflicting_record_set_takes_over_after_the_first_is_deleted,
-    shared.test_restart_writes_nothing_and_applies_missed_changes,
+    contract.test_every_advertised_type_is_created_updated_and_deleted,
+    contract.test_unusual_names_and_null_mx_converge,
+    contract.test_ttl_change_is_applied,
+    contract.test_conditions_and_finalizers,
+    contract.test_class_of_another_controller_is_ignored,
+    contract.test_conflicting_record_set_takes_over_after_the_first_is_deleted,
+    contract.test_restart_writes_nothing_and_applies_missed_changes,
 )
 MAX_OBJECT_BYTES = 1536 * 1024
 
@@ -106,7 +106,7 @@ def test_shared_check(harness: ProcessHarness, case: ProcessScenario, check: Cal
 
 @pytest.mark.skipif(COMMAND is not None, reason="the suite cannot edit the backend; test drift repair yourself")
 def test_drift_is_corrected(harness: ProcessHarness, case: ProcessScenario) -> None:
-    shared.test_drift_is_corrected(harness, case)
+    contract.test_drift_is_corrected(harness, case)
 
 
 def test_class_with_another_provider_is_rejected(harness: ProcessHarness, case: ProcessScenario) -> None:

@@ -16,14 +16,13 @@ from standalone.resource import Resource
 from tests.effort import effort, vary_seed
 from tests.growth.documents import Grow, build_sample, list_growths
 from tests.growth.steps import ON_ONE_WORKER, StepCounter
-from tests.standalone import test_roles
-from tests.standalone.apiserver.test_robustness import PARAMETERS
+from tests.standalone.apiserver.malformed import PARAMETERS
 from tests.standalone.rest_client import JSON_PATCH, STRATEGIC_PATCH, Response, RestClient
-from tests.standalone.test_roles import OWN, Installation, build_object, path_of
+from tests.standalone.roles import OWN, Installation, build_object, path_of, up
 
 pytestmark = ON_ONE_WORKER
 
-up = test_roles.up
+__all__ = ["up"]
 CONFIG_MAPS: Final = "/api/v1/namespaces/team/configmaps"
 
 

@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+
+import yaml
 
 from kube.objects import Manifest
-from tools.chart import template
+from tests.standalone.kubectl.command import Command, Result
+from tools.chart import BIN, CHART, NAMESPACE, template
 
 ALL_ENABLED = (
     "providers.hosted.enabled=true",
@@ -32,6 +36,17 @@ ALL_DISABLED = (
     "endpoint.serviceSource.enabled=false",
 )
 PROVIDERS = ("cloudflare", "external", "hosted", "rfc2136", "route53", "webhook")
+
+CONSOLE_GROUPS = (
+    *("console.groups[0].name=shop-team", "console.groups[0].role=edit", "console.groups[0].namespace=shop"),
+    *("console.groups[1].name=system:masters", "console.groups[1].role=view"),
+)
+FOREIGN_KINDS = (
+    ("cert-manager.io", "Certificate", "certificates"),
+    ("cert-manager.io", "Issuer", "issuers"),
+    ("monitoring.coreos.com", "ServiceMonitor", "servicemonitors"),
+    ("monitoring.coreos.com", "PrometheusRule", "prometheusrules"),
+)
 
 
 def only_providers(*providers: str) -> tuple[str, ...]:
@@ -73,3 +88,50 @@ def strings(value: object) -> Iterator[str]:
     elif isinstance(value, list):
         for each in value:
             yield from strings(each)
+
+
+def foreign_definition(group: str, kind: str, plural: str) -> dict[str, object]:
+    schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
+    return {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": f"{plural}.{group}"},
+        "spec": {
+            "group": group,
+            "scope": "Namespaced",
+            "names": {"plural": plural, "singular": kind.lower(), "kind": kind},
+            "versions": [version],
+        },
+    }
+
+
+RBAC_CASES = {
+    "default": (),
+    "nothing": ALL_DISABLED,
+    "route53": only_providers("route53"),
+    "route53-without-conversion": (
+        *only_providers("route53"),
+        "providers.route53.endpoint.conversionAPI.enabled=false",
+    ),
+    "cloudflare": only_providers("cloudflare"),
+    "rfc2136": only_providers("rfc2136"),
+    "webhook": only_providers("webhook"),
+    "external": only_providers("external"),
+    "hosted": only_providers("hosted"),
+    "hosted-in-one-namespace": (*only_providers("hosted"), "providers.hosted.server.watchNamespace=zones"),
+    "without-webhook": ("webhook.service.enabled=false",),
+    "gateways": (*ALL_DISABLED, "endpoint.gatewaySource.enabled=true"),
+    "update-gateway": (*ALL_DISABLED, "updateGateway.enabled=true", "updateGateway.namespaces.shop={acme-tsig}"),
+    "everything": (*only_providers(*PROVIDERS), "endpoint.gatewaySource.enabled=true"),
+}
+
+
+def template_values(home: Path, preset: str, values: Manifest) -> Result:
+    arguments = ("template", "dns-api", str(CHART), f"--values={CHART}/values-{preset}.yaml", "--values=-")
+    return Command(BIN / "helm", home, NAMESPACE).run(*arguments, stdin=yaml.safe_dump(values))
+
+
+def parse_manifests(result: Result) -> list[Manifest]:
+    assert (result.code, result.stderr) == (0, "")
+    return [each for each in yaml.load_all(result.stdout, Loader=yaml.CSafeLoader) if each]

@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
-from tests.helm.chart import container, render_error
+from tests.helm.chart import CONSOLE_GROUPS, container, render_error
 from tests.helm.rbac import granted_permissions
 from tools.chart import render
 
 CONSOLE = "dns-api-console"
-GROUPS = (
-    *("console.groups[0].name=shop-team", "console.groups[0].role=edit", "console.groups[0].namespace=shop"),
-    *("console.groups[1].name=system:masters", "console.groups[1].role=view"),
-)
 
 
 def test_console_can_only_act_as_its_groups() -> None:
-    manifests = render(*GROUPS)
+    manifests = render(*CONSOLE_GROUPS)
     assert {str(each) for each in granted_permissions(manifests, CONSOLE)} == {
         "impersonate users dns-api-console",
         "impersonate groups dns-api:shop-team",

@@ -20,9 +20,17 @@ import yaml
 from kube.objects import Manifest
 from standalone.apiserver.kinds.resources import BUILTIN_RESOURCES
 from standalone.resource import Resource
-from tests.helm.chart import ALL_DISABLED, ALL_ENABLED, PROVIDERS, names, only_providers
+from tests.helm.chart import (
+    ALL_DISABLED,
+    ALL_ENABLED,
+    FOREIGN_KINDS,
+    PROVIDERS,
+    foreign_definition,
+    names,
+    only_providers,
+)
+from tests.helm.combinations import ROWS, rendered
 from tests.helm.rbac_proxy import background_loop
-from tests.helm.test_consistency import ROWS, rendered
 from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.kubectl.command import Command
 from tools.chart import BIN, CHART, KUSTOMIZE, NAMESPACE, render
@@ -40,12 +48,6 @@ EXTRA_KINDS = (
     ("admissionregistration.k8s.io", "ValidatingAdmissionPolicy", "validatingadmissionpolicies", False),
     ("admissionregistration.k8s.io", "ValidatingAdmissionPolicyBinding", "validatingadmissionpolicybindings", False),
 )
-FOREIGN = (
-    ("cert-manager.io", "Certificate", "certificates"),
-    ("cert-manager.io", "Issuer", "issuers"),
-    ("monitoring.coreos.com", "ServiceMonitor", "servicemonitors"),
-    ("monitoring.coreos.com", "PrometheusRule", "prometheusrules"),
-)
 
 
 def extra_kind(group: str, kind: str, plural: str, namespaced: bool) -> Resource:
@@ -59,22 +61,6 @@ def extra_kind(group: str, kind: str, plural: str, namespaced: bool) -> Resource
         list_kind=f"{kind}List",
         namespaced=namespaced,
     )
-
-
-def foreign_definition(group: str, kind: str, plural: str) -> dict[str, object]:
-    schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
-    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
-    return {
-        "apiVersion": "apiextensions.k8s.io/v1",
-        "kind": "CustomResourceDefinition",
-        "metadata": {"name": f"{plural}.{group}"},
-        "spec": {
-            "group": group,
-            "scope": "Namespaced",
-            "names": {"plural": plural, "singular": kind.lower(), "kind": kind},
-            "versions": [version],
-        },
-    }
 
 
 @pytest.fixture(scope="module")
@@ -112,7 +98,7 @@ def home(server: tuple[str, str], tmp_path_factory: pytest.TempPathFactory) -> P
 @pytest.fixture(scope="module")
 def kubectl(home: Path) -> Command:
     command = Command(BIN / "kubectl", home)
-    foreign = [foreign_definition(*each) for each in FOREIGN]
+    foreign = [foreign_definition(*each) for each in FOREIGN_KINDS]
     command.ok("apply", "-f", "-", stdin=yaml.safe_dump_all(foreign))
     wanted = [f"crd/{each['metadata']['name']}" for each in foreign]  # type: ignore[index] # manifests are untyped
     command.ok("wait", "--for=condition=Established", *wanted, "--timeout=20s")

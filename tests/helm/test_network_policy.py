@@ -9,8 +9,7 @@ from typing import Any
 import pytest
 
 from kube.objects import Manifest
-from tests.helm.chart import find_object, only_providers
-from tests.helm.test_console import GROUPS
+from tests.helm.chart import CONSOLE_GROUPS, find_object, only_providers
 from tools.chart import render
 
 pytestmark = pytest.mark.slow
@@ -136,7 +135,7 @@ def test_extra_rules_allow_additional_traffic(component: str) -> None:
 
 @pytest.mark.parametrize("component", LABELS)
 def test_cluster_dns_of_openshift_is_reachable(component: str) -> None:
-    manifests = render(*only_providers("hosted"), ON, *GROUPS, "updateGateway.enabled=true")
+    manifests = render(*only_providers("hosted"), ON, *CONSOLE_GROUPS, "updateGateway.enabled=true")
     for protocol in ("UDP", "TCP"):
         assert allowed(manifests, component, "egress", Peer(namespace="openshift-dns"), 5353, protocol)
         assert not allowed(manifests, component, "egress", Peer(namespace="shop"), 5353, protocol)

@@ -10,32 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.helm.chart import ALL_DISABLED, PROVIDERS, find_object, names, only_providers
+from tests.helm.chart import PROVIDERS, RBAC_CASES, find_object, names, only_providers
 from tests.helm.rbac import Permission, granted_permissions
 from tools.chart import NAMESPACE, render
 
 pytestmark = pytest.mark.slow
 
 GOLDEN = Path(__file__).parent / "permissions"
-CASES = {
-    "default": (),
-    "nothing": ALL_DISABLED,
-    "route53": only_providers("route53"),
-    "route53-without-conversion": (
-        *only_providers("route53"),
-        "providers.route53.endpoint.conversionAPI.enabled=false",
-    ),
-    "cloudflare": only_providers("cloudflare"),
-    "rfc2136": only_providers("rfc2136"),
-    "webhook": only_providers("webhook"),
-    "external": only_providers("external"),
-    "hosted": only_providers("hosted"),
-    "hosted-in-one-namespace": (*only_providers("hosted"), "providers.hosted.server.watchNamespace=zones"),
-    "without-webhook": ("webhook.service.enabled=false",),
-    "gateways": (*ALL_DISABLED, "endpoint.gatewaySource.enabled=true"),
-    "update-gateway": (*ALL_DISABLED, "updateGateway.enabled=true", "updateGateway.namespaces.shop={acme-tsig}"),
-    "everything": (*only_providers(*PROVIDERS), "endpoint.gatewaySource.enabled=true"),
-}
 SNAPSHOTS = "hosted.dns.appthrust.io"
 
 
@@ -43,12 +24,12 @@ def permissions(account: str, *settings: str) -> frozenset[Permission]:
     return granted_permissions(render(*settings), account)
 
 
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.parametrize("case", RBAC_CASES)
 def test_permissions_match_golden_files(case: str) -> None:
     lines = [
         f"{account}: {permission}"
         for account in ("dns-api-manager", "dns-api-server", "dns-api-update-gateway")
-        for permission in sorted(map(str, permissions(account, *CASES[case])))
+        for permission in sorted(map(str, permissions(account, *RBAC_CASES[case])))
     ]
     text = "".join(f"{line}\n" for line in lines)
     golden = GOLDEN / f"{case}.txt"
@@ -102,7 +83,7 @@ def test_dnssec_adds_only_manager_access_to_secrets_in_the_key_namespace() -> No
 
 
 def test_manager_cannot_write_hosted_zone_status() -> None:
-    everything = permissions("dns-api-manager", *CASES["everything"])
+    everything = permissions("dns-api-manager", *RBAC_CASES["everything"])
     assert not any(each.resource == "hostedzones/status" for each in everything)
 
 
@@ -114,17 +95,17 @@ def test_disabled_provider_has_no_permissions(name: str) -> None:
     )
 
 
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.parametrize("case", RBAC_CASES)
 def test_roles_have_no_wildcards_or_privilege_escalation(case: str) -> None:
     for account in ("dns-api-manager", "dns-api-server"):
-        for permission in permissions(account, *CASES[case]):
+        for permission in permissions(account, *RBAC_CASES[case]):
             assert "*" not in (permission.group, permission.resource, permission.verb)
             assert permission.verb not in {"escalate", "bind", "impersonate", "deletecollection"}
             assert permission.group != "rbac.authorization.k8s.io"
 
 
 def test_user_roles_are_disabled_by_default() -> None:
-    assert names(render(*CASES["everything"]), "ClusterRole") == {"dns-api-manager", "dns-api-server"}
+    assert names(render(*RBAC_CASES["everything"]), "ClusterRole") == {"dns-api-manager", "dns-api-server"}
 
 
 def test_aggregated_roles_cannot_write_policy_or_controller_objects() -> None:

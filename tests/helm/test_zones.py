@@ -10,13 +10,12 @@ import yaml
 from controllers.api.provider import Provider, parse_provider
 from controllers.core.webhook.handler import AdmissionHandlers, NullReader
 from controllers.registry import REGISTRATIONS
-from kube.objects import Manifest
-from tests.helm.chart import find_object, names
+from tests.helm.chart import find_object, names, parse_manifests, template_values
 from tests.helm.documented import PRESETS, documented_values, documented_views
 from tests.helm.rbac import Permission, granted_permissions
 from tests.readme.shell import read_page
-from tests.standalone.kubectl.command import Command, Result
-from tools.chart import BIN, CHART, NAMESPACE
+from tests.standalone.kubectl.command import Result
+from tools.chart import CHART, NAMESPACE
 from tools.chart_files import NO_PRUNE_ANNOTATIONS
 
 DERIVED_DOMAINS = (
@@ -43,16 +42,6 @@ def template(home: Path, preset: str, *entries: str) -> Result:
     return template_values(home, preset, values)
 
 
-def template_values(home: Path, preset: str, values: Manifest) -> Result:
-    arguments = ("template", "dns-api", str(CHART), f"--values={CHART}/values-{preset}.yaml", "--values=-")
-    return Command(BIN / "helm", home, NAMESPACE).run(*arguments, stdin=yaml.safe_dump(values))
-
-
-def parse(result: Result) -> list[Manifest]:
-    assert (result.code, result.stderr) == (0, "")
-    return [each for each in yaml.load_all(result.stdout, Loader=yaml.CSafeLoader) if each]
-
-
 @pytest.mark.parametrize(
     ("preset", "zones", "count"),
     [
@@ -64,7 +53,7 @@ def parse(result: Result) -> list[Manifest]:
     ],
 )
 async def test_declared_objects_are_valid_and_kept(tmp_path: Path, preset: str, zones: str, count: int) -> None:
-    manifests = parse(template(tmp_path, preset, zones))
+    manifests = parse_manifests(template(tmp_path, preset, zones))
     webhooks = find_object(manifests, "ValidatingWebhookConfiguration", "dns-api")["webhooks"]
     lenient = {each["clientConfig"]["service"]["path"] for each in webhooks if each["failurePolicy"] == "Ignore"}
     handlers = AdmissionHandlers(BuiltInProviders(), [kind for each in REGISTRATIONS for kind in each.kinds])
@@ -84,7 +73,7 @@ async def test_declared_objects_are_valid_and_kept(tmp_path: Path, preset: str, 
 
 @pytest.mark.parametrize("preset", ["route53", "cloudflare"])
 def test_quick_start_is_one_pod_whose_policy_covers_every_kind(tmp_path: Path, preset: str) -> None:
-    manifests = parse(template_values(tmp_path, preset, yaml.safe_load(documented_values(preset))))
+    manifests = parse_manifests(template_values(tmp_path, preset, yaml.safe_load(documented_values(preset))))
     assert [each["spec"]["replicas"] for each in manifests if each["kind"] == "Deployment"] == [1]
     kinds = {each["kind"] for each in manifests}
     assert kinds.isdisjoint({"ValidatingWebhookConfiguration", "APIService", "Certificate", "Issuer"})
@@ -96,7 +85,7 @@ def test_quick_start_is_one_pod_whose_policy_covers_every_kind(tmp_path: Path, p
 
 @pytest.mark.parametrize("guard", ["null", "{}", "{maxPercent: 20, minRecords: 0}"])
 def test_change_guard_is_set_on_the_class(tmp_path: Path, guard: str) -> None:
-    manifests = parse(template(tmp_path, "route53", f"changeGuard: {guard}"))
+    manifests = parse_manifests(template(tmp_path, "route53", f"changeGuard: {guard}"))
     assert find_object(manifests, "ZoneClass", "route53")["spec"].get("changeGuard") == yaml.safe_load(guard)
 
 
@@ -120,7 +109,7 @@ SELECTOR = "sources: {select: [{ingressClasses: [internal, nginx]}]}"
 def test_owner_id_decides_whether_ownership_is_tracked(
     tmp_path: Path, preset: str, zones: str, owner: str | None
 ) -> None:
-    (zone_class,) = (each for each in parse(template(tmp_path, preset, zones)) if each["kind"] == "ZoneClass")
+    (zone_class,) = (each for each in parse_manifests(template(tmp_path, preset, zones)) if each["kind"] == "ZoneClass")
     expected = {"mode": "Snapshot", "ownerID": owner} if owner else None
     assert zone_class["spec"]["parameters"].get("ownership") == expected
 
@@ -135,14 +124,16 @@ def test_owner_id_decides_whether_ownership_is_tracked(
 )
 def test_domain_below_another_is_delegated(tmp_path: Path, settings: str, expected: set[str]) -> None:
     domains = "domains: [{name: dev.a.test}, {name: a.test}, {name: data.test}]"
-    zones = [each for each in parse(template(tmp_path, "route53", domains + settings)) if each["kind"] == "Zone"]
+    zones = [
+        each for each in parse_manifests(template(tmp_path, "route53", domains + settings)) if each["kind"] == "Zone"
+    ]
     assert {each["spec"]["domainName"] for each in zones if "delegation" in each["spec"]} == expected
 
 
 def test_settings_of_a_domain_apply_only_to_it(tmp_path: Path) -> None:
     own = "zoneID: Z1, allowedRecordSets: [], sources: {excludeNetworks: [private]}"
     own += ", moves: [{zoneClassRef: {name: next}, provider: {name: hosted.dns.appthrust.io, version: v1alpha1}}]"
-    manifests = parse(template(tmp_path, "route53", f"domains: [{{name: a.test, {own}}}, {{name: b.test}}]"))
+    manifests = parse_manifests(template(tmp_path, "route53", f"domains: [{{name: a.test, {own}}}, {{name: b.test}}]"))
     first, second = (find_object(manifests, "Zone", name) for name in ("a.test", "b.test"))
     assert first["spec"]["adoption"] == {"hostedZoneId": "Z1"}
     assert first["spec"]["allowedRecordSets"] == []
@@ -220,7 +211,7 @@ def test_invalid_values_are_rejected_by_name(tmp_path: Path, preset: str, zones:
 @pytest.mark.slow
 def test_catalog_reverse_and_include_reach_the_zone(tmp_path: Path) -> None:
     entry = f"sources: {{select: [{{}}]}}, domains: [{DERIVED_DOMAINS}, {{name: a.test}}]"
-    manifests = parse(template(tmp_path, "hosted", entry))
+    manifests = parse_manifests(template(tmp_path, "hosted", entry))
     specs = {each["metadata"]["name"]: each["spec"] for each in manifests if each["kind"] == "Zone"}
     assert specs["catalog.a.test"]["catalog"] is True
     assert specs["catalog.a.test"].keys().isdisjoint({"allowedRecordSets", "sources", "delegation"})
@@ -238,7 +229,9 @@ def with_hosted_values(home: Path, hosted: str, *entries: str) -> Result:
 
 def test_address_pins_the_service_of_its_group_and_is_the_glue(tmp_path: Path) -> None:
     lan = "name: lan, address: '2001:db8::53', parameters: {serverGroup: lan}"
-    manifests = parse(with_hosted_values(tmp_path, "serverGroups: {lan: {}, idle: {}}", "address: 192.0.2.53", lan))
+    manifests = parse_manifests(
+        with_hosted_values(tmp_path, "serverGroups: {lan: {}, idle: {}}", "address: 192.0.2.53", lan)
+    )
     for suffix, zone_class, address in (("", "hosted", "192.0.2.53"), ("-group-lan", "lan", "2001:db8::53")):
         service = find_object(manifests, "Service", f"dns-api-server{suffix}")["spec"]
         assert (service["type"], service["loadBalancerIP"]) == ("LoadBalancer", address)
@@ -258,7 +251,7 @@ def test_address_pins_the_service_of_its_group_and_is_the_glue(tmp_path: Path) -
     ],
 )
 def test_address_is_not_given_to_other_servers(tmp_path: Path, servers: str, addresses: list[object]) -> None:
-    manifests = parse(template(tmp_path, "hosted", f"parameters: {{nameServers: [{servers}]}}"))
+    manifests = parse_manifests(template(tmp_path, "hosted", f"parameters: {{nameServers: [{servers}]}}"))
     found = find_object(manifests, "ZoneClass", "hosted")["spec"]["parameters"]["nameServers"]
     assert [each.get("addresses") for each in found] == addresses
 
@@ -266,7 +259,9 @@ def test_address_is_not_given_to_other_servers(tmp_path: Path, servers: str, add
 @pytest.mark.slow
 @pytest.mark.parametrize("service", ["clusterIP: 10.0.0.53", "externalIPs: [10.0.0.53]"])
 def test_service_that_has_the_address_needs_no_load_balancer(tmp_path: Path, service: str) -> None:
-    manifests = parse(with_hosted_values(tmp_path, f"server: {{service: {{{service}}}}}", "address: 10.0.0.53"))
+    manifests = parse_manifests(
+        with_hosted_values(tmp_path, f"server: {{service: {{{service}}}}}", "address: 10.0.0.53")
+    )
     assert find_object(manifests, "Service", "dns-api-server")["spec"]["type"] == "ClusterIP"
 
 
@@ -308,7 +303,7 @@ def test_transfer_key_needs_a_secret_in_its_group(
 
 def test_documented_views_have_their_own_class_and_sources(tmp_path: Path) -> None:
     values = yaml.safe_load(documented_views())
-    manifests = parse(template_values(tmp_path, "cloudflare", values))
+    manifests = parse_manifests(template_values(tmp_path, "cloudflare", values))
     zones = [find_object(manifests, "Zone", name)["spec"] for name in ("example.com", "example.com-lan")]
     assert [each["zoneClassRef"]["name"] for each in zones] == ["cloudflare", "lan"]
     assert [each["sources"] for each in zones] == [each["sources"] for each in values["zones"]]
@@ -317,7 +312,7 @@ def test_documented_views_have_their_own_class_and_sources(tmp_path: Path) -> No
 @pytest.mark.slow
 def test_second_account_is_installed_before_a_manager_runs(tmp_path: Path) -> None:
     second = "name: dev, identity: {accountID: '222222222222'}, domains: [{name: dev.example.com}]"
-    manifests = parse(template(tmp_path, "route53", "", second))
+    manifests = parse_manifests(template(tmp_path, "route53", "", second))
     assert find_object(manifests, "Route53Identity", "dev")["spec"]["accountID"] == "222222222222"
     assert find_object(manifests, "ZoneClass", "dev")["spec"]["identityRef"] == {"name": "dev"}
     assert "delegation" in find_object(manifests, "Zone", "dev.example.com-dev")["spec"]
@@ -332,7 +327,7 @@ def test_second_account_is_installed_before_a_manager_runs(tmp_path: Path) -> No
 @pytest.mark.slow
 def test_internal_child_is_not_delegated_in_a_public_parent(tmp_path: Path) -> None:
     lan = "provider: rfc2136, identity: {server: 10.0.0.1, unsigned: true}, domains: [{name: lan.example.com}]"
-    manifests = parse(template(tmp_path, "route53", "provider: route53", lan))
+    manifests = parse_manifests(template(tmp_path, "route53", "provider: route53", lan))
     assert "delegation" not in find_object(manifests, "Zone", "lan.example.com")["spec"]
 
 
@@ -362,7 +357,7 @@ def test_manager_reads_only_the_secrets_that_the_values_name(tmp_path: Path) -> 
     public["provider"] = "cloudflare"
     identity = {"server": "10.0.0.1", "tsig": {"keyName": "k", "secretRef": {"name": "bind", "key": "secret"}}}
     values["zones"].append(public | {"provider": "rfc2136", "identity": identity, "domains": [{"name": "lan.test"}]})
-    granted = granted_permissions(parse(template_values(tmp_path, "cloudflare", values)), "dns-api-manager")
+    granted = granted_permissions(parse_manifests(template_values(tmp_path, "cloudflare", values)), "dns-api-manager")
     expected = {Permission("", "secrets", "get", NAMESPACE, name) for name in ("cloudflare", "bind")}
     assert {each for each in granted if each.resource == "secrets"} == expected
 
@@ -371,7 +366,7 @@ def test_manager_reads_only_the_secrets_that_the_values_name(tmp_path: Path) -> 
 @pytest.mark.parametrize("preset", PRESETS)
 def test_preset_without_zones_gives_access_to_no_secret(tmp_path: Path, preset: str) -> None:
     values = {"providers": {"rfc2136": {"enabled": True}}, "zones": []}
-    granted = granted_permissions(parse(template_values(tmp_path, preset, values)), "dns-api-manager")
+    granted = granted_permissions(parse_manifests(template_values(tmp_path, preset, values)), "dns-api-manager")
     assert [each for each in granted if each.resource == "secrets"] == []
 
 

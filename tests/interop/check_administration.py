@@ -20,11 +20,13 @@ import pytest_asyncio
 from playwright.async_api import Page
 
 from tests.cli.command import Cli, spawn
-from tests.cli.console.test_browser import User, browser, page  # noqa: F401 - fixtures
+from tests.cli.console.browser import User, browser, page
 from tests.server.transfer.daemon import ALGORITHM, KEY_LINE, KEY_NAME, SECRET, Role, run_daemon
 from tests.support.name_servers import HOST
 from tools.polling import poll_until
 from tools.ports import free_port
+
+__all__ = ["browser", "page"]
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")  # The browser belongs to that loop.
 
@@ -128,7 +130,7 @@ async def test_command_line(lab: Lab) -> None:
     await lab.expect(f"{COPY} SOA", "REFUSED")
 
 
-async def test_console(lab: Lab, page: Page) -> None:  # noqa: F811 - a fixture
+async def test_console(lab: Lab, page: Page) -> None:
     user = User(page, (HOST, lab.port), ZONE)
 
     async def look(name: str, text: str) -> None:

@@ -20,7 +20,7 @@ from kube.config import connect
 from operations.diagnose.audit import list_findings
 from operations.read.reader import Reader
 from tests.cli.command import Cli
-from tests.interop.check_dnssec import answers, run
+from tests.interop.signed_network import answers, run
 from tests.product.product import ROOT, Product
 from tests.server.client import DnsClient
 from tests.support.name_servers import ThirdPartyServer

@@ -13,19 +13,17 @@ from typing import Any
 import pytest
 
 from tests.interop.kea import run_kea
+from tests.interop.recipes import DHCP, DHCP_SETTINGS, GUIDE, dig, wait_until_registered
 from tests.readme.shell import Shell, code_blocks, read_page, read_section
-from tests.readme.test_readme import run_bind, run_up
+from tests.readme.tutorials import run_bind, run_up
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.conda_tools import PREFIX
 from tools.polling import poll_until
 from tools.ports import free_port
 from tools.process import ROOT
 
-GUIDE = "docs/guides/update-keys.md"
-DHCP = read_section(GUIDE, "DHCP servers")
 ROUTER = read_section(GUIDE, "Routers")
 TERRAFORM = read_section(GUIDE, "Terraform and OpenTofu")
-DHCP_SETTINGS = json.loads(code_blocks(DHCP, "json")[0])
 IMPORTED_LEASES = {"laptop": "192.0.2.101", "phone": "192.0.2.102"}
 MOVED_LEASES = {"laptop": "192.0.2.103", "tablet": "192.0.2.102"}
 """The laptop moves to another address, and a new client gets the one that the phone had."""
@@ -82,10 +80,6 @@ def move_from_bind(shell: Shell) -> None:
             shell.ok(f"dns-api verify {zone} --server 127.0.0.1:{port}")
 
 
-def dig(shell: Shell, question: str) -> list[str]:
-    return shell.ok(f"dig +short @127.0.0.1 -p 5353 {question}").splitlines()
-
-
 def stored_versions(shell: Shell) -> str:
     kinds = "recordsets,updatekeys,hostedzones"
     return shell.ok(f"kubectl get {kinds} -o jsonpath='{{.items[*].metadata.generation}} {{..recentUpdates}}'")
@@ -126,13 +120,6 @@ def test_ddclient_and_inadyn_use_dyndns2(shell: Shell, dyndns_port: int) -> None
             assert "nochg" in run(shell, config, address)
             assert stored_versions(shell) == before
         assert {kind: dig(shell, f"home.example.org {kind}")[0] for kind in addresses} == addresses
-
-
-def wait_until_registered(shell: Shell, leases: dict[str, str]) -> None:
-    questions = " ".join(f"{name}.lan.example.org A -x {address}" for name, address in leases.items())
-    expected = [each for name, address in leases.items() for each in (address, f"{name}.lan.example.org.")]
-    poll_until(lambda: dig(shell, questions) == expected, "all A and PTR records", limit_s=20)
-    shell.ok("kubectl wait recordsets --all --for=condition=Programmed")
 
 
 @pytest.fixture

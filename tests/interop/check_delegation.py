@@ -22,32 +22,30 @@ import dns.update
 from controllers.api.group import RECONCILE_REQUEST
 from tests.cli.command import Cli
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY, KEY_NAME, SECRET
-from tests.interop.check_dnssec import answers, resolve, run
-from tests.interop.check_move import start
+from tests.interop.daemons import (
+    BIND,
+    HOSTED,
+    KNOT,
+    NEW_BIND,
+    ON_BIND,
+    ON_KNOT,
+    OURS,
+    PRIVATE_ROOT,
+    RESOLVER,
+    TOP,
+    TTL_S,
+    start_knot,
+    start_unbound,
+    write_zone,
+)
+from tests.interop.signed_network import answers, resolve, run
 from tests.product.product import ROOT, Product
 from tests.server.client import DnsClient
 from tests.support.name_servers import ThirdPartyServer
 from tests.support.objects import to_yaml
 from tools.polling import poll_until
 
-TOP, KNOT, OURS, BIND, RESOLVER, NEW_BIND = (DnsClient(f"127.0.1.{host}", 53) for host in range(1, 7))
-PRIVATE_ROOT, ON_KNOT, HOSTED, ON_BIND = "corp", "one.corp", "two.one.corp", "three.two.one.corp"
 LEVELS = (ON_KNOT, HOSTED, ON_BIND)
-TTL_S = 2
-
-
-def write_zone(folder: Path, server: DnsClient) -> None:
-    folder.mkdir()
-    text = f"$TTL {TTL_S}\n@ SOA ns1 hostmaster 1 60 60 600 {TTL_S}\n@ NS ns1\nns1 A {server.host}\nwww A 192.0.2.1\n"
-    (folder / "zone").write_text(text)
-
-
-def start_knot(stack: ExitStack, folder: Path, server: DnsClient, domain: str) -> None:
-    write_zone(folder, server)
-    knot = ThirdPartyServer("knot", folder, server.port, server.host)
-    config = knot.updatable_configuration({domain: folder / "zone"}, KEY)
-    stack.enter_context(knot.running(f"{config}    dnssec-signing: on\n"))
-    poll_until(lambda: bool(answers(server, domain, "DNSKEY")), f"the keys of {domain}", 30)
 
 
 def start_bind(stack: ExitStack, folder: Path) -> None:
@@ -61,17 +59,6 @@ def start_bind(stack: ExitStack, folder: Path) -> None:
         allow-update {{ key "{KEY_NAME}"; }}; allow-transfer {{ key "{KEY_NAME}"; }}; }};
     """
     stack.enter_context(bind.running(config))
-
-
-def start_unbound(stack: ExitStack, folder: Path) -> None:
-    key = next(each for each in answers(TOP, PRIVATE_ROOT, "DNSKEY")[0] if each.flags == 257)
-    config = (
-        f'server:\n interface: {RESOLVER.host}\n username: ""\n chroot: ""\n pidfile: ""\n use-syslog: no\n'
-        f' trust-anchor: "{PRIVATE_ROOT}. IN DNSKEY {key}"\n do-not-query-localhost: no\n do-ip6: no\n'
-        f" directory: {folder}\n val-bogus-ttl: 1\n log-servfail: yes\n val-log-level: 2\n"
-        f'stub-zone:\n name: "{PRIVATE_ROOT}."\n stub-addr: {TOP.host}\n'
-    )
-    start(stack, folder, config, "unbound", "-d")
 
 
 def hosted_class(name_server: str) -> str:

@@ -2,51 +2,21 @@
 
 from __future__ import annotations
 
-import socket
-import subprocess
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 
 from kube.config import connect
-from tests.interop.check_dnssec import resolve
+from tests.interop.daemons import CLOCK_DOMAIN, unbound
+from tests.interop.signed_network import resolve
 from tests.product.claim import claim
+from tests.product.commands import run_cli
 from tests.product.dnssec.signed import signed_class, until_phase, until_status
 from tests.product.harness import Harness
 from tests.product.product import ENTRY, Product
-from tests.product.test_restore import run_cli
-from tests.server.client import DnsClient
 from tests.support.objects import zone
-from tests.support.requirements import require
-from tools.polling import poll_until
-from tools.ports import free_port
 
-DOMAIN = "clock.example"
 LIBFAKETIME = "/usr/$LIB/faketime/libfaketimeMT.so.1"  # The dynamic loader expands $LIB.
-
-
-def _is_listening(server: DnsClient) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex((server.host, server.port)) == 0
-
-
-@contextmanager
-def unbound(folder: Path, server: DnsClient, ds: str) -> Iterator[DnsClient]:
-    """Run a resolver that trusts a DS record and caches nothing, so that every answer is validated anew."""
-    resolver = DnsClient("127.0.0.1", free_port())
-    (config := folder / "unbound.conf").write_text(
-        f'server:\n interface: 127.0.0.1@{resolver.port}\n username: ""\n chroot: ""\n pidfile: ""\n use-syslog: no\n'
-        f' do-not-query-localhost: no\n do-ip6: no\n cache-max-ttl: 0\n trust-anchor: "{DOMAIN}. DS {ds}"\n'
-        f"stub-zone:\n name: .\n stub-addr: {server.host}@{server.port}\n"
-        f"stub-zone:\n name: {DOMAIN}\n stub-addr: {server.host}@{server.port}\n"
-    )
-    with subprocess.Popen([require("unbound"), "-d", "-c", config]) as process:
-        try:
-            poll_until(lambda: _is_listening(resolver), "Unbound", 60)
-            yield resolver
-        finally:
-            process.kill()
 
 
 def reports_clock(status: Mapping[str, object], *, is_wrong: bool) -> bool:
@@ -70,8 +40,8 @@ async def test_zone_validates_during_and_after_clock_errors(tmp_path: Path) -> N
     product.start()
     try:
         async with connect(product.kubeconfig) as client:
-            harness = Harness(client, product.dns, "default", DOMAIN)
-            for manifest in (signed_class(harness), zone(DOMAIN)):
+            harness = Harness(client, product.dns, "default", CLOCK_DOMAIN)
+            for manifest in (signed_class(harness), zone(CLOCK_DOMAIN)):
                 await harness.apply(manifest)
             (ds,) = (await until_phase(harness, "WaitingForDS"))["ds"]
             with unbound(tmp_path, product.dns, ds) as resolver:
@@ -80,7 +50,7 @@ async def test_zone_validates_during_and_after_clock_errors(tmp_path: Path) -> N
                     await until_status(harness, partial(reports_clock, is_wrong=offset != "+0"))
                     await harness.publish(claim(f"host{number}", "A", "192.0.2.1"))
                     for name in ("host0", f"host{number}", "missing"):
-                        assert resolve(resolver, f"{name}.{DOMAIN}", "A") == "secure", offset
+                        assert resolve(resolver, f"{name}.{CLOCK_DOMAIN}", "A") == "secure", offset
             doctor = (await run_cli(product, "doctor", "--all")).stdout
             assert "serves 1 zone" in doctor
             assert "fails DNSSEC validation" not in doctor

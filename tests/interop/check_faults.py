@@ -28,9 +28,8 @@ import pytest
 from server.credential import JOIN_VARIABLE
 from tests.cli.command import Cli
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY, KEY_NAME, SECRET
-from tests.interop.check_delegation import start_knot
-from tests.interop.check_dnssec import answers, run
-from tests.interop.check_move import start
+from tests.interop.daemons import start, start_knot
+from tests.interop.signed_network import answers, run
 from tests.product.product import ENTRY, ROOT, Product
 from tests.server.client import DnsClient
 from tests.support.objects import PROVIDER, manifest, to_yaml

@@ -13,22 +13,14 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.interop.check_second_server import DNS_API, TIMEOUT_S, Machine, two_machines
+from tests.interop.machines import DNS_API, TIMEOUT_S, Machine, two_machines
+from tests.interop.recipes import CLUSTER_DNS, CLUSTER_SERVER, UPSTREAM, documented
 from tools.conda_tools import PREFIX, download_or_exit
 from tools.polling import poll_until
-from tools.process import ROOT
 
 COREDNS = "coredns==1.8.4"
 HOME_SERVER, INTERNAL_SERVER, ROUTER = "192.0.2.53", "192.0.2.54", "192.0.2.1"
-CLUSTER_SERVER, CLUSTER_DNS, UPSTREAM = "10.96.0.53", "10.96.0.10", "10.96.0.99"
 BALANCER, BALANCER_ADDRESS = "lb.example.org", "10.20.0.7"
-
-
-def documented(page: str, start: str) -> str:
-    """Return the code block of a documentation page that begins with `start`."""
-    blocks: list[str] = re.findall(r"^```\w+\n(.*?)^```", (ROOT / "docs" / page).read_text(), re.DOTALL | re.MULTILINE)
-    (block,) = (each for each in blocks if each.startswith(start))
-    return block
 
 
 @dataclass(frozen=True)

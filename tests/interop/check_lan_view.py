@@ -30,7 +30,7 @@ from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.helm.chart import container
 from tests.helm.documented import documented_views
 from tests.helm.rbac_proxy import background_loop
-from tests.interop.check_forwarders import CLUSTER_SERVER, documented
+from tests.interop.recipes import CLUSTER_SERVER, documented
 from tests.product.product import Product
 from tests.standalone.kubectl.command import Command
 from tests.support.objects import new_namespace

@@ -32,7 +32,8 @@ from kube.config import connect
 from tests.cli.command import Cli
 from tests.cli.leaving import DOMAIN, ZONE_TEXT, import_from_server
 from tests.controllers.providers.rfc2136.servers import KEY_NAME, SECRET
-from tests.interop.check_dnssec import answers, run
+from tests.interop.daemons import start
+from tests.interop.signed_network import answers, run
 from tests.product.product import ROOT, Product
 from tests.server.client import DnsClient
 from tests.simulation.cluster import Object
@@ -46,11 +47,6 @@ TTL_S = 5
 ZONE, REVERSE = f"default/{DOMAIN}", "2.0.192.in-addr.arpa"
 HOSTED = provider_ref("hosted")
 TSIG_KEY = f'key "{KEY_NAME}" {{ algorithm hmac-sha256; secret "{SECRET}"; }};'
-
-
-def start(stack: ExitStack, folder: Path, config: str, *command: str) -> None:
-    (path := folder / f"{command[0]}.conf").write_text(config)
-    stack.callback(stack.enter_context(subprocess.Popen([*command, "-c", path], cwd=folder)).kill)
 
 
 def start_bind(

@@ -22,7 +22,7 @@ from bench.external_dns import find_binary
 from controllers.apps.update.powerdns import ROUTES
 from tests.interop.pebble import certificate_names, run_pebble
 from tests.readme.shell import Shell, code_blocks, read_section
-from tests.readme.test_readme import run_up
+from tests.readme.tutorials import run_up
 from tests.support.requirements import require
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.polling import poll_until

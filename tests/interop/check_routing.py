@@ -20,10 +20,10 @@ import dns.flags
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from tests.interop.check_dnssec import DOMAIN, OURS, SECONDARY, VIA_OURS, VIA_SECONDARY, Network, run_network
+from tests.interop.signed_network import DOMAIN, OURS, SECONDARY, VIA_OURS, VIA_SECONDARY, Network, run_network
 from tests.product.claim import claim
+from tests.product.harness import routed
 from tests.product.product import ROOT
-from tests.product.test_routing import routed
 from tests.server.client import DnsClient
 from tools.polling import poll_until
 

@@ -15,8 +15,8 @@ import dns.flags
 import pytest
 
 from tests.cli.command import Cli
-from tests.interop.check_delegation import PRIVATE_ROOT, RESOLVER, TOP, start_unbound
-from tests.interop.check_dnssec import resolve
+from tests.interop.daemons import PRIVATE_ROOT, RESOLVER, TOP, start_unbound
+from tests.interop.signed_network import resolve
 from tests.product.product import ROOT, Product
 from tests.support.objects import to_yaml
 from tools.polling import poll_until

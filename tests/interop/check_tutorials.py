@@ -14,7 +14,7 @@ from tests.cluster.installation import Installation, is_rbac
 from tests.cluster.product import ClusterProduct
 from tests.interop.pebble import certificate_names, run_pebble
 from tests.readme.shell import Shell, code_blocks, read_page
-from tests.readme.test_readme import apply_tutorial_zone, follow_home_lab, run_up
+from tests.readme.tutorials import apply_tutorial_zone, follow_home_lab, run_up
 from tools.chart import render
 from tools.control_plane import binary_dir
 from tools.polling import poll_until

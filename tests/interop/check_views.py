@@ -23,16 +23,15 @@ from bench.external_dns import find_binary
 from controllers.api.group import ZONE_CLASSES
 from controllers.apps.source.ingress import INGRESSES
 from tests.cli.command import Cli
-from tests.cli.console.test_server import sign_in
+from tests.cli.console.session import sign_in
 from tests.controllers.providers.route53 import harness as route53
-from tests.interop.check_dnssec import run
-from tests.interop.check_dnssec_clock import DOMAIN as SIGNED_DOMAIN
-from tests.interop.check_dnssec_clock import unbound
+from tests.interop.daemons import CLOCK_DOMAIN, unbound
 from tests.interop.external_dns.scenario import wait_until_equal
 from tests.interop.external_dns.workloads import DOMAIN, hosts, ingress, with_metadata
+from tests.interop.signed_network import run
 from tests.product.claim import zone_class
+from tests.product.commands import patch
 from tests.product.product import Product
-from tests.product.test_views import patch
 from tests.server.client import DnsClient
 from tests.support.objects import manifest
 from tools.polling import TIMEOUT_S, poll_until
@@ -65,16 +64,14 @@ def test_both_signed_views_validate_and_stay_apart(tmp_path: Path) -> None:
         resolvers, ds = {}, {}
         for name, server in servers.items():
             group = ["--server-group=internal"] if name == "internal" else []
-            cli.ok("zone", "create", SIGNED_DOMAIN, f"--name={name}", "--name-server=ns.example.net", *group)
+            cli.ok("zone", "create", CLOCK_DOMAIN, f"--name={name}", "--name-server=ns.example.net", *group)
             cli.ok("zone", "set", name, "--allow-transfer=127.0.0.1", "--yes")
             dnssec = {"parentServers": [f"{server.host}:{server.port}"]}
             patch(product, ZONE_CLASSES, name, {"spec": {"parameters": {"dnssec": dnssec}}})
             cli.ok("dnssec", "enable", name)
-            dnskeys = dns.query.tcp(
-                dns.message.make_query(SIGNED_DOMAIN, "DNSKEY"), server.host, TIMEOUT_S, server.port
-            )
+            dnskeys = dns.query.tcp(dns.message.make_query(CLOCK_DOMAIN, "DNSKEY"), server.host, TIMEOUT_S, server.port)
             (ksk,) = (each for each in dnskeys.answer[0] if each.flags == 257)
-            ds[name] = str(dns.dnssec.make_ds(f"{SIGNED_DOMAIN}.", ksk, "SHA256"))
+            ds[name] = str(dns.dnssec.make_ds(f"{CLOCK_DOMAIN}.", ksk, "SHA256"))
             (folder := tmp_path / name).mkdir()
             resolvers[name] = stack.enter_context(unbound(folder, server, ds[name]))
         assert ds["public"] != ds["internal"]
@@ -93,11 +90,11 @@ def test_both_signed_views_validate_and_stay_apart(tmp_path: Path) -> None:
         }
         for _ in range(2):
             for view, resolver in resolvers.items():
-                replies = [query(resolver, f"{name}.{SIGNED_DOMAIN}") for name in ("www", "vpn", "nas")]
+                replies = [query(resolver, f"{name}.{CLOCK_DOMAIN}") for name in ("www", "vpn", "nas")]
                 assert [addresses(each) for each in replies] == expected[view]
                 assert all(each.flags & dns.flags.AD for each in replies)
             for kind in ("AXFR", "IXFR=1", "ANY"):
-                output = run("dig", "@127.0.0.1", "-p", str(product.dns.port), SIGNED_DOMAIN, kind)
+                output = run("dig", "@127.0.0.1", "-p", str(product.dns.port), CLOCK_DOMAIN, kind)
                 assert "ANY" in kind or "203.0.113.7" in output
                 assert "10.0.0." not in output
                 assert "nas." not in output

@@ -19,8 +19,9 @@ from kube.errors import ConfigError, Unauthorized
 from kube.exec_plugin import PluginResult
 from kube.objects import ResourceRef
 from tests.kube.fake_api import FakeApi, error_response
+from tests.kube.kubeconfigs import data, kubeconfig
 from tests.kube.recording_api import RecordingApi, recording_api
-from tests.kube.test_config import THINGS, data, kubeconfig
+from tests.kube.things import THINGS
 from tools.polling import wait_until
 
 VERSION = "client.authentication.k8s.io/v1beta1"

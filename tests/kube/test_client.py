@@ -3,7 +3,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable
 from contextlib import aclosing
-from typing import Any
 
 import aiohttp
 import pytest
@@ -24,22 +23,10 @@ from kube.errors import (
 )
 from kube.fencing import set_leader_check
 from kube.http_transport import FencedRequest
-from kube.objects import ResourceRef
 from kube.transport import ClientConfig, config_with_token
 from tests.kube.fake_api import FakeApi, Request, error_response
+from tests.kube.things import COLLECTION, THINGS, thing
 from tests.kube.virtual_loop import eventually
-
-THINGS = ResourceRef("x.io", "v1", "things", "Thing")
-COLLECTION = "/apis/x.io/v1/things"
-
-
-def thing(name: str, **spec: Any) -> dict[str, Any]:
-    return {
-        "apiVersion": "x.io/v1",
-        "kind": "Thing",
-        "metadata": {"namespace": "ns", "name": name},
-        "spec": spec,
-    }
 
 
 async def test_client_creates_reads_updates_and_deletes(api: FakeApi, client: Client) -> None:

@@ -21,26 +21,9 @@ from cryptography.x509.oid import NameOID
 
 from kube.config import KubeconfigFiles, connect, find_files
 from kube.errors import ConfigError, Unauthorized, Unavailable
-from kube.objects import ResourceRef
 from tests.kube.fake_api import FakeApi, Request, error_response
-
-THINGS = ResourceRef("x.io", "v1", "things", "Thing")
-
-
-def kubeconfig(path: Path, server: str, user: dict[str, Any] | None = None, **cluster: Any) -> Path:
-    config = {
-        "apiVersion": "v1",
-        "kind": "Config",
-        "current-context": "main",
-        "clusters": [{"name": "c", "cluster": {"server": server, **cluster}}],
-        "users": [{"name": "u", "user": user or {}}],
-        "contexts": [
-            {"name": "main", "context": {"cluster": "c", "user": "u"}},
-            {"name": "anonymous", "context": {"cluster": "c"}},
-        ],
-    }
-    path.write_text(yaml.safe_dump(config))
-    return path
+from tests.kube.kubeconfigs import data, kubeconfig
+from tests.kube.things import THINGS
 
 
 async def seen(api: FakeApi, **options: Any) -> Request:
@@ -318,10 +301,6 @@ async def tls_url(tls: Tls) -> Any:
     await web.TCPSite(runner, "127.0.0.1", 0, ssl_context=context).start()
     yield f"https://127.0.0.1:{runner.addresses[0][1]}"
     await runner.cleanup()
-
-
-def data(path: Path) -> str:
-    return base64.b64encode(path.read_bytes()).decode()
 
 
 @pytest.mark.real_process  # The simulator skips TLS.

@@ -13,7 +13,8 @@ from kube.http_transport import HttpTransport
 from kube.objects import ObjectKey
 from kube.transport import ClientConfig
 from kube.workqueue import WorkQueue
-from tests.kube.test_informer import THINGS, thing
+from tests.kube.informers import thing
+from tests.kube.things import THINGS
 from tests.simulation.world import STEP_S
 
 

@@ -16,8 +16,9 @@ from kube.errors import Unreadable
 from kube.objects import MAX_METADATA_ENTRIES, ObjectMeta
 from kube.transport import ClientConfig
 from tests.kube.fake_api import FakeApi
-from tests.kube.test_informer import COLLECTION, THINGS, key, run_informer, thing
-from tests.kube.test_json import JSON
+from tests.kube.informers import key, run_informer, thing
+from tests.kube.strategies import JSON
+from tests.kube.things import COLLECTION, THINGS
 from tests.kube.virtual_loop import eventually
 
 

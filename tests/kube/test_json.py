@@ -4,15 +4,9 @@ import gc
 
 import pytest
 from hypothesis import given
-from hypothesis import strategies as st
 
 from kube.objects import dump_json, parse_json
-
-JSON = st.recursive(
-    st.none() | st.booleans() | st.integers(-(2**53), 2**53) | st.text(),
-    lambda inner: st.lists(inner) | st.dictionaries(st.text(), inner),
-    max_leaves=20,
-)
+from tests.kube.strategies import JSON
 
 
 @given(JSON)

@@ -32,7 +32,7 @@ from kube.transport import ClientConfig
 from kube.udp import UdpSocket
 from kube.watch import WatchScope, watch_from
 from tests.kube.fake_api import FakeApi, Request, error_response
-from tests.kube.test_client import COLLECTION, THINGS, thing
+from tests.kube.things import COLLECTION, THINGS, thing
 from tests.kube.virtual_loop import eventually
 from tests.spy import spy
 

@@ -14,7 +14,7 @@ from kube.errors import TooManyRequests, Unavailable
 from kube.fencing import set_leader_check
 from kube.leader_election import LeaderElector
 from tests.kube.fake_api import FakeApi, error_response
-from tests.kube.test_client import THINGS, thing
+from tests.kube.things import THINGS, thing
 
 
 def come_back(wait_s: int = 9, code: int = 429) -> web.Response:

@@ -11,9 +11,8 @@ from controllers.rbac import manager_permissions, server_permissions
 from kube.client import Client
 from operations.diagnose.doctor.rbac import check_rbac, parse_manager_flags
 from operations.diagnose.finding import Finding, Status
-from tests.helm.chart import container, find_object, only_providers
+from tests.helm.chart import RBAC_CASES, container, find_object, only_providers
 from tests.helm.rbac import Permission, granted_permissions
-from tests.helm.test_rbac import CASES
 from tests.kube.fake_api import FakeApi, Request, error_response
 from tests.kube.fake_api_fixtures import api, client
 from tools.chart import NAMESPACE, render
@@ -70,9 +69,9 @@ async def run_checks(client: Client) -> list[Finding]:
     return [each async for each in check_rbac(client, NAMESPACE)]
 
 
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.parametrize("case", RBAC_CASES)
 def test_required_manager_permissions_match_the_chart(case: str) -> None:
-    manifests = render(*CASES[case])
+    manifests = render(*RBAC_CASES[case])
     args = container(manifests, "manager")["args"]
     needed = {str(each) for each in manager_permissions(parse_manager_flags(args), NAMESPACE)}
     assert needed == {str(each) for each in granted_permissions(manifests, "dns-api-manager")}
@@ -80,7 +79,7 @@ def test_required_manager_permissions_match_the_chart(case: str) -> None:
 
 @pytest.mark.parametrize(("case", "namespace"), [("hosted", ""), ("hosted-in-one-namespace", "zones")])
 def test_required_server_permissions_match_the_chart(case: str, namespace: str) -> None:
-    given = granted_permissions(render(*CASES[case]), "dns-api-server")
+    given = granted_permissions(render(*RBAC_CASES[case]), "dns-api-server")
     assert {str(each) for each in server_permissions(namespace)} == {str(each) for each in given}
 
 

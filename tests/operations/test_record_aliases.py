@@ -4,33 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from operations.change.diff import compare_changes, format_rows
 from operations.change.occlusion import ZoneAfterChanges
-from operations.change.records import Change, ZoneEditor
-from operations.read.objects import StoredZone
-from operations.read.store import Record
 from operations.read.values import InputError, parse_name, parse_value
-from tests.operations.test_zone_import import imported
+from tests.operations.record_editing import WWW, editor, lines
 from zonemodel.name import APEX, OwnerName
 from zonemodel.records import RecordType
 from zonemodel.records.rdata import format_rdata
-
-WWW = OwnerName("www")
-
-
-def editor(body: str = "", provider: str = "hosted") -> ZoneEditor:
-    reference = {"name": f"{provider}.dns.appthrust.io", "version": "v1alpha1"}
-    zone = {
-        "metadata": {"namespace": "a", "name": "t.example"},
-        "spec": {"domainName": "t.example", "provider": reference, "zoneClassRef": {"name": "c"}},
-    }
-    found = imported(body)
-    manifests = [each | {"metadata": each["metadata"] | {"namespace": "a"}} for each in found.record_sets]
-    return ZoneEditor(StoredZone.parse(zone), [Record(each, found.domain) for each in manifests], "a")
-
-
-def lines(changes: list[Change]) -> list[str]:
-    return [line.replace(".t.example", "") for each in changes for line in format_rows(compare_changes([each]))]
 
 
 def test_alias_replaces_a_cname_only_with_set() -> None:

@@ -13,12 +13,11 @@ from operations.output.errors import CommandError
 from operations.read.reader import Reader
 from operations.read.store import Record, find_owner, infer_zone
 from operations.read.values import InputError, parse_domain
+from tests.operations.record_editing import WWW
 from tests.operations.zone.objects import parsed_zone
-from zonemodel.name import Fqdn, OwnerName
+from zonemodel.name import Fqdn
 from zonemodel.records import RecordType, decode_rrset
 from zonemodel.records.rdata import parse_rdata
-
-WWW = OwnerName("www")
 
 
 def test_existing_values_keep_their_case() -> None:

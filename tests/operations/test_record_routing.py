@@ -11,8 +11,8 @@ from cli.console.routing import read_routing_form, routing_form
 from operations.read.routing import NO_EDIT, RoutingEdit, edit_routing, format_health, possible_answers
 from operations.read.values import InputError
 from operations.zones.history import format_content
-from tests.operations.test_record_aliases import WWW, editor, lines
-from tests.operations.test_zone_formats import import_files
+from tests.operations.record_editing import WWW, editor, lines
+from tests.operations.zone_files import import_files
 from zonemodel.records import RecordType
 
 ONE, TWO, BACKUP = "192.0.2.1", "192.0.2.2", "203.0.113.1"

@@ -19,7 +19,7 @@ from operations.backup.holders import (
 )
 from operations.backup.items import items_of
 from operations.backup.restore import _provider_states
-from tests.operations.test_restore_scope import KEY, objects
+from tests.operations.backup_objects import KEY, objects
 from tests.support.objects import manifest, zone
 
 Object = dict[str, Any]

@@ -9,23 +9,11 @@ import pytest
 from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import DNSSEC_LABEL, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.zone import BlockCause
-from kube.objects import ObjectKey
-from operations.backup.archive import RESOURCES, Objects
 from operations.backup.restore import _describe_differences
 from operations.backup.restore_scope import Scope, find_saved_zone, select_zone
 from operations.output.errors import CommandError
+from tests.operations.backup_objects import KEY, objects
 from tests.support.objects import manifest, record_set, zone, zone_class
-
-KEY = ObjectKey("n", "zone")
-
-
-def objects(*manifests: dict[str, Any]) -> Objects:
-    found: Objects = {ref: {} for ref in RESOURCES}
-    for each in manifests:
-        each["metadata"].setdefault("namespace", "n")
-        each["metadata"].setdefault("uid", each["metadata"]["name"])
-        found[next(ref for ref in RESOURCES if ref.kind == each["kind"])][ObjectKey.parse(each)] = each
-    return found
 
 
 def unit(name: str, *record_sets: str) -> dict[str, Any]:

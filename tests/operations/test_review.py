@@ -47,8 +47,10 @@ from tests.operations.zone.objects import (
     DELETING,
     GITOPS,
     HOSTED,
+    ORPHANS,
     ROUTE53,
     SECONDARY,
+    SECONDARY_HEAD,
     SERVED,
     blocked,
     content,
@@ -57,13 +59,12 @@ from tests.operations.zone.objects import (
     report,
     requests,
     store,
+    transfer,
     unit,
     zone,
     zone_class,
 )
-from tests.operations.zone.test_history import change, publish, revision
-from tests.operations.zone.test_orphans import ORPHANS
-from tests.operations.zone.test_secondary import HEAD, transfer
+from tests.operations.zone.revisions import change, publish, revision
 from tests.support.objects import to_yaml
 from tools.process import ROOT
 
@@ -267,7 +268,7 @@ class Site:
         subject = record(record_set("it", situation.new or situation.old or WWW))
         line = f"{subject.name} 60 {subject.type} {subject.values[0]}\n" if situation.new else ""
         file = self.directory / "source.zone"
-        file.write_text(HEAD + line)
+        file.write_text(SECONDARY_HEAD + line)
         self.values = {"name": subject.name, "type": subject.type, "value": subject.values[0], "line": line}
         self.values |= {"file": str(file)}
 
@@ -275,7 +276,7 @@ class Site:
             self._store_zone(operation.needs, situation)
         settings = zone_class(provider=situation.provider, **situation.parameters)
         store(self.api, settings | {"spec": settings["spec"] | situation.class_spec, "status": LIVE}, *situation.others)
-        transfer(self.monkeypatch, HEAD + line)
+        transfer(self.monkeypatch, SECONDARY_HEAD + line)
         self.api.requests.clear()
 
     def _store_zone(self, needs: str, situation: Situation) -> None:

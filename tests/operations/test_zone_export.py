@@ -22,8 +22,8 @@ from operations.change.builder import ImportTarget
 from operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
 from operations.imports.gather import gather
 from operations.imports.importer import import_zone
+from tests.operations.zone_files import NS_TYPE, SOA_TYPE, ZONES, address, comparable, record, zone, zone_class
 from tests.standalone.insecure import InsecureApiServer
-from tests.support import objects
 from tests.support.data import find_zone_file
 from tests.support.objects import PROVIDER, manifest, new_namespace
 from zonemodel.hosted_zone import SOA, HostedZoneSpec, NameServer
@@ -31,29 +31,8 @@ from zonemodel.name import WireName, to_wire
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import read_zone_file
 
-ZONES = Path(__file__).parent / "zones"
 API = "dns.appthrust.io/v1alpha1"
-TEXT, NS_TYPE, SOA_TYPE = 16, 2, 6
 DEFAULT_OPTIONS = ExportOptions()
-
-
-def zone(name: str = "z", domain: str = "example.com", **metadata: Any) -> dict[str, Any]:
-    return objects.zone(domain, name, "c", **metadata)
-
-
-def zone_class(**parameters: object) -> dict[str, Any]:
-    return objects.zone_class("c", spec={"parameters": {"nameServers": [{"name": "ns1.example.net"}], **parameters}})
-
-
-def record(
-    name: str, kind: str, body: Mapping[str, Any], zone_name: str = "z", ttl: int = 300, **metadata: Any
-) -> dict[str, Any]:
-    object_name = f"{name.replace('@', 'apex')}-{kind.lower()}"
-    return objects.typed_record_set(object_name, name, kind, body, ttl=ttl, zone=zone_name, **metadata)
-
-
-def address(name: str, **options: Any) -> dict[str, Any]:
-    return record(name, "A", {"addresses": ["192.0.2.1"]}, **options)
 
 
 def exported(
@@ -75,17 +54,6 @@ def export_error(*manifests: Manifest, export_options: ExportOptions = DEFAULT_O
     with pytest.raises(ZoneExportError) as caught:
         export_zone(manifests, export_options, 0)
     return str(caught.value)
-
-
-def comparable(data: ZoneData) -> dict[tuple[WireName, int], tuple[int, frozenset[bytes]]]:
-    """Index a zone's RRsets, lowercasing the names in record data."""
-    return {
-        (each.owner, each.rdtype): (
-            each.ttl_s,
-            frozenset(rdata if each.rdtype in {TEXT, 257} else rdata.lower() for rdata in each.rdatas),
-        )
-        for each in data.rrsets
-    }
 
 
 def assert_round_trip(path: Path) -> None:

@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import pytest
 import yaml
@@ -15,57 +12,8 @@ from controllers.providers.cloudflare.importer import Settings, parse_comment
 from operations.imports.exporter import ExportOptions, export_zone
 from operations.imports.sources import origin_from_file_name
 from operations.read.store import Record
-from tests.cli.test_zone_import import documents, run
-from tests.operations.test_zone_import import HEAD
-
-
-@dataclass
-class Imported:
-    code: int
-    report: str
-    manifests: list[dict[str, Any]]
-
-    @property
-    def records(self) -> list[Record]:
-        found = [each for each in self.manifests if each["kind"] == "RecordSet"]
-        return [Record(each, each["spec"]["zoneRef"]["name"]) for each in found]
-
-    @property
-    def lines(self) -> list[str]:
-        return sorted(line for each in self.records for line in each.format_lines())
-
-    @property
-    def specs(self) -> dict[str, Any]:
-        return {f"{each.name} {each.type}": each.manifest["spec"] for each in self.records}
-
-    @property
-    def comments(self) -> dict[str, str]:
-        return {f"{each.name} {each.type}": each.comment for each in self.records if each.comment}
-
-
-def import_files(root: Path, files: Mapping[str, object], *flags: str, path: str = "", provider: str = "") -> Imported:
-    """Write files, as JSON unless they are text, and import `path` or else the first one."""
-    for name, content in files.items():
-        (root / name).parent.mkdir(parents=True, exist_ok=True)
-        (root / name).write_text(content if isinstance(content, str) else json.dumps(content, indent=2))
-    if provider:
-        flags += (f"--provider={provider}.dns.appthrust.io/v1alpha1",)
-    result = run(root / (path or next(iter(files))), *flags)
-    return Imported(result.code, result.stderr, documents(result))
-
-
-CLOUDFLARE = """;;
-;; Domain:     t.example.
-;; SOA Record
-t.example\t3600\tIN\tSOA\ta.ns.example.net. dns.example.net. 2050000000 10000 2400 604800 3600
-
-;; NS Records
-t.example.\t86400\tIN\tNS\ta.ns.example.net.
-web.t.example.\t1\tIN\tA\t192.0.2.1 ; cf_tags=team:web,cf-proxied:false
-cdn.t.example.\t1\tIN\tA\t192.0.2.2 ; the shop cf_tags=cf-proxied:true
-t.example.\t1\tIN\tCNAME\tweb.t.example. ; home page cf_tags=cf-proxied:false
-t.example.\t120\tIN\tTXT\t"a; b"
-"""
+from tests.cli.command import run_import
+from tests.operations.zone_files import CLOUDFLARE, HEAD, import_files
 
 
 @pytest.mark.parametrize("flags", [(), ("--origin", "t.example")])
@@ -485,7 +433,7 @@ def test_import_reads_only_its_own_directory_tree(tmp_path: Path, name: str, con
         (inside / name).write_text(content.replace("OUT", str(outside)))
 
     for path in (inside, inside / name):
-        denied = run(path)
+        denied = run_import(path)
         assert (denied.code, "--allow-read" in denied.stderr) == (1, True), denied.stderr
         assert "s3cret" not in denied.stdout + denied.stderr
-    assert "s3cret" in run(inside / name, f"--allow-read={outside}").stdout
+    assert "s3cret" in run_import(inside / name, f"--allow-read={outside}").stdout

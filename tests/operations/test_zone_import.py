@@ -2,28 +2,10 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-from typing import Any
-
-from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.providers.shared.source_zone import SkipReason
-from operations.change.builder import ImportTarget
 from operations.imports.importer import ZoneImport, import_zone
-from zonemodel.zonefile.codec import parse_zone_text, read_zone_file
-
-ZONES = Path(__file__).parent / "zones"
-HEAD = "$ORIGIN t.example.\n$TTL 300\n@ SOA ns1.example.net. hostmaster 7 7200 900 1209600 60\n@ NS ns1.example.net.\n"
-TARGET = ImportTarget(
-    "t.example", None, NamespacedRef(name="hosted"), ProviderRef(name="hosted.dns.appthrust.io", version="v1alpha1")
-)
-
-
-def imported(body: str, limit: int | None = None) -> ZoneImport:
-    return import_zone(parse_zone_text(HEAD + body, None, "t.zone"), TARGET, limit)
-
-
-def specs(found: ZoneImport) -> list[dict[str, Any]]:
-    return [each["spec"] for each in found.record_sets]
+from tests.operations.zone_files import TARGET, ZONES, imported, specs
+from zonemodel.zonefile.codec import read_zone_file
 
 
 def reasons(found: ZoneImport) -> dict[tuple[str, str], SkipReason]:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -14,16 +13,14 @@ from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
 from ownership.publish import Publisher
-from tests.cli.command import Cli
 from tests.ownership import golden
+from tests.ownership.master_files import CLI, TEXT, at, document, some
 from tests.ownership.primary import ZONE, run_primary
-from tests.ownership.test_zone_file import TEXT, some
 from tests.server.transfer.daemon import KEY_LINE
 from tests.support.name_servers import HOST
 from zonemodel.name import Fqdn
 
 PROD, TEST = OwnerID("prod"), OwnerID("test")
-CLI = Cli({})
 
 
 @pytest.fixture
@@ -42,16 +39,6 @@ async def published(path: Path) -> Path:
         [shared, build_entry(TEST, Fqdn("t.example.com"), Member(MemberType.TXT, "a b"))]
     )
     return path
-
-
-def at(path: Path, *args: str) -> tuple[str, ...]:
-    return ("ownership", args[0], "--zone-file", str(path), *args[1:])
-
-
-def document(path: Path, *args: str, code: int = 0) -> Any:
-    result = CLI.run(*at(path, *args), "-o", "json")
-    assert result.code == code, result
-    return json.loads(result.stdout)
 
 
 def test_show_lists_owners_and_markers(published: Path) -> None:

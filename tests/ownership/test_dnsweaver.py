@@ -25,8 +25,8 @@ from ownership.state import read_state
 from ownership.view import read_ownership
 from tests.ownership.contract import PROD, TEST, mail_entry, write_standard_snapshot
 from tests.ownership.fake_zone import ZONE, FakeBackend, run, run_until
+from tests.ownership.master_files import document
 from tests.ownership.primary import ZONE_TEXT, is_update, lossy, run_primary
-from tests.ownership.test_command import document
 from tests.support.name_servers import HOST
 from tests.support.requirements import require_data
 from zonemodel.name import Fqdn

@@ -12,10 +12,8 @@ from ownership.backends.protocol import LegacyDiscovery
 from ownership.entry import AmbiguousMarker, Entry, build_entry
 from ownership.errors import AmbiguousError, BackendError, ConflictError, FormatError, OwnershipError, UnavailableError
 from ownership.legacy import (
-    LegacyMarker,
     fetch_markers,
     migrate,
-    parse_markers,
     plan_migration,
     plan_restoration,
     restore,
@@ -27,23 +25,10 @@ from ownership.state import read_state
 from tests.ownership import golden
 from tests.ownership.fake_zone import ZONE, CallOutcome, FakeBackend, FakeZone, run, run_until
 from tests.ownership.golden import marker
+from tests.ownership.legacy_markers import PROD, TEST, all_markers, owned_entries
 from zonemodel.name import Fqdn
 
-PROD, TEST = OwnerID("prod"), OwnerID("test")
 KINDS = [True, False]
-
-
-def owned_entries(zone: FakeZone, owner: OwnerID = PROD) -> set[tuple[str, str]]:
-    """Return the owner's entries from both its snapshot and its legacy markers."""
-    backend = FakeBackend(zone)
-    snapshot = run(read_state(backend, (owner,))).get_snapshot(owner)
-    entries = list(snapshot.entries) if snapshot is not None else []
-    entries += [each.entry for each in all_markers(zone) if each.owner == owner and isinstance(each.entry, Entry)]
-    return {(entry.name, entry.value) for entry in entries}
-
-
-def all_markers(zone: FakeZone) -> tuple[LegacyMarker, ...]:
-    return parse_markers(run(FakeBackend(zone).list_markers()))
 
 
 def at(host: str) -> Fqdn:

@@ -18,7 +18,7 @@ from ownership.view import read_ownership
 from tests.ownership import golden
 from tests.ownership.fake_zone import ZONE, CallOutcome, FakeBackend, FakeZone, run, run_until
 from tests.ownership.golden import marker
-from tests.ownership.test_legacy import all_markers, owned_entries
+from tests.ownership.legacy_markers import all_markers, owned_entries
 from zonemodel.name import Fqdn
 
 OLD, NEW, OTHER = OwnerID("old"), OwnerID("new"), OwnerID("other")

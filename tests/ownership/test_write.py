@@ -8,7 +8,7 @@ import pytest
 
 from ownership.backends.protocol import add_and_verify, delete_and_verify
 from ownership.errors import OutcomeUnknownError, RejectedError, UnavailableError
-from tests.ownership.test_zone_file import TEXT
+from tests.ownership.master_files import TEXT
 from zonemodel.name import Fqdn
 
 NAME = Fqdn("_dnsweaver-state.example.com")

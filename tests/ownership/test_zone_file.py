@@ -11,28 +11,18 @@ from typing import Any, TypeVar
 import pytest
 
 from ownership.backends.zone_file import open_zone_file
-from ownership.entry import Entry, build_entry, sorted_entries
 from ownership.errors import ConflictError, RejectedError, UnavailableError
 from ownership.legacy import migrate, parse_markers, restore
-from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
 from ownership.publish import Publisher
 from ownership.state import read_state
 from tests.ownership import golden
+from tests.ownership.master_files import TEXT, some
 from zonemodel.name import Fqdn
 from zonemodel.zonefile.codec import read_zone_file
 
 T = TypeVar("T")
 PROD = OwnerID("prod")
-TEXT = """$ORIGIN example.com.
-$TTL 300
-@ IN SOA ns hostmaster 4294967295 3600 600 86400 60
-@ IN NS ns
-ns IN A 192.0.2.53
-www IN A 192.0.2.1
-_dnsweaver.www IN TXT "heritage=dnsweaver,instance=prod,record-target=MTkyLjAuMi4x," "record-type=A,record-version=2"
-_dnsweaver.old IN TXT "heritage=dnsweaver,instance=prod"
-"""
 
 
 def run(work: Coroutine[Any, Any, T]) -> T:
@@ -45,11 +35,6 @@ def path(tmp_path: Path) -> Path:
     path.write_text(TEXT)
     path.chmod(0o640)
     return path
-
-
-def some(owner: OwnerID, count: int) -> tuple[Entry, ...]:
-    member = Member(MemberType.A, "192.0.2.1")
-    return sorted_entries(build_entry(owner, Fqdn(f"host-{number}.example.com"), member) for number in range(count))
 
 
 def test_snapshot_is_persisted_in_zone_file(path: Path) -> None:

@@ -16,7 +16,7 @@ import pytest
 
 from tests.cluster.site import new_object, object_path, wait_until
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET, Bind
-from tests.pods.cluster import Cluster, namespace, on_node
+from tests.pods.cluster import PREVIEWS, Cluster, namespace, on_node
 from tests.support.name_servers import HOST
 from tools import node
 from tools.chart import CHART, NAMESPACE
@@ -28,7 +28,6 @@ pytestmark = pytest.mark.skipif(
 
 HOSTED, OUTSIDE = "apps.example.com", "example.org"
 PLATFORM, SHOP = "dns", "shop"
-PREVIEWS: Final = [f"pr-{number}" for number in range(20)]
 COREDNS_ADDRESS: Final = "10.255.255.54"
 SERVICE_ADDRESS: Final = "10.0.0.53"
 OLD_ADDRESS, NEW_ADDRESS = "192.0.2.20", "192.0.2.220"

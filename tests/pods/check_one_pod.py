@@ -12,9 +12,7 @@ from typing import Final
 import pytest
 
 from tests.cluster.site import ApiError, collection_path, new_object, object_path
-from tests.pods import check_one_install
-from tests.pods.check_lifecycle import PREVIEWS
-from tests.pods.check_one_install import (
+from tests.pods.cloud_install import (
     ADDRESS,
     ADMISSION,
     DOMAIN,
@@ -22,17 +20,20 @@ from tests.pods.check_one_install import (
     NEW_ADDRESS,
     SHOP,
     Route53,
+    cluster,
     eventually,
     helm,
+    requires_own_node,
+    route53,
     succeeds,
     wait_for_state,
 )
-from tests.pods.cluster import Cluster, namespace
+from tests.pods.cluster import PREVIEWS, Cluster, namespace
 from tools import node
 from tools.chart import NAMESPACE
 
-pytestmark = check_one_install.pytestmark
-cluster, route53 = check_one_install.cluster, check_one_install.route53
+pytestmark = requires_own_node
+__all__ = ["cluster", "route53"]
 
 API_VERSION: Final = "dns.appthrust.io/v1alpha1"
 MAX_MEMORY_MIB: Final = 180

@@ -16,8 +16,7 @@ import yaml
 from tests.controllers.providers.route53.harness import runtime_credentials
 from tests.helm.documented import documented_values
 from tests.interop.external_dns.workloads import deployment
-from tests.pods import check_one_install
-from tests.pods.check_one_install import ADDRESS, DOMAIN, HOST, SHOP, Route53, succeeds, wait_for_state
+from tests.pods.cloud_install import ADDRESS, DOMAIN, HOST, SHOP, Route53, cluster, route53, succeeds, wait_for_state
 from tests.pods.cluster import Cluster
 from tests.pods.release import ASSETS, REGISTRY, REGISTRY_ADDRESS, SCRIPT, VERSION, WHEEL_ENVIRONMENT
 from tests.standalone.kubectl.command import Command
@@ -25,7 +24,7 @@ from tools import node
 from tools.polling import poll_until
 from tools.process import ManagedProcess
 
-cluster, route53 = check_one_install.cluster, check_one_install.route53
+__all__ = ["cluster", "route53"]
 
 CHART: Final = (f"oci://{REGISTRY}/charts/dns-api", f"--version={VERSION}", "--plain-http")
 IMPORT_EXTENSION: Final = ("-I", "-c", "import dns_api.server._native")

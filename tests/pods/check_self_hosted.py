@@ -18,7 +18,7 @@ import dns.tsig
 import pytest
 
 from tests.cluster.site import Site, wait_until
-from tests.pods.check_one_install import ADDRESS, DOMAIN, HOST, SHOP, check_the_result, cluster, fill_in, wait_for_state
+from tests.pods.cloud_install import ADDRESS, DOMAIN, HOST, SHOP, check_the_result, cluster, fill_in, wait_for_state
 from tests.pods.cluster import Cluster, namespace, on_node
 from tests.readme.shell import Shell, code_blocks, read_section
 from tests.support.name_servers import ThirdPartyServer

@@ -27,7 +27,7 @@ from tests.controllers.providers.webhook.services import FakeWebhook
 from tests.helm.rbac_proxy import background_loop
 from tests.interop.external_dns import workloads as make
 from tests.pods.__main__ import image_name
-from tests.pods.check_one_install import environment_flag, eventually, succeeds, wait_for_state
+from tests.pods.cloud_install import environment_flag, eventually, succeeds, wait_for_state
 from tests.pods.cluster import Cluster, namespace
 from tools import node
 from tools.chart import CHART, NAMESPACE

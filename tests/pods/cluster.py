@@ -33,6 +33,8 @@ FEATURES: Final = (
     "people.aggregateClusterRoles=true",
 )
 
+PREVIEWS: Final = [f"pr-{number}" for number in range(20)]
+
 
 def setting(name: str) -> str:
     """Return a setting from `tests.pods.__main__`."""

@@ -8,14 +8,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterable
 from contextlib import aclosing, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import dns.flags
 import dns.message
 import dns.rcode
 
-from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.runtime.recorder import EVENTS
 from kube.client import Client, ObjectList
 from kube.errors import NotFound, TooManyRequests
@@ -23,7 +23,7 @@ from kube.objects import ResourceRef
 from tests.product.claim import ZONE, Claim, Record, zone_class
 from tests.server.client import DnsClient, records
 from tests.support.events import is_shown_for_name
-from tests.support.objects import zone
+from tests.support.objects import new_namespace, zone
 
 TIMEOUT_S = 60.0
 REFS = {"ZoneClass": ZONE_CLASSES, "Zone": ZONES, "RecordSet": RECORD_SETS}
@@ -236,3 +236,13 @@ def _summary(obj: Object | None) -> str:
     metadata = obj["metadata"]
     kept = {key: metadata[key] for key in ("generation", "deletionTimestamp", "finalizers") if key in metadata}
     return f"{kept} {obj.get('status', {}).get('conditions')}"
+
+
+async def add_namespace(harness: Harness, suffix: str) -> Harness:
+    name = f"{harness.namespace}-{suffix}"
+    await harness.client.create(NAMESPACES, new_namespace(name, labels={"tenant": name}))
+    return replace(harness, namespace=name)
+
+
+def routed(manifest: Object, **routing: Any) -> Object:
+    return manifest | {"spec": manifest["spec"] | {"options": {"routing": routing}}}

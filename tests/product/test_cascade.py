@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
 
 import pytest
 
@@ -11,12 +10,12 @@ from controllers.api.group import CRDS, NAMESPACES, RECORD_SETS, ZONE_CLASSES, Z
 from controllers.core.zoneunit.cascade import RECORD_SET_CRD
 from kube.config import connect
 from tests.cli.command import Cli
+from tests.product.change_guard import annotate, until_blocked
 from tests.product.claim import ZONE, claim, zone_class
 from tests.product.conftest import new_harness
-from tests.product.harness import Harness, Object, condition
+from tests.product.harness import Harness, Object, add_namespace, condition
 from tests.product.product import Up
-from tests.product.test_guard import annotate, until_blocked
-from tests.support.objects import new_namespace, zone
+from tests.support.objects import zone
 
 pytestmark = pytest.mark.slow
 
@@ -29,12 +28,6 @@ async def set_up_protected(harness: Harness) -> None:
     manifest["spec"]["deletionProtection"] = True
     await harness.apply(manifest)
     await harness.until_exists(ZONE_UNITS, ZONE, lambda unit: "deletionProtection" in unit["spec"]["zone"])
-
-
-async def add_namespace(harness: Harness, suffix: str) -> Harness:
-    name = f"{harness.namespace}-{suffix}"
-    await harness.client.create(NAMESPACES, new_namespace(name, labels={"tenant": name}))
-    return replace(harness, namespace=name)
 
 
 async def delete_namespace(harness: Harness) -> None:

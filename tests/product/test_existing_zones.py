@@ -7,35 +7,29 @@ import json
 import re
 import socket
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 import pytest
 import yaml
-from aiohttp import web
-from aiohttp.test_utils import RawTestServer
 
 from operations.imports.external_dns.values import declared_objects
 from tests.cli.command import run_process
-from tests.cli.console.test_admin import confirm
-from tests.cli.console.test_server import sign_in
+from tests.cli.console.session import confirm, sign_in
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY_NAME, SECRET, Bind
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.webhook.services import FakeWebhook, Service
-from tests.helm.rbac_proxy import background_loop
 from tests.product.availability.cloud import Cloud, serving_route53
+from tests.product.existing_zones import Object, provider, serving, zone_class
 from tests.product.product import Product
-from tests.support import objects
 from tests.support.name_servers import HOST
 from tests.support.objects import manifest
 from tools.polling import poll_until
 
 pytestmark = pytest.mark.real_process
 
-Object = dict[str, Any]
 REGISTRY = '"heritage=external-dns,external-dns/owner=prod,external-dns/resource=service/default/www"'
 
 
@@ -62,29 +56,6 @@ class Installation:
         return {
             text for owner, kind, _, text in backend.records(name.partition(".")[2]) if (owner, kind) == (name, "A")
         }
-
-
-def provider(name: str) -> Object:
-    return {"name": f"{name}.dns.appthrust.io", "version": "v1alpha1"}
-
-
-def zone_class(name: str, **spec: object) -> Object:
-    return objects.zone_class(name, provider=provider(name), spec=spec)
-
-
-@contextmanager
-def serving(service: Service) -> Iterator[str]:
-    async def handle(request: web.BaseRequest) -> web.Response:
-        status, body = await service.handle(request.method, request.path, json.loads(await request.read() or "null"))
-        return web.Response(status=status) if status == 204 else web.json_response(body)
-
-    server = RawTestServer(handle)
-    with background_loop() as loop:
-        asyncio.run_coroutine_threadsafe(server.start_server(), loop).result()
-        try:
-            yield f"http://{HOST}:{server.port}"
-        finally:
-            asyncio.run_coroutine_threadsafe(server.close(), loop).result()
 
 
 @pytest.fixture(scope="module")

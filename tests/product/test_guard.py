@@ -8,17 +8,17 @@ import re
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from controllers.api.group import CONFIRM_CHANGE, CORE_FINALIZER, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import CORE_FINALIZER, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.config import connect
 from kube.errors import Invalid
 from tests.cli.command import Cli
+from tests.product.change_guard import annotate, guarded, until_blocked, until_unblocked
 from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone_class
 from tests.product.conftest import new_harness
-from tests.product.harness import Harness, Object, condition, is_programmed
+from tests.product.harness import Harness, Object, condition
 from tests.product.product import Up
 from tests.product.run import Products
 from tests.support.objects import new_namespace, zone
@@ -26,12 +26,6 @@ from tests.support.objects import new_namespace, zone
 HOSTS = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(1, 21)]
 MOVED = [claim(each.owner, "A", f"198.51.100.{number}") for number, each in enumerate(HOSTS, 1)]
 GUARD = {"maxPercent": 30, "minRecords": 10}
-
-
-def guarded(**guard: Any) -> Object:
-    """Return the ZoneClass, with a change guard if any settings are given."""
-    manifest = zone_class()
-    return {**manifest, "spec": {**manifest["spec"], **({"changeGuard": guard} if guard else {})}}
 
 
 async def set_up(harness: Harness, *claims: Claim) -> None:
@@ -48,26 +42,6 @@ async def delete_all(harness: Harness, claims: Iterable[Claim]) -> None:
     await asyncio.gather(*(harness.delete(RECORD_SETS, each.name) for each in claims))
 
 
-async def until_blocked(harness: Harness, counts: str) -> str:
-    """Wait until the Zone reports a blocked change with these counts, and return its confirmation hash."""
-
-    def predicate(obj: Object) -> bool:
-        found = condition(obj, "Programmed")
-        return found is not None and counts in found["message"]
-
-    found = condition(await harness.until_exists(ZONES, ZONE, predicate), "Programmed")
-    assert found is not None
-    assert (found["status"], found["reason"]) == ("False", "ProviderChangePending")
-    match = re.search(rf"{re.escape(CONFIRM_CHANGE)}: ([0-9a-f]+)$", found["message"])
-    assert match is not None, found["message"]
-    return match[1]
-
-
-async def annotate(harness: Harness, value: str) -> None:
-    patch = {"metadata": {"annotations": {CONFIRM_CHANGE: value}}}
-    await harness.client.patch_merge(ZONES, patch, name=ZONE, namespace=harness.namespace)
-
-
 async def until_record_blocked(harness: Harness, each: Claim) -> Object:
     """Wait until the RecordSet reports that the change guard blocks its current generation."""
 
@@ -76,10 +50,6 @@ async def until_record_blocked(harness: Harness, each: Claim) -> Object:
         return found is not None and "change guard" in found["message"]
 
     return await harness.until_exists(RECORD_SETS, each.name, predicate)
-
-
-async def until_unblocked(harness: Harness) -> None:
-    await harness.until_exists(ZONES, ZONE, is_programmed)
 
 
 def raw(obj: Object, kind: str) -> Object:

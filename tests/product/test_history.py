@@ -10,10 +10,10 @@ import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES
 from tests.cli.command import Cli, Result
+from tests.product.change_guard import annotate, guarded, until_blocked, until_unblocked
 from tests.product.claim import ZONE_CLASS, claim
 from tests.product.harness import Harness
 from tests.product.product import Up
-from tests.product.test_guard import annotate, guarded, until_blocked, until_unblocked
 
 pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 

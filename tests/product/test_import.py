@@ -13,7 +13,7 @@ from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
 from operations.read.zone_transfer import TransferError, resolve_server, transfer_zone
-from tests.cli.test_zone_import import documents, run
+from tests.cli.command import documents, run_import
 from tests.effort import effort
 from tests.product.product import Up
 from tests.standalone.kubectl.command import Command
@@ -47,7 +47,7 @@ def assert_survives(product: Up, kubectl: Command, path: Path) -> None:
     domain, address = path.stem, f"127.0.0.1:{product.dns.port}"
     flags = ("--strict", "--with-zone-class", "--zone-class", domain, "-n", str(kubectl.namespace))
     apply = (*flags, "--apply", "--timeout", "30s", "--kubeconfig", product.kubeconfig)
-    applied = run(path, *apply)
+    applied = run_import(path, *apply)
     assert applied.code == 0, applied
     assert " matched, 0 failed" in applied.stdout
     patch = {"spec": {"parameters": {"transfer": {"allow": ["127.0.0.1"]}}}}
@@ -63,8 +63,10 @@ def assert_survives(product: Up, kubectl: Command, path: Path) -> None:
     assert served == expected
     assert 0 < (serial - old_serial) % 2**32 < 2**31
     axfr = ("--axfr", address, "--origin", domain)
-    assert sorted(map(str, documents(run(*axfr, *flags))[1:])) == sorted(map(str, documents(run(path, *flags))[1:]))
-    repeated = run(*axfr, *apply, "--prune")
+    assert sorted(map(str, documents(run_import(*axfr, *flags))[1:])) == sorted(
+        map(str, documents(run_import(path, *flags))[1:])
+    )
+    repeated = run_import(*axfr, *apply, "--prune")
     assert repeated.code == 0, repeated
     assert "Plan: 0 to create, 0 to change, 0 to delete" in repeated.stdout
     assert split_serial(transfer()) == (serial, expected)

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import shutil
 import time
 from collections.abc import AsyncIterator
@@ -25,10 +24,10 @@ from kube.objects import ObjectKey
 from operations.zones.history import read_history
 from standalone.store.database import FILE_NAME, Database
 from standalone.store.errors import DataDirUnusableError
-from tests.cli.command import Cli, Result
 from tests.cluster.product import ClusterProduct
 from tests.helm.lifecycle import load_balancer
 from tests.product.claim import ZONE, claim, zone_class
+from tests.product.commands import run_cli
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness
 from tests.product.product import Up
@@ -79,10 +78,6 @@ class Scenario:
         await self.harness.until_deleted(RECORD_SETS, WWW.name)
         await self.harness.until_programmed(RECORD_SETS, "a-loser")
         self.until_both_serve(self.transfer())
-
-
-async def run_cli(product: Up, *args: str | Path) -> Result:
-    return await asyncio.to_thread(Cli({"KUBECONFIG": str(product.kubeconfig)}).run, *map(str, args))
 
 
 @pytest.fixture

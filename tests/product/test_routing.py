@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator
-from typing import Any
 
 import pytest
 
@@ -15,7 +14,7 @@ from tests.cluster.installation import DNSSEC
 from tests.product.claim import claim
 from tests.product.conftest import new_harness
 from tests.product.dnssec.signed import signed_class, until_status, validate
-from tests.product.harness import Harness, Object, condition
+from tests.product.harness import Harness, Object, condition, routed
 from tests.product.product import Up
 from tests.product.run import Products
 from tools.ports import free_port
@@ -30,10 +29,6 @@ WWW = claim("www", "A", BLUE, GREEN)
 def checking(products: Products) -> Iterator[Up]:
     with products.run("--health-check-networks", "127.0.0.0/24", chart_values=[DNSSEC]) as product:
         yield product
-
-
-def routed(manifest: Object, **routing: Any) -> Object:
-    return manifest | {"spec": manifest["spec"] | {"options": {"routing": routing}}}
 
 
 def addresses(harness: Harness) -> set[str]:

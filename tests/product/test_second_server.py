@@ -9,9 +9,9 @@ import pytest
 
 from server.credential import JOIN_VARIABLE
 from tests.cli.command import Cli
+from tests.product.commands import run_cli
 from tests.product.product import Up
 from tests.product.server_process import run_server
-from tests.product.test_restore import run_cli
 from tools.control_plane import binary_dir
 from tools.polling import poll_until
 

@@ -16,10 +16,11 @@ import pytest
 from controllers.api.group import SECRETS, SERVICES, ZONES
 from kube.config import connect
 from tests.cli.command import Cli
+from tests.product.commands import run_cli
 from tests.product.conftest import new_harness
+from tests.product.existing_zones import zone_text
 from tests.product.harness import Harness
 from tests.product.product import Up
-from tests.product.test_restore import run_cli
 from tests.server.client import DnsClient
 from tests.server.transfer.daemon import KEY_LINE, KEY_NAME, Bind, Daemon, Knot, Role, run_daemon
 from tests.server.transfer.zone import fetch, serial, wait_for_serial
@@ -31,21 +32,6 @@ pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 EXTERNAL_DNS = "external-dns.alpha.kubernetes.io"
 Dns = Callable[..., Coroutine[None, None, str]]
-
-
-def zone_text(domain: str, number: int, extra: str = "", timers: str = "3600 600 86400") -> str:
-    return f"""$ORIGIN {domain}.
-$TTL 300
-@ SOA ns1 admin {number} {timers} 60
-@ 900 NS ns1
-@ 900 NS ns2.example.net.
-@ MX 10 mail
-ns1 A 192.0.2.53
-www A 192.0.2.{number}
-*.apps CNAME www
-svc HTTPS 1 . ipv4hint=192.0.2.9
-{extra}
-"""
 
 
 def command_line(product: Up, namespace: str) -> Dns:

@@ -16,7 +16,7 @@ import pytest
 from kube.config import connect
 from kube.errors import Unavailable
 from tests.cli.command import Cli, Result
-from tests.cli.console.test_server import sign_in
+from tests.cli.console.session import sign_in
 from tests.product.claim import claim
 from tests.product.harness import Harness
 from tests.product.product import ENTRY, READY, START_S, LineReader, Product

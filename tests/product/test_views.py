@@ -18,10 +18,9 @@ import dns.zone
 import pytest
 
 from controllers.api.group import HOSTED_ZONES
-from kube.config import connect
-from kube.objects import ResourceRef
 from tests.cli.command import Cli
-from tests.cli.console.test_server import sign_in
+from tests.cli.console.session import sign_in
+from tests.product.commands import patch
 from tests.product.product import READY, START_S, Product
 from tests.server.client import DnsClient
 from tests.support.objects import PROVIDER, manifest, new_namespace
@@ -77,14 +76,6 @@ def views(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Views]:
         assert product.logged_errors() == ""
     finally:
         product.stop()
-
-
-def patch(product: Product, ref: ResourceRef, name: str, body: dict[str, Any], **options: Any) -> dict[str, Any]:
-    async def send() -> dict[str, Any]:
-        async with connect(product.kubeconfig) as client:
-            return await client.patch_merge(ref, body, namespace="default", name=name, **options)
-
-    return asyncio.run(send())
 
 
 def answer(server: DnsClient, name: str, kind: str = "A") -> list[str]:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.readme.shell import code_blocks, read_section
-from tests.readme.test_readme import run_up
+from tests.readme.tutorials import run_up
 
 PAGE = read_section("docs/guides/update-keys.md", "Scripts and the REST API")
 

@@ -12,7 +12,7 @@ from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.controllers.providers.route53.harness import KEY_ID, SECRET, api_record_set, runtime_credentials
 from tests.helm.documented import documented_values
 from tests.readme.shell import Shell, code_blocks, read_page
-from tests.readme.test_readme import run_up
+from tests.readme.tutorials import run_up
 from tools.chart import CHART, NAMESPACE
 from tools.polling import poll_until
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cache
@@ -10,6 +11,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGES = ("zonemodel", "ownership", "kube", "server", "controllers", "standalone", "operations", "cli")
+
+TEST_REFERENCE = re.compile(r"([\w/.]+\.py)::(\w+)")
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,8 +5,7 @@ from __future__ import annotations
 import ast
 import re
 
-from tests.rules.source import ROOT
-from tests.rules.test_threat_model import REFERENCE
+from tests.rules.source import ROOT, TEST_REFERENCE
 
 PAGE = ROOT / "docs/concepts/fault-tolerance.md"
 
@@ -29,5 +28,5 @@ def test_every_failure_names_a_test_of_doctor_and_the_alerts() -> None:
     reports = read_table()
     assert reports
     for failure, row in reports.items():
-        tests = [read_test(path, name) for path, name in REFERENCE.findall(row)]
+        tests = [read_test(path, name) for path, name in TEST_REFERENCE.findall(row)]
         assert any("until_reported(" in test for test in tests), failure

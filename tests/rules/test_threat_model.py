@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import re
 
-from tests.rules.source import ROOT
+from tests.rules.source import ROOT, TEST_REFERENCE
 
 PAGE = ROOT / "docs/security.md"
-REFERENCE = re.compile(r"([\w/.]+\.py)::(\w+)")
 
 
 def test_every_named_test_exists() -> None:
-    references = REFERENCE.findall(PAGE.read_text(encoding="utf-8"))
+    references = TEST_REFERENCE.findall(PAGE.read_text(encoding="utf-8"))
     assert references
     missing = [
         f"{path}::{name}"
@@ -24,4 +23,4 @@ def test_every_named_test_exists() -> None:
 def test_every_claim_names_a_test() -> None:
     tables = re.findall(r"^\| Claim \|.*\n.*\n((?:\|.*\n)*)", PAGE.read_text(encoding="utf-8"), re.MULTILINE)
     assert tables
-    assert [row for table in tables for row in table.splitlines() if not REFERENCE.search(row)] == []
+    assert [row for table in tables for row in table.splitlines() if not TEST_REFERENCE.search(row)] == []

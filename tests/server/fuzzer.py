@@ -26,7 +26,7 @@ from server.zone.catalog import Catalog
 from server.zone.index import ZoneIndex
 from server.zone.version import Zone
 from tests.server import packets
-from tests.server.test_fuzz import assert_valid_response
+from tests.server.fuzzing import assert_valid_response
 from zonemodel.protocol.message_reader import read_message
 from zonemodel.zonefile.codec import read_zone_file
 

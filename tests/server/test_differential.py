@@ -25,21 +25,16 @@ from server.zone.lookup import MAX_CHAIN
 from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.client import DnsClient, Record, framed, read_framed, records
+from tests.server.differential import (
+    BATCH_SIZE,
+    QueryCase,
+    requires_reference_servers,
+    write_zones,
+)
 from tests.server.peer import run_peer
 from tests.server.threaded_server import config, run_in_thread
 from tests.support.name_servers import KINDS as PEERS
-from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.codec import format_zone_file
-
-KINDS = ("A", "NS", "CNAME", "SOA", "MX", "TXT", "AAAA", "DNAME", "DS", "TYPE65280")
-BATCH_SIZE = 50
-
-
-@dataclass(frozen=True)
-class QueryCase:
-    zone: str
-    name: str
-    kind: str
+from zonemodel.rrset import ZoneData
 
 
 @dataclass(frozen=True)
@@ -94,38 +89,6 @@ ALLOWED_DIFFERENCES: dict[str, tuple[Callable[[QueryCase, Response, Response], b
 }
 
 
-def make_portable(zone: ZoneData) -> ZoneData:
-    """Remove records that servers treat differently.
-
-    These are DS at the apex (RFC 4035 section 2.4), wildcard NS, DS and DNAME (RFC 4592 section 4, RFC 6672
-    section 3.3), and in-zone apex name servers, for which BIND requires addresses.
-    """
-    servers = RRset(zone_strategy.APEX, zone_strategy.NS, 300, (zone_strategy.OUTSIDE,))
-    at_apex = {(zone.origin, zone_strategy.NS), (zone.origin, zone_strategy.DS)}
-    at_wildcards = {zone_strategy.NS, zone_strategy.DS, zone_strategy.DNAME}
-    kept = (
-        rrset
-        for rrset in zone.rrsets
-        if (rrset.owner, rrset.rdtype) not in at_apex
-        and not (rrset.owner.startswith(b"\x01*") and rrset.rdtype in at_wildcards)
-    )
-    return ZoneData(zone.origin, (servers, *kept))
-
-
-def write_zones(zones: Sequence[ZoneData], folder: Path) -> tuple[dict[str, Path], list[QueryCase]]:
-    """Write each zone under a unique apex. Return the files by apex and the queries to send."""
-    files: dict[str, Path] = {}
-    questions: list[QueryCase] = []
-    for number, zone in enumerate(zones):
-        apex = f"z{number}.test."
-        files[apex] = folder / f"{number}.zone"
-        files[apex].write_text(format_zone_file(make_portable(zone)).replace("z.test.", apex))
-        for wire in zone_strategy.names_around(zone):
-            name = dns.name.from_wire(wire, 0)[0].to_text().removesuffix("z.test.") + apex
-            questions += (QueryCase(apex, name, kind) for kind in KINDS)
-    return files, questions
-
-
 def query_all(target: DnsClient, questions: Sequence[QueryCase]) -> list[dns.message.Message]:
     """Pipeline the queries over one connection and return the responses in query order."""
     found: dict[int, dns.message.Message] = {}
@@ -177,7 +140,6 @@ def compare(zones: Sequence[ZoneData], folder: Path) -> None:
             )
 
 
-requires_reference_servers = pytest.mark.requires("nsd", "knotd", "named")
 few_zones = st.lists(zone_strategy.zones, min_size=3, max_size=3)
 many_zones = st.lists(zone_strategy.zones, min_size=20, max_size=20)
 SIZE_CHECKS = [HealthCheck.too_slow, HealthCheck.data_too_large, HealthCheck.large_base_example]

@@ -58,7 +58,7 @@ def test_traced_files_exist() -> None:
 
 def test_native_and_python_matchers_agree_on_corpus() -> None:
     require_native()
-    from tests.server.test_native_matcher import MatcherPair, fixture_zones
+    from tests.server.matcher_pair import MatcherPair, fixture_zones
 
     both = MatcherPair()
     for zone in fixture_zones():
@@ -75,7 +75,7 @@ def test_guided_fuzzing_finds_no_failures(matcher: Matcher) -> None:
     found, tried = search(matcher, CORPUS, SEARCH_S, seed=vary_seed(1))
     assert tried > len(CORPUS), "no mutated packet was tried"
     require_native()
-    from tests.server.test_native_matcher import MatcherPair, fixture_zones
+    from tests.server.matcher_pair import MatcherPair, fixture_zones
 
     both = MatcherPair()
     for zone in fixture_zones():

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import product
 from pathlib import Path
@@ -28,7 +27,18 @@ from server.zone.validation import validate_zone
 from server.zone.version import Zone
 from tests.server.client import framed, read_framed
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
-from tests.server.zone_strategy import AAAA, APEX, APEX_LABELS, CNAME, MX, NS, TXT, A, apex_ns, soa
+from tests.server.zone_strategy import (
+    APEX,
+    APEX_LABELS,
+    CNAME,
+    NS,
+    A,
+    addresses,
+    apex_ns,
+    below_apex,
+    soa,
+    zones_near_limit,
+)
 from tests.support.wire_names import from_labels
 from zonemodel.name import WireName
 from zonemodel.rdtype import ANY
@@ -37,14 +47,6 @@ from zonemodel.zonefile.codec import format_zone_file
 
 CUT = from_labels([b"cut", *APEX_LABELS])
 MAX_MESSAGE_BYTES = 65535
-
-
-def addresses(owner: WireName, count: int) -> RRset:
-    return RRset(owner, A, 60, tuple(number.to_bytes(4, "big") for number in range(count)))
-
-
-def below_apex(*labels: bytes) -> WireName:
-    return from_labels([*labels, *APEX_LABELS])
 
 
 BIG = below_apex(b"big")
@@ -134,30 +136,8 @@ class CountingIndex:
         return getattr(self._index, name)
 
 
-def chains(draw: Callable[..., int]) -> Iterator[RRset]:
-    """Generate large RRsets, and CNAMEs and delegations that refer to them."""
-    for number in range(3):
-        owner, deep = below_apex(b"host%d" % number), below_apex(b"ns", b"cut%d" % number)
-        yield addresses(owner, draw(st.sampled_from([1, 100, 254, 255, 256, 257])))
-        yield RRset(owner, AAAA, 60, tuple(bytes(15) + bytes((last,)) for last in range(draw(st.integers(1, 150)))))
-        texts = draw(st.sampled_from([1, 1000, 4083, 4084, 4085]))
-        yield RRset(owner, TXT, 60, (bytes(texts),))
-        mail = draw(st.integers(1, 130))
-        yield RRset(owner, MX, 60, tuple(bytes((0, each)) + below_apex(b"mail%d" % each) for each in range(mail)))
-        yield addresses(deep, draw(st.sampled_from([1, 255, 256, 257])))
-        ends = [below_apex(b"host%d" % draw(st.integers(0, 2))), below_apex(b"alias%d" % draw(st.integers(0, 2)))]
-        yield RRset(below_apex(b"alias%d" % number), CNAME, 60, (ends[draw(st.integers(0, 1))],))
-        servers = {deep, *(below_apex(b"host%d" % draw(st.integers(0, 2))) for _ in range(2))}
-        yield RRset(below_apex(b"cut%d" % number), NS, 60, tuple(sorted(servers)))
-
-
 KINDS = (((), b"host"), ((), b"alias"), ((), b"cut"), ((b"ns",), b"cut"), ((b"x",), b"cut"))
 """Leading labels of the names to query."""
-
-
-@st.composite
-def zones_near_limit(draw: st.DrawFn) -> ZoneData:
-    return ZoneData(APEX, (soa(1), apex_ns(), *chains(draw)))
 
 
 @settings(deadline=None)

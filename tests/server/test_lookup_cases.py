@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
-from tests.server.client import DnsClient, Expectation, read_cases
-
-CASES = [case for path in sorted((Path(__file__).parent / "cases").glob("*.cases")) for case in read_cases(path)]
+from tests.server.client import DnsClient, Expectation
+from tests.server.lookup_cases import CASES
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.id)

@@ -17,11 +17,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from server.answer.matcher import Matcher
-from server.answer.responder import AnswerPolicy
-from server.protocol.cookie import ServerCookies
-from server.protocol.edns import OptionHandler
-from server.protocol.wire import NOTIFY, UPDATE, DeferredReply, Reply, Transport
-from server.zone.catalog import Catalog
+from server.protocol.wire import NOTIFY, UPDATE
 from server.zone.dnssec import Nsec3Chain
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.validation import InvalidZoneError
@@ -29,8 +25,8 @@ from server.zone.version import Zone
 from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.conftest import ZONES
-from tests.server.test_fuzz import queries
-from tests.server.test_long_referrals import zones_near_limit
+from tests.server.fuzzing import queries
+from tests.server.zone_strategy import zones_near_limit
 from tests.support.requirements import require_native
 from tests.support.wire_names import from_labels
 from zonemodel.name import WireName
@@ -42,12 +38,10 @@ from zonemodel.zonefile.codec import read_zone_file
 require_native()
 
 from server._native import Limiter, MessageWriter
-from server.plane.catalog import NativeCatalog
 from server.plane.native import NativeMatcher
+from tests.server.matcher_pair import CLIENT, MatcherPair, fixture_zones
 
 NATIVE_SOURCES = Path(__file__).parents[2] / "server/native/src"
-CLIENT = "192.0.2.1"
-PAYLOAD_BYTES = 1232
 QTYPES = (1, 2, 5, 6, 12, 15, 16, 28, 39, 43, 46, 255, 65280)
 OPTS = (
     b"",
@@ -69,58 +63,9 @@ FAST_PATH_OPTIONS = (
 SLOW_PATH_OPTIONS = (b"\0\x0a\0\x07cookie!", b"\0\x0a\0\x08cook", b"\0\x0a", b"\0\x03\0\0")
 
 
-class MatcherPair:
-    """A Python matcher and a native matcher that serve the same zones."""
-
-    def __init__(self, payload_bytes: int = PAYLOAD_BYTES) -> None:
-        self.cookies = ServerCookies()
-        policy = AnswerPolicy(payload_bytes, OptionHandler(self.cookies))
-        self.python, self.native = Catalog(), NativeCatalog(payload_bytes, 1)
-        self._matchers = Matcher(self.python, policy), Matcher(self.native, policy)
-        self.cookies.subscribe(self.native.native.set_cookie_secrets)
-        self.native_responses = 0
-
-    def replace(self, zone: Zone) -> None:
-        self.python.replace(zone)
-        self.native.replace(Zone(zone.index))  # A copy, so that the reference keeps its Python index.
-
-    def edit(self, apex: WireName, changes: ZoneChanges) -> None:
-        for catalog in (self.python, self.native):
-            catalog.replace(Zone(catalog.zones[apex].index.with_changes(changes)))
-
-    def assert_native_response(self, packet: bytes) -> None:
-        before = self.native_responses
-        self.assert_same_response(packet)
-        assert self.native_responses == before + 2, packet.hex()
-
-    def complete(self) -> None:
-        self.python.complete = self.native.complete = True
-
-    def assert_same_response(self, packet: bytes) -> None:
-        """Assert that the responses are identical over UDP and TCP."""
-        for transport in (Transport.UDP, Transport.TCP):
-            native, result, expected = self._answers(packet, transport)
-            # Retry once, because the cookie timestamp can advance between the calls.
-            if not (result == expected and native in {None, expected}):
-                native, result, expected = self._answers(packet, transport)
-            self.native_responses += native is not None
-            assert native in {None, expected}, packet.hex()
-            assert result == expected
-
-    def _answers(self, packet: bytes, transport: Transport) -> tuple[Reply, Reply, Reply]:
-        native = self.native.native.answer(packet, CLIENT, transport is Transport.TCP)
-        replies = (each.answer(packet, CLIENT, transport) for each in self._matchers)
-        python, slow_path = (reply.compute() if isinstance(reply, DeferredReply) else reply for reply in replies)
-        return native, slow_path, python
-
-
 def make_query(name: bytes, qtype: int, opt: bytes = b"", flags: bytes = b"\x01\x00") -> bytes:
     counts = b"\0\1\0\0\0\0\0" + bytes((1 if opt else 0,))
     return b"\xab\xcd" + flags + counts + name + qtype.to_bytes(2, "big") + b"\0\1" + opt
-
-
-def fixture_zones() -> list[Zone]:
-    return [Zone(ZoneIndex.from_zone(read_zone_file(path, None))) for path in sorted(Path(ZONES).glob("*.zone"))]
 
 
 @pytest.fixture(scope="module")

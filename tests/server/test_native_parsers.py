@@ -12,7 +12,7 @@ from server.plane.factory import has_native
 from server.sources.hosted.content import parse_line
 from tests.effort import effort, vary_seed
 from tests.server.conftest import ZONES
-from tests.server.test_zone_file_robustness import TOKENS
+from tests.server.zone_strategy import MASTER_FILE_TOKENS
 from tests.support.requirements import require_native
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, to_wire
@@ -67,7 +67,7 @@ def assert_loads_like_python(path: Path) -> None:
 def mutate(text: str, random: Random) -> str:
     if random.random() < 0.3:
         words = text.split(" ")
-        words[random.randrange(len(words))] = random.choice(TOKENS + words)
+        words[random.randrange(len(words))] = random.choice(MASTER_FILE_TOKENS + words)
         return " ".join(words)
     position = random.randrange(len(text) + 1)
     insertion = random.choice(["", "", *'0129aA=,.:@#$-+ \t\r\n\f"\\();\u00e9'])

@@ -9,7 +9,7 @@ import dnslib
 import pytest
 
 from tests.server.client import TIMEOUT_S, DnsClient, Expectation
-from tests.server.test_lookup_cases import CASES
+from tests.server.lookup_cases import CASES
 
 Record = tuple[str, int, str, str]
 SECTIONS = {"answer": "rr", "authority": "auth", "glue": "ar"}

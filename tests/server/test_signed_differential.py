@@ -28,8 +28,8 @@ from server.zone.lookup import MAX_CHAIN
 from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.client import DnsClient, framed, read_framed
+from tests.server.differential import BATCH_SIZE, QueryCase, requires_reference_servers, write_zones
 from tests.server.peer import run_peer
-from tests.server.test_differential import BATCH_SIZE, QueryCase, requires_reference_servers, write_zones
 from tests.server.threaded_server import config, run_in_thread
 from tests.support.name_servers import KINDS as PEERS
 from zonemodel.name import WireName

@@ -22,7 +22,7 @@ from server.sources.hosted.content import PageLines, SnapshotContent, SnapshotHe
 from server.sources.hosted.store import SnapshotStore
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError
-from tests.controllers.providers.hosted.dnssec.test_signer import DOMAIN, HEADER, NOW, ORIGIN, new_signer
+from tests.controllers.providers.hosted.dnssec.signing import DOMAIN, HEADER, NOW, ORIGIN, new_signer
 from tests.support.requirements import require_native
 
 pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.

@@ -16,6 +16,7 @@ from server.sources.files import read_zone
 from server.zone.validation import InvalidZoneError
 from tests.effort import effort, vary_seed
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
+from tests.server.zone_strategy import MASTER_FILE_TOKENS
 from zonemodel.zonefile.codec import ZoneFileError
 
 HEAD = "$TTL 60\n@ SOA ns host 1 2 3 4 5\n@ NS ns\n"
@@ -24,10 +25,6 @@ LINES = [
     *("x MINFO a b", "x DOA 1 1 1 a -", "x NXT a A", "x APL 1:192.0.2.0/24", "x SRV 1 1 1 a", "x CAA 0 a b"),
     *("@ RRSIG A 13 2 60 20300101000000 1 1 a AAAA", "@ NSEC3PARAM 1 0 1 -", "x NSEC a A", "x 60 IN MX 1 a"),
     *("x NAPTR 1 1 a b c .", "x WKS 192.0.2.1 6 25", "$GENERATE 1-2 a$ TXT ${1,2}", "$INCLUDE a b", "$TTL 1"),
-]
-TOKENS = [
-    *("", "-1", "0", "05", "c0", "256", "65536", "9" * 30, "-200000m", "1e999", "nan", "\u00b2", "\0", "\r", "\udce9"),
-    *('""', '"', "(", ")", "\\", "\\#", "\\999", "a" * 300, ".", "*", "TYPE65536", "99991231235959", "key1=", "NS"),
 ]
 
 
@@ -41,7 +38,7 @@ def test_mutated_records_raise_only_zone_errors(tmp_path: Path) -> None:
     random, path = Random(vary_seed(0)), tmp_path / "zone"
     for _ in range(effort(500, full=50_000)):
         tokens = random.choice(LINES).split()
-        tokens[random.randrange(len(tokens))] = random.choice(TOKENS)
+        tokens[random.randrange(len(tokens))] = random.choice(MASTER_FILE_TOKENS)
         path.write_text(HEAD + " ".join(tokens), encoding="utf-8", errors="surrogateescape")
         with suppress(ZoneFileError, InvalidZoneError):
             read_zone(ZoneFile(path, "z.test"))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
+
 from hypothesis import strategies as st
 
 from server.zone.index import ZoneChanges, ZoneIndex
@@ -20,6 +22,11 @@ TYPES = (A, NS, CNAME, SOA, MX, TXT, AAAA, DNAME, DS, SRV, HTTPS, 65280)
 labels = st.sampled_from([b"a", b"b", b"c", b"*"])
 owners = st.lists(labels, max_size=3).map(lambda found: from_labels(found + APEX_LABELS))
 targets = st.one_of(owners, st.just(OUTSIDE))
+
+MASTER_FILE_TOKENS = [
+    *("", "-1", "0", "05", "c0", "256", "65536", "9" * 30, "-200000m", "1e999", "nan", "\u00b2", "\0", "\r", "\udce9"),
+    *('""', '"', "(", ")", "\\", "\\#", "\\999", "a" * 300, ".", "*", "TYPE65536", "99991231235959", "key1=", "NS"),
+]
 
 
 def soa(serial: int) -> RRset:
@@ -101,3 +108,33 @@ def _is_servable(zone: ZoneData) -> bool:
     except InvalidZoneError:
         return False
     return True
+
+
+def addresses(owner: WireName, count: int) -> RRset:
+    return RRset(owner, A, 60, tuple(number.to_bytes(4, "big") for number in range(count)))
+
+
+def below_apex(*labels: bytes) -> WireName:
+    return from_labels([*labels, *APEX_LABELS])
+
+
+def chains(draw: Callable[..., int]) -> Iterator[RRset]:
+    """Generate large RRsets, and CNAMEs and delegations that refer to them."""
+    for number in range(3):
+        owner, deep = below_apex(b"host%d" % number), below_apex(b"ns", b"cut%d" % number)
+        yield addresses(owner, draw(st.sampled_from([1, 100, 254, 255, 256, 257])))
+        yield RRset(owner, AAAA, 60, tuple(bytes(15) + bytes((last,)) for last in range(draw(st.integers(1, 150)))))
+        texts = draw(st.sampled_from([1, 1000, 4083, 4084, 4085]))
+        yield RRset(owner, TXT, 60, (bytes(texts),))
+        mail = draw(st.integers(1, 130))
+        yield RRset(owner, MX, 60, tuple(bytes((0, each)) + below_apex(b"mail%d" % each) for each in range(mail)))
+        yield addresses(deep, draw(st.sampled_from([1, 255, 256, 257])))
+        ends = [below_apex(b"host%d" % draw(st.integers(0, 2))), below_apex(b"alias%d" % draw(st.integers(0, 2)))]
+        yield RRset(below_apex(b"alias%d" % number), CNAME, 60, (ends[draw(st.integers(0, 1))],))
+        servers = {deep, *(below_apex(b"host%d" % draw(st.integers(0, 2))) for _ in range(2))}
+        yield RRset(below_apex(b"cut%d" % number), NS, 60, tuple(sorted(servers)))
+
+
+@st.composite
+def zones_near_limit(draw: st.DrawFn) -> ZoneData:
+    return ZoneData(APEX, (soa(1), apex_ns(), *chains(draw)))

@@ -15,7 +15,7 @@ from standalone.store.record import Event
 from tests.simulation.backends import Route53Backend
 from tests.simulation.cluster import SMALL_SIZES, Cluster, Features, run_cluster
 from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, Site, create_namespaces, only
-from tests.simulation.test_tracked_zone import expose
+from tests.simulation.tracked_zones import expose
 from tests.support.objects import new_namespace
 
 TEAMS: Final = 10

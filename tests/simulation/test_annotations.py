@@ -5,9 +5,8 @@ from __future__ import annotations
 import pytest
 
 from controllers.api.group import RECORD_SETS
+from tests.simulation.hostnames import SETTLE_S, WWW, create, run_route53_site, states
 from tests.simulation.site import SHOP, Site, only
-from tests.simulation.test_hostname_states import SETTLE_S, states
-from tests.simulation.test_routes import WWW, create, run_site
 from tests.support.gateway_move import ingress
 
 pytestmark = pytest.mark.slow
@@ -30,7 +29,7 @@ def request(site: Site, name: str, address: str, **settings: str) -> list[object
 
 
 def test_only_the_view_that_an_annotation_concerns_is_frozen() -> None:
-    with run_site(internal=True) as site:
+    with run_route53_site(internal=True) as site:
         publish_in_both_views(site)
         harmless = {"external": "true", "exclude": "false", "access": "private", "cloudflare_region_key": "eu"}
         assert request(site, "web", A, **harmless) == [only(A), only(A)]
@@ -46,7 +45,7 @@ def test_only_the_view_that_an_annotation_concerns_is_frozen() -> None:
 
 
 def test_mistake_of_one_weighted_member_neither_removes_it_nor_freezes_the_others() -> None:
-    with run_site() as site:
+    with run_route53_site() as site:
         request(site, "blue", A, set_identifier="blue", aws_weight="1")
         request(site, "green", B, set_identifier="green", aws_weight="1")
         request(site, "green", C, set_identifier="green", aws_weight="many")

@@ -3,23 +3,32 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import replace
-from typing import Final
 
 import dns.rdatatype
 import pytest
 
 from controllers.api.delegation import DELEGATION_FINALIZER
 from controllers.api.derived import DELEGATION
-from controllers.api.group import CONFIRM_CHANGE, HOSTED_ZONES, LEASES, RECORD_SETS
+from controllers.api.group import CONFIRM_CHANGE, HOSTED_ZONES, RECORD_SETS
 from kube.errors import KubeError
 from operations.read.store import dnssec_status
 from standalone.store.record import Event
 from tests.product.harness import condition
 from tests.simulation import faults
-from tests.simulation.cluster import API, INTERNAL_GROUP, MANAGERS, Cluster, Features, Object, run_cluster
+from tests.simulation.cluster import API, INTERNAL_GROUP, MANAGERS, Object
+from tests.simulation.delegations import (
+    LABEL,
+    LONG_S,
+    child_of,
+    delegated,
+    generated,
+    kill_at_every_write,
+    run_parent_site,
+    wait_for_reason,
+    wait_until_gone,
+)
 from tests.simulation.site import (
     HOSTED,
     NAME_SERVER_ADDRESS,
@@ -28,53 +37,13 @@ from tests.simulation.site import (
     SHOP,
     TTL,
     Change,
-    Site,
     View,
-    create_namespaces,
     only,
     wait_until_programmed,
 )
 from tests.support.objects import new_namespace, to_yaml
 
-LABEL: Final = "child"
-LONG_S: Final = 900.0
 pytestmark = pytest.mark.slow
-
-
-@contextmanager
-def run_site(
-    *providers: str, parent: str = HOSTED, internal: bool = False, second_manager: bool = False
-) -> Iterator[Site]:
-    with run_cluster(Features(providers=providers, second_manager=second_manager)) as cluster:
-        create_namespaces(cluster)
-        site = Site(cluster, "example", parent, internal=internal)
-        site.create()
-        yield site
-        assert cluster.world.logged_errors() == ""
-
-
-def child_of(site: Site, namespace: str = SHOP, provider: str = HOSTED) -> View:
-    return View(site.cluster, LABEL, f"{LABEL}.{site.domain}", provider, namespace=namespace)
-
-
-def delegated(view: View) -> Object:
-    return condition(view.cluster.get(view.zone()) or {}, "Delegated") or {}
-
-
-def wait_for_reason(view: View, reason: str) -> None:
-    world = view.cluster.world
-    world.poll_until(lambda: delegated(view).get("reason") == reason, lambda: f"{reason}: {delegated(view)}", LONG_S)
-
-
-def wait_until_gone(view: View) -> None:
-    cluster = view.cluster
-    cluster.world.poll_until(lambda: cluster.get(view.zone()) is None, lambda: str(cluster.get(view.zone())), LONG_S)
-
-
-def generated(cluster: Cluster, parent: View) -> dict[tuple[str, str], Object]:
-    """Return the specs of the RecordSets that were generated in a parent, by name and type."""
-    specs = (each["spec"] for each in cluster.list(RECORD_SETS) if "ownerReferences" in each["metadata"])
-    return {(each["name"], each["type"]): each for each in specs if each["zoneRef"]["name"] == parent.name}
 
 
 class Resolver:
@@ -114,29 +83,11 @@ class Resolver:
         return all(child.answer_of(each, child.domain, "SOA") for each in cluster.ready_servers(child.group))
 
 
-@contextmanager
-def kill_at_every_write(cluster: Cluster, victim: str) -> Iterator[list[str]]:
-    """Kill the API server or the leader whenever a write has become durable, before anyone has learned of it."""
-    kills: list[str] = []
-
-    def kill(event: Event) -> None:
-        key = event.record.key
-        name = cluster.leader if victim in MANAGERS else victim
-        if key.plural in (LEASES.plural, "events", "endpointslices") or name not in cluster.processes:
-            return
-        kills.append(key.plural)
-        cluster.processes[name].kill()
-
-    cluster.listeners.append(kill)
-    yield kills
-    cluster.listeners.remove(kill)
-
-
 @pytest.mark.parametrize(("parent", "provider", "victim"), [(HOSTED, "route53", API), ("rfc2136", HOSTED, MANAGERS[0])])
 def test_no_parent_delegates_to_a_missing_zone_with_a_kill_at_every_write(
     parent: str, provider: str, victim: str
 ) -> None:
-    with run_site(*{parent, provider} - {HOSTED}, parent=parent, second_manager=True) as site:
+    with run_parent_site(*{parent, provider} - {HOSTED}, parent=parent, second_manager=True) as site:
         cluster, child = site.cluster, child_of(site, provider=provider)
         resolver = Resolver(site.public, child)
         cluster.apply(child.zone_class())
@@ -164,7 +115,7 @@ def test_no_parent_delegates_to_a_missing_zone_with_a_kill_at_every_write(
 
 
 def test_delegation_waits_for_the_child_and_follows_its_name_servers_and_keys() -> None:
-    with run_site("rfc2136", parent="rfc2136") as site:
+    with run_parent_site("rfc2136", parent="rfc2136") as site:
         cluster, parent = site.cluster, site.public
         child = replace(child_of(site), is_signed=True)
         zone_class, glue = child.zone_class(), f"{child.name_server}.{LABEL}"
@@ -212,7 +163,7 @@ def _published_ds(parent: View) -> set[str]:
 
 
 def test_refused_record_of_another_tenant_does_not_become_glue() -> None:
-    with run_site() as site:
+    with run_parent_site() as site:
         cluster, child, server = site.cluster, child_of(site), f"ns2.{LABEL}"
         parent, zone_class = site.public_zone(), child.zone_class()
         parent["spec"]["allowedRecordSets"][1]["records"] = [{"name": {"pattern": ".*"}, "types": ["A", "AAAA"]}]
@@ -233,7 +184,7 @@ def test_refused_record_of_another_tenant_does_not_become_glue() -> None:
 
 
 def test_views_and_consent() -> None:
-    with run_site(internal=True) as site:
+    with run_parent_site(internal=True) as site:
         cluster, public, internal = site.cluster, site.public, site.internal
         assert internal is not None
         private = replace(child_of(site, PLATFORM), name="private", domain=f"lan.{site.domain}", group=INTERNAL_GROUP)
@@ -273,7 +224,7 @@ def test_views_and_consent() -> None:
 
 
 def test_deletion_needs_confirmation_while_a_hand_written_delegation_remains() -> None:
-    with run_site() as site:
+    with run_parent_site() as site:
         cluster, child = site.cluster, child_of(site, PLATFORM)
         cut = site.public.record_set(Change(PLATFORM, LABEL, f"{child.name_server}.{child.domain}", "NS"))
         cluster.apply(cut, child.zone_class(), child.zone(delegation={}))
@@ -295,7 +246,7 @@ def test_deletion_needs_confirmation_while_a_hand_written_delegation_remains() -
 
 
 def test_commands_create_move_undelete_and_delete_a_delegated_zone() -> None:
-    with run_site("rfc2136", parent="rfc2136") as site:
+    with run_parent_site("rfc2136", parent="rfc2136") as site:
         cluster, parent = site.cluster, site.public
         domain = f"{LABEL}.{site.domain}"
 
@@ -333,7 +284,7 @@ def test_commands_create_move_undelete_and_delete_a_delegated_zone() -> None:
 
 
 def test_plan_shows_the_records_that_the_parent_then_gets() -> None:
-    with run_site("route53") as site:
+    with run_parent_site("route53") as site:
         cluster, child = site.cluster, child_of(site, PLATFORM)
         zone_class, path = child.zone_class(), cluster.folder / "manifests.yaml"
 
@@ -364,7 +315,7 @@ def test_plan_shows_the_records_that_the_parent_then_gets() -> None:
 
 
 def test_forged_delegation_record_does_not_keep_the_parent_from_being_deleted() -> None:
-    with run_site() as site:
+    with run_parent_site() as site:
         cluster, parent = site.cluster, site.public
         forged = parent.record_set(Change(OTHER_TEAM, "forged", "10.0.0.1"))
         forged["metadata"]["labels"] = dict([DELEGATION.label])
@@ -377,7 +328,7 @@ def test_forged_delegation_record_does_not_keep_the_parent_from_being_deleted() 
 
 
 def test_delegation_waits_for_its_turn_in_a_busy_parent() -> None:
-    with run_site("route53", parent="route53") as site:
+    with run_parent_site("route53", parent="route53") as site:
         cluster, child = site.cluster, child_of(site)
         cluster.apply(child.zone_class(), child.zone())
         wait_until_programmed(cluster, child.zone())

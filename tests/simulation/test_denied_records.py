@@ -10,7 +10,7 @@ from controllers.providers.shared.lifecycle.batch import MAX_UNSPECIFIC_REJECTIO
 from tests.effort import effort
 from tests.simulation import provider_errors
 from tests.simulation.site import OTHER_TEAM, SHOP, Change, Site, only, wait_until_programmed
-from tests.simulation.test_zone_restore import run_shared_site
+from tests.simulation.zone_edits import run_shared_site
 
 pytestmark = pytest.mark.slow
 

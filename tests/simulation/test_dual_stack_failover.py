@@ -7,10 +7,10 @@ import pytest
 from controllers.api.group import RECORD_SETS
 from controllers.apps.source.routing import BACKUP_ANNOTATION, HEALTH_CHECK_ANNOTATION
 from tests.product.harness import condition, is_programmed
+from tests.simulation.orphans import run_tracked_zone
 from tests.simulation.site import PLATFORM, Change, Site, only, wait_until_programmed
-from tests.simulation.test_lifecycle import run_site
-from tests.simulation.test_orphans import run_tracked_zone
-from tests.simulation.test_tracked_zone import check_drift, ingress, run_second_site
+from tests.simulation.site_setups import run_protected_site
+from tests.simulation.tracked_zones import check_drift, ingress, run_second_site
 from tests.simulation.web_servers import BACKUP, BLUE, BLUE_IPV6, CHECK, NOTICED_S, start_web_server
 from tests.simulation.world import Process
 
@@ -71,7 +71,7 @@ def test_dead_family_leaves_a_tracked_zone_and_returns(provider: str) -> None:
 
 
 def test_dead_family_leaves_a_hosted_zone_and_returns() -> None:
-    with run_site() as site:
+    with run_protected_site() as site:
         start_web_server(site.cluster.world, BACKUP)
         declare(site)
         fail_over(site)

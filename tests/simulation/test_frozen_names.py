@@ -17,10 +17,10 @@ from controllers.runtime.recorder import EVENTS
 from tests.product.harness import condition
 from tests.simulation import faults
 from tests.simulation.cluster import INTERNAL_GROUP, Object
+from tests.simulation.hostnames import states
+from tests.simulation.orphans import ZONE, rebuild, run_tracked_zone, wait_for_orphans
 from tests.simulation.site import OTHER_TEAM, PLATFORM, SHOP, Site, View, wait_until_programmed
-from tests.simulation.test_hostname_states import states
-from tests.simulation.test_orphans import ZONE, rebuild, run_tracked_zone, wait_for_orphans
-from tests.simulation.test_tracked_zone import (
+from tests.simulation.tracked_zones import (
     BALANCER,
     NEW,
     OLD,
@@ -31,37 +31,18 @@ from tests.simulation.test_tracked_zone import (
     run_second_site,
     wait_for_records,
 )
+from tests.simulation.zone_edits import SETTLE_S, blocked, classes, edit, restart_manager, stored_zone
 from tests.support.events import is_shown_for, is_shown_for_name
 from tests.support.objects import new_namespace
 
 pytestmark = pytest.mark.slow
 
-SETTLE_S: Final = 30.0
 LABELS: Final = ("www", "api", "pay", "cart")
 FROZEN: Final = "Frozen/RemovalNotConfirmed"
 
 
-def classes(*names: str) -> Object:
-    return {"select": [{"ingressClasses": list(names)}]}
-
-
 def set_class(site: Site, label: str, name: str, namespace: str = SHOP) -> None:
     site.cluster.patch(ingress(label, namespace), {"spec": {"ingressClassName": name}})
-
-
-def edit(site: Site, sources: Object | None, confirmation: str | None = None) -> None:
-    metadata = {"annotations": {CONFIRM_CHANGE: confirmation}} if confirmation else {}
-    site.cluster.patch(site.public.zone(), {"metadata": metadata, "spec": {"sources": sources}})
-    site.cluster.world.sleep(SETTLE_S)
-
-
-def stored_zone(site: Site) -> Object:
-    return site.cluster.get(site.public.zone()) or {}
-
-
-def blocked(site: Site) -> Object | None:
-    found: Object | None = stored_zone(site)["status"].get("blockedChange")
-    return found
 
 
 def published(site: Site) -> set[str]:
@@ -70,11 +51,6 @@ def published(site: Site) -> set[str]:
 
 def uids(site: Site) -> set[str]:
     return {each["metadata"]["uid"] for each in site.cluster.list(RECORD_SETS)}
-
-
-def restart_manager(site: Site) -> None:
-    site.cluster.processes[site.cluster.leader].kill()
-    site.cluster.world.sleep(2 * SETTLE_S)
 
 
 @pytest.fixture

@@ -17,9 +17,8 @@ from controllers.apps.source.gateway_plan import GRPC_ROUTES, TLS_ROUTES
 from controllers.runtime.recorder import EVENTS
 from operations.diagnose.doctor.rbac import parse_manager_flags
 from tests.controllers.apps.gateway_api import definition, definitions
-from tests.helm.chart import container
+from tests.helm.chart import container, parse_manifests, template_values
 from tests.helm.documented import documented_values
-from tests.helm.test_zones import parse, template_values
 from tests.readme.shell import read_page
 from tests.simulation.cluster import Cluster, Features, Object, run_cluster
 from tests.support.gateway_move import EDGE, OTHER, TEAM, gateway, ingress, route, without
@@ -34,7 +33,7 @@ TARGET = {"annotations": {"external-dns.alpha.kubernetes.io/target": "public.exa
 @contextmanager
 def install(home: Path, values: str) -> Iterator[Cluster]:
     """Run the sources and create the zones that the chart renders."""
-    manifests = parse(template_values(home, "hosted", yaml.safe_load(values)))
+    manifests = parse_manifests(template_values(home, "hosted", yaml.safe_load(values)))
     sources = parse_manager_flags(container(manifests, "manager")["args"]).sources
     with run_cluster(Features(sources=sources, conversion_apis=False)) as cluster:
         cluster.apply(*map(new_namespace, (TEAM, OTHER, EDGE)))

@@ -17,6 +17,7 @@ from kube.client import Client
 from kube.errors import Forbidden, KubeError, Unavailable
 from kube.timestamp import format_now
 from tests.simulation.cluster import Features, Object, run_cluster
+from tests.simulation.hostnames import ANNOTATION, GATEWAY_API, SETTLE_S, apply, events, findings, gauge, states
 from tests.simulation.site import (
     ANCHOR,
     ANCHOR_ADDRESS,
@@ -29,11 +30,6 @@ from tests.simulation.site import (
     create_namespaces,
     only,
 )
-from tests.support.events import is_shown_for_name
-
-SETTLE_S = 10.0
-ANNOTATION = "external-dns.alpha.kubernetes.io/"
-GATEWAY_API = "gateway.networking.k8s.io/v1"
 
 
 @pytest.fixture
@@ -46,14 +42,6 @@ def site() -> Iterator[Site]:
         assert cluster.world.logged_errors() == ""
 
 
-def apply(site: Site, obj: Object, status: Object) -> None:
-    site.cluster.apply(obj)
-    site.cluster.apply(
-        {key: value for key, value in obj.items() if key != "spec"} | {"status": status}, subresource="status"
-    )
-    site.cluster.world.sleep(SETTLE_S)
-
-
 def ingress(site: Site, namespace: str, *hosts: str, address: str = "192.0.2.9", **annotations: str) -> Object:
     prefixed = {ANNOTATION + name: value for name, value in annotations.items()}
     metadata = {"namespace": namespace, "name": "web", "annotations": prefixed}
@@ -61,31 +49,6 @@ def ingress(site: Site, namespace: str, *hosts: str, address: str = "192.0.2.9",
     obj = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
     apply(site, obj, {"loadBalancer": {"ingress": [{"ip": address}] if address else []}})
     return obj
-
-
-def events(site: Site, namespace: str, name: str = "web") -> list[Object]:
-    found = (each for each in site.cluster.list(EVENTS) if each["metadata"]["namespace"] == namespace)
-    own = (each for each in found if is_shown_for_name(each, name))
-    # Timestamps are whole seconds.
-    return sorted(own, key=lambda each: (each["lastTimestamp"], int(each["metadata"]["resourceVersion"])))
-
-
-def states(site: Site) -> dict[str, str]:
-    entries = (
-        entry for each in site.cluster.list(ENDPOINT_RECORD_SETS) for entry in each["status"].get("hostnames", ())
-    )
-    return {
-        each["hostname"]: "{state}/{reason}".format(**each["publication"]) for each in entries if "publication" in each
-    }
-
-
-def findings(site: Site) -> list[Object]:
-    output = json.loads(site.cluster.cli.run("doctor", "-o", "json").stdout)
-    return [each for each in output["findings"] if each["check"] == "hostnames"]
-
-
-def gauge(name: str, reason: str) -> float:
-    return REGISTRY.get_sample_value(f"dns_api_unprogrammed_{name}", {"kind": "Hostname", "reason": reason}) or 0
 
 
 def test_refused_hostname_is_reported_everywhere_until_it_is_granted(site: Site) -> None:

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -16,7 +14,6 @@ from controllers.api.derived import has_source_beside_it
 from controllers.api.endpoint_group import (
     ADOPTION_ANNOTATION,
     ENDPOINT_MANAGER,
-    ENDPOINT_PROVIDER_CAPABILITIES,
     ENDPOINT_RECORD_SETS,
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
@@ -29,17 +26,15 @@ from kube.errors import Forbidden, KubeError
 from operations.backup.uninstall import STOP_TIMEOUT_S
 from operations.read.store import guard_message
 from standalone.up.config import SYSTEM_NAMESPACE
-from tests.simulation.cluster import Cluster, Features, Object, run_cluster
+from tests.simulation.cluster import Cluster, Object, run_cluster
 from tests.simulation.hostile import with_metadata
 from tests.simulation.neighbor import run_neighbor
-from tests.simulation.paths import PATHS
 from tests.simulation.promises import QUIET_S, create_at_provider, delete_namespace, wait_until_gone
 from tests.simulation.site import (
     ANCHOR,
     ANCHOR_ADDRESS,
     FOREIGN,
     FOREIGN_ADDRESS,
-    HOSTED,
     OTHER_TEAM,
     OUTSIDER,
     PLATFORM,
@@ -51,29 +46,11 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
+from tests.simulation.site_setups import INGRESS, features, run_protected_site
 
 pytestmark = pytest.mark.slow
 
-INGRESS = PATHS["ingress"]
 WRITING_PROVIDERS = ("route53", "cloudflare", "rfc2136", "webhook")
-
-
-def features(provider: str) -> Features:
-    """Return the features of the recommended chart values, which have no conversion APIs."""
-    return replace(INGRESS.features, providers=() if provider == HOSTED else (provider,), conversion_apis=False)
-
-
-@contextmanager
-def run_site(provider: str = HOSTED) -> Iterator[Site]:
-    """Run a zone with deletion protection."""
-    with run_cluster(features(provider)) as cluster:
-        create_namespaces(cluster)
-        cluster.delete(*cluster.list(ENDPOINT_PROVIDER_CAPABILITIES))
-        site = Site(cluster, "example", provider)
-        site.create()
-        cluster.patch(site.public.zone_class(), {"spec": {"deletionProtection": True}})
-        yield site
-        assert cluster.world.logged_errors() == ""
 
 
 def publish(site: Site, author: str, label: str) -> Change:
@@ -100,7 +77,7 @@ def findings(cluster: Cluster) -> list[tuple[str, str]]:
 
 
 def test_only_the_hand_written_record_of_a_deleted_namespace_is_protected() -> None:
-    with run_site() as site:
+    with run_protected_site() as site:
         cluster, view = site.cluster, site.public
         publish(site, SHOP, "app")
         written = site.change(SHOP, "db")
@@ -121,7 +98,7 @@ def test_only_the_hand_written_record_of_a_deleted_namespace_is_protected() -> N
 
 @pytest.mark.parametrize(("rdtype", "value"), [("TXT", "token"), ("CNAME", "acme.example.net")])
 def test_unfinished_acme_challenge_is_not_protected_but_its_delegation_is(rdtype: str, value: str) -> None:
-    with run_site() as site:
+    with run_protected_site() as site:
         cluster, view = site.cluster, site.public
         grant = {"namespaces": {"from": "All"}, "records": [{"name": {"pattern": ".*"}, "types": [rdtype]}]}
         cluster.apply(view.zone(allowedRecordSets=[grant]))
@@ -146,7 +123,7 @@ def test_namespace_for_the_record_sets_of_others_is_protected() -> None:
 
 @pytest.mark.parametrize("deleted", ["Zone", "namespace"])
 def test_generated_records_are_protected_with_their_zone(deleted: str) -> None:
-    with run_site() as site:
+    with run_protected_site() as site:
         changes = [publish(site, SHOP, "app"), publish(site, PLATFORM, "portal")]
         if deleted == "Zone":
             # The records of sources go last, so the hand-written one must not keep the Zone.
@@ -161,7 +138,7 @@ def test_generated_records_are_protected_with_their_zone(deleted: str) -> None:
 
 
 def test_one_setting_lets_every_namespace_publish() -> None:
-    with run_site() as site:
+    with run_protected_site() as site:
         cluster, view = site.cluster, site.public
         command = ("zone", "set", site.domain, "-n", PLATFORM, "--yes")
 
@@ -188,7 +165,7 @@ def test_one_setting_lets_every_namespace_publish() -> None:
 
 
 def test_default_grant_for_all_namespaces_adopts_nothing() -> None:
-    with run_site("route53") as site:
+    with run_protected_site("route53") as site:
         cluster, view = site.cluster, site.public
         for_all: Object = {"namespaces": {"from": "All"}}
         cluster.apply(view.zone(allowedRecordSets=[for_all]))
@@ -208,7 +185,7 @@ def test_default_grant_for_all_namespaces_adopts_nothing() -> None:
 
 
 def test_sources_get_only_unused_names_from_the_default_grant_of_a_migrated_zone() -> None:
-    with run_site("route53") as site:
+    with run_protected_site("route53") as site:
         cluster, view = site.cluster, site.public
         zone = view.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}])
         cluster.apply(with_metadata(zone, {"annotations": {ADOPTION_ANNOTATION: "enabled"}}))
@@ -251,7 +228,7 @@ def test_rebuilt_cluster_updates_the_names_of_its_ingresses(provider: str) -> No
 
 
 def test_doctor_warns_about_a_cloud_zone_whose_id_is_only_in_its_status() -> None:
-    with run_site("route53") as site:
+    with run_protected_site("route53") as site:
         site.cluster.cli.ok("zone", "set", site.domain, "-n", PLATFORM, "--owner-id", "prod", "--yes")
         ((result, message),) = findings(site.cluster)
         assert (result, "would not find it" in message) == ("warning", True)
@@ -267,7 +244,7 @@ def test_doctor_warns_about_a_cloud_zone_whose_id_is_only_in_its_status() -> Non
 
 @pytest.mark.parametrize("provider", WRITING_PROVIDERS)
 def test_released_zone_keeps_the_names_of_ingresses(provider: str) -> None:
-    with run_site(provider) as site:
+    with run_protected_site(provider) as site:
         cluster = site.cluster
         publish(site, SHOP, "app")
         changes = [publish(site, SHOP, "app"), publish(site, PLATFORM, "portal")]
@@ -287,7 +264,7 @@ def finalizers(cluster: Cluster) -> set[str]:
 
 
 def test_uninstall_refuses_while_a_manager_runs() -> None:
-    with run_site() as site:
+    with run_protected_site() as site:
         cluster, started = site.cluster, site.cluster.world.now
         before = finalizers(cluster)
         assert "is still running" in cluster.cli.fails("uninstall")
@@ -296,7 +273,7 @@ def test_uninstall_refuses_while_a_manager_runs() -> None:
 
 
 def test_leases_of_tenants_do_not_stall_uninstall() -> None:
-    with run_site() as site:
+    with run_protected_site() as site:
         cluster = site.cluster
         cluster.remove_managers()
         leases = {}
@@ -323,7 +300,7 @@ def test_restore_that_cannot_pause_a_tenants_lease_says_how_to_resume_the_manage
             raise KubeError("etcdserver: request is too large", code=500)
         return await patch_merge(client, *arguments, **options)
 
-    with run_site() as site:
+    with run_protected_site() as site:
         cluster, backup = site.cluster, str(tmp_path / "backup")
         cluster.apply(manifest(LEASES.kind, SHOP, LEASE_NAME, {}, LEASES.api_version))
         cluster.cli.ok("backup", backup)
@@ -332,7 +309,7 @@ def test_restore_that_cannot_pause_a_tenants_lease_says_how_to_resume_the_manage
 
 
 def test_uninstall_releases_a_stuck_namespace_and_can_be_undone() -> None:
-    with run_site("route53") as site:
+    with run_protected_site("route53") as site:
         cluster = site.cluster
         published = publish(site, SHOP, "blog")
         anchor = site.public.record_set(Change(PLATFORM, ANCHOR, ANCHOR_ADDRESS))

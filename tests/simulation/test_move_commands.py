@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass
 from functools import partial
 from typing import Any, cast
 from unittest.mock import patch
@@ -13,66 +10,22 @@ from unittest.mock import patch
 import pytest
 import yaml
 
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.providers.route53.config import Route53Config
 from tests.cli.command import printed_restore
-from tests.simulation.cluster import Cluster, Features, Object, run_cluster
+from tests.simulation.cluster import Object
+from tests.simulation.moving_zones import run_owner
 from tests.simulation.site import (
     HOSTED,
     NAME_SERVER_ADDRESS,
-    PLATFORM,
     SHOP,
-    Site,
     View,
-    create_namespaces,
     only,
     provider_ref,
 )
 from tests.support.objects import to_yaml
 
 pytestmark = pytest.mark.slow
-
-
-@dataclass
-class Owner:
-    """The owner of the Zone `example`. `away` is the zone at the ZoneClass `next`."""
-
-    cluster: Cluster
-    site: Site
-    away: View
-
-    def run(self, line: str, code: int = 0, stdin: str | None = None) -> str:
-        scope = [] if line.startswith(("backup", "restore")) else ["-n", PLATFORM]
-        result = self.cluster.cli.run(*line.split(), *scope, stdin=stdin)
-        assert result.code == code, f"{line}\n{result.stdout}{result.stderr}"
-        return result.stdout + result.stderr
-
-    def move(self, options: str, code: int = 0) -> str:
-        return self.run(f"zone move example {options} --yes --timeout 15m", code)
-
-    @property
-    def zone(self) -> Object:
-        return self.cluster.get(self.site.public_zone()) or {}
-
-    @property
-    def classes(self) -> dict[str, Object]:
-        return {each["metadata"]["name"]: each["spec"] for each in self.cluster.list(ZONE_CLASSES)}
-
-
-@contextmanager
-def run_owner(first: str, second: str, *, signed: bool = False) -> Iterator[Owner]:
-    with run_cluster(Features(providers=tuple(sorted({first, second} - {HOSTED})))) as cluster:
-        create_namespaces(cluster)
-        site = Site(cluster, "example", first, signed=signed)
-        site.create()
-        away = View(cluster, "next", site.public.domain, second)
-        if second != HOSTED:
-            cluster.backends[second].prepare_zone(away.domain)
-        cluster.apply(away.zone_class())
-        owner = Owner(cluster, site, away)
-        owner.run("record add www.example.test A 192.0.2.1")
-        yield owner
-        assert cluster.world.logged_errors() == ""
 
 
 def test_move_finishes_while_an_edit_waits_for_the_next_batch(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -20,6 +20,7 @@ from standalone.up.prune import Pruner
 from tests.product.harness import condition, is_programmed
 from tests.simulation import faults
 from tests.simulation.cluster import INTERNAL_GROUP, Features, run_cluster
+from tests.simulation.moving_zones import MovingZone, publish, run_moving_site
 from tests.simulation.paths import PATHS
 from tests.simulation.site import (
     ANCHOR,
@@ -33,7 +34,6 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
-from tests.simulation.test_moves import MovingZone, publish, run_site
 
 BALANCER: Final = "my-lb-123.eu-central-1.elb.amazonaws.com"
 pytestmark = pytest.mark.slow
@@ -61,7 +61,7 @@ def generated_forms(site: Site) -> set[tuple[str, int | None]]:
 def test_a_source_has_a_form_for_both_places_and_passes_the_guard(
     provider: str, shared: object, native: object
 ) -> None:
-    with run_site(HOSTED, provider) as (site, zone):
+    with run_moving_site(HOSTED, provider) as (site, zone):
         away = zone.destination(provider)
         for view in (site.public, away):
             site.cluster.patch(view.zone_class(), {"spec": {"changeGuard": {"maxPercent": 20, "minRecords": 2}}})
@@ -83,7 +83,7 @@ def test_a_source_has_a_form_for_both_places_and_passes_the_guard(
 
 
 def test_a_move_does_not_take_a_source_out_from_behind_its_proxy() -> None:
-    with run_site("cloudflare") as (site, zone):
+    with run_moving_site("cloudflare") as (site, zone):
         add_endpoint(site, "a", proxied=True)
         before = generated_forms(site)
         zone.start(zone.destination(HOSTED))
@@ -100,7 +100,7 @@ def add_reverse_zone(site: Site) -> MovingZone:
 
 
 def test_pointers_stay_when_both_zones_move_and_their_old_classes_are_deleted() -> None:
-    with run_site(HOSTED, "rfc2136") as (site, forward):
+    with run_moving_site(HOSTED, "rfc2136") as (site, forward):
         reverse = add_reverse_zone(site)
         for zone in (forward, reverse):
             away = zone.destination("rfc2136", f"next-{zone.view.name}")
@@ -112,7 +112,7 @@ def test_pointers_stay_when_both_zones_move_and_their_old_classes_are_deleted() 
 
 
 def test_another_server_group_is_refused_until_the_owner_decides_about_pointers_and_the_delegation() -> None:
-    with run_site(HOSTED) as (site, _):
+    with run_moving_site(HOSTED) as (site, _):
         cluster, reverse = site.cluster, add_reverse_zone(site)
         view = View(cluster, "lab", f"lab.{site.domain}")
         inside = replace(view, name="inside", group=INTERNAL_GROUP)
@@ -135,7 +135,7 @@ def test_another_server_group_is_refused_until_the_owner_decides_about_pointers_
 
 
 def test_a_move_adds_no_revision_and_suspends_the_verification_of_withdrawals() -> None:
-    with run_site("external") as (site, zone):
+    with run_moving_site("external") as (site, zone):
         cluster = site.cluster
         for _ in range(2):
             PATHS["service"].publish(site, site.change(SHOP, "www"))
@@ -165,7 +165,7 @@ def test_a_move_adds_no_revision_and_suspends_the_verification_of_withdrawals() 
 
 
 def test_a_token_finds_its_zone_and_class_after_a_move() -> None:
-    with run_site("rfc2136") as (site, zone):
+    with run_moving_site("rfc2136") as (site, zone):
         cluster = site.cluster
         zone.start(zone.destination(HOSTED), step="Finish")
         zone.wait_for("Finished")
@@ -190,7 +190,7 @@ def test_a_token_finds_its_zone_and_class_after_a_move() -> None:
 
 
 def test_only_the_classes_that_a_zone_has_left_are_pruned(tmp_path: Path) -> None:
-    with run_site(HOSTED, "rfc2136") as (site, zone):
+    with run_moving_site(HOSTED, "rfc2136") as (site, zone):
         cluster = site.cluster
         zone.start(zone.destination("rfc2136"))
         pruner = Pruner(cluster.client, tmp_path / "inventory", enabled=True)
@@ -223,7 +223,7 @@ def test_an_update_is_not_acknowledged_while_only_one_place_serves_it() -> None:
 
 
 def test_an_alias_at_the_apex_moves_to_route53_in_its_terms() -> None:
-    with run_site(HOSTED, "route53") as (site, zone):
+    with run_moving_site(HOSTED, "route53") as (site, zone):
         add_endpoint(site, "@")
         site.cluster.world.sleep(5.0)
         zone.start(zone.destination("route53"), step="Finish")
@@ -232,7 +232,7 @@ def test_an_alias_at_the_apex_moves_to_route53_in_its_terms() -> None:
 
 
 def test_a_child_does_not_move_to_the_webhook_of_its_parent() -> None:
-    with run_site("webhook") as (site, _):
+    with run_moving_site("webhook") as (site, _):
         view = View(site.cluster, "lab", f"lab.{site.domain}")
         child = MovingZone(view, view.zone(delegation={}))
         site.cluster.apply(view.zone_class(), child.manifest)

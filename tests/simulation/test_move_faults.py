@@ -6,15 +6,15 @@ import pytest
 
 from tests.cli.command import printed_restore
 from tests.simulation.cluster import INTERNAL_GROUP, Object
+from tests.simulation.delegations import child_of
+from tests.simulation.moving_zones import publish, run_moving_site
 from tests.simulation.site import ANCHOR, FOREIGN, HOSTED, OTHER_TEAM, PLATFORM, SHOP, View, only, wait_until_programmed
-from tests.simulation.test_delegation import child_of
-from tests.simulation.test_moves import publish, run_site
 
 pytestmark = pytest.mark.slow
 
 
 def test_a_switch_does_not_confirm_a_blocked_deletion() -> None:
-    with run_site(HOSTED, "rfc2136") as (site, zone):
+    with run_moving_site(HOSTED, "rfc2136") as (site, zone):
         cluster, away = site.cluster, zone.destination("rfc2136")
         guard = {"spec": {"changeGuard": {"maxPercent": 20, "minRecords": 2}}}
         changes = [site.change(PLATFORM, label) for label in "abcd"]
@@ -44,7 +44,7 @@ def test_a_switch_does_not_confirm_a_blocked_deletion() -> None:
 def test_a_deletion_does_not_tie_a_zone_to_a_dead_provider(
     first: str, second: str, step: str, end: str, delay_s: float
 ) -> None:
-    with run_site(first, second) as (site, zone):
+    with run_moving_site(first, second) as (site, zone):
         cluster, record_set = site.cluster, site.public.record_set(site.change(PLATFORM, ANCHOR))
         zone.start(zone.destination(second))
         zone.wait_for("Ready")
@@ -57,7 +57,7 @@ def test_a_deletion_does_not_tie_a_zone_to_a_dead_provider(
 
 
 def test_an_outage_does_not_give_a_foreign_name_to_a_tenant() -> None:
-    with run_site("rfc2136") as (site, zone):
+    with run_moving_site("rfc2136") as (site, zone):
         cluster, away, honest = site.cluster, zone.destination(HOSTED), site.change(SHOP, "shop")
         zone.start(away)
         zone.wait_for("Ready")
@@ -70,7 +70,7 @@ def test_an_outage_does_not_give_a_foreign_name_to_a_tenant() -> None:
 
 @pytest.mark.parametrize("spec", [{}, {"delegation": {}}])
 def test_a_revoked_child_does_not_stall_its_parent(spec: Object) -> None:
-    with run_site(HOSTED) as (site, zone):
+    with run_moving_site(HOSTED) as (site, zone):
         cluster, child = site.cluster, child_of(site)
         away = View(cluster, "next", site.domain, group=INTERNAL_GROUP)
         cluster.apply(away.zone_class(), child.zone_class(), child.zone())
@@ -85,7 +85,7 @@ def test_a_revoked_child_does_not_stall_its_parent(spec: Object) -> None:
 
 
 def test_a_reverted_move_can_start_again_as_its_status_advises() -> None:
-    with run_site(HOSTED, "rfc2136") as (site, zone):
+    with run_moving_site(HOSTED, "rfc2136") as (site, zone):
         cluster, away = site.cluster, zone.destination("rfc2136")
         zone.start(away)
         zone.wait_for("Ready")
@@ -103,7 +103,7 @@ def test_a_reverted_move_can_start_again_as_its_status_advises() -> None:
 
 @pytest.mark.parametrize(("first", "second"), [("route53", None), ("cloudflare", None), (HOSTED, "route53")])
 def test_a_restored_zone_manages_the_cloud_zone_that_it_kept(first: str, second: str | None) -> None:
-    with run_site(first, second or first) as (site, zone):
+    with run_moving_site(first, second or first) as (site, zone):
         cli, place = site.cluster.cli, site.public
         if second is not None:
             place = zone.destination(second)

@@ -12,9 +12,9 @@ from controllers.api.group import RECORD_SETS, WRITE_IN_PROGRESS, ZONE_UNITS
 from controllers.api.zone_unit import ZoneUnitSpec, items_of, parse_zone_unit, select_active
 from controllers.core.move.controller import MoveReconciler
 from controllers.core.zoneunit.writer import ZoneUnitWriter
+from tests.simulation.delegations import wait_until_gone
+from tests.simulation.moving_zones import publish, run_moving_site
 from tests.simulation.site import HOSTED, SHOP, only, wait_until_programmed
-from tests.simulation.test_delegation import wait_until_gone
-from tests.simulation.test_moves import publish, run_site
 
 DELAY_S: Final = 8.0
 pytestmark = pytest.mark.slow
@@ -37,7 +37,7 @@ def is_standby(spec: ZoneUnitSpec) -> bool:
 
 
 def test_the_switch_takes_along_a_name_that_is_being_admitted(monkeypatch: pytest.MonkeyPatch) -> None:
-    with run_site(HOSTED, "rfc2136") as (site, zone):
+    with run_moving_site(HOSTED, "rfc2136") as (site, zone):
         cluster, away = site.cluster, zone.destination("rfc2136")
         zone.start(away)
         zone.wait_for("Ready")
@@ -62,7 +62,7 @@ def test_the_switch_takes_along_a_name_that_is_being_admitted(monkeypatch: pytes
 
 
 def test_a_deleted_zone_waits_for_a_place_that_is_being_created(monkeypatch: pytest.MonkeyPatch) -> None:
-    with run_site(HOSTED, "rfc2136") as (site, zone):
+    with run_moving_site(HOSTED, "rfc2136") as (site, zone):
         cluster = site.cluster
         delay(monkeypatch, "_write", is_standby)
         zone.start(zone.destination("rfc2136"))
@@ -75,7 +75,7 @@ def test_a_deleted_zone_waits_for_a_place_that_is_being_created(monkeypatch: pyt
 
 
 def test_a_half_written_change_is_not_copied(monkeypatch: pytest.MonkeyPatch) -> None:
-    with run_site(HOSTED, "rfc2136") as (site, zone):
+    with run_moving_site(HOSTED, "rfc2136") as (site, zone):
         cluster, away, change = site.cluster, zone.destination("rfc2136"), site.change(SHOP, "shop")
         zone.start(away)
         zone.wait_for("Ready")
@@ -99,7 +99,7 @@ def test_only_a_moving_zone_wakes_the_move_controller(monkeypatch: pytest.Monkey
         return await reconcile(reconciler, key)
 
     monkeypatch.setattr(MoveReconciler, "reconcile", count)
-    with run_site(HOSTED, "rfc2136") as (site, zone):
+    with run_moving_site(HOSTED, "rfc2136") as (site, zone):
         publish(site, SHOP, "shop")
         assert not keys
         zone.start(zone.destination("rfc2136"), step="Finish")

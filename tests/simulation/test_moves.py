@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
-from typing import Final
+from dataclasses import replace
 
 import pytest
 
@@ -13,6 +10,8 @@ from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_UNITS
 from kube.errors import Invalid
 from tests.product.harness import condition
 from tests.simulation.cluster import API, INTERNAL_GROUP, MANAGERS, Features, Object, run_cluster
+from tests.simulation.delegations import LABEL, child_of, kill_at_every_write, wait_for_reason, wait_until_gone
+from tests.simulation.moving_zones import MovingZone, publish, run_moving_site
 from tests.simulation.site import (
     ANCHOR,
     ANCHOR_ADDRESS,
@@ -31,72 +30,8 @@ from tests.simulation.site import (
     provider_ref,
     wait_until_programmed,
 )
-from tests.simulation.test_delegation import LABEL, child_of, kill_at_every_write, wait_for_reason, wait_until_gone
 
-LONG_S: Final = 600.0
 pytestmark = pytest.mark.slow
-
-
-@dataclass
-class MovingZone:
-    """A Zone's manifest, and the moves that its owner has added to it."""
-
-    view: View
-    manifest: Object
-    moves: list[Object] = field(default_factory=list)
-
-    def destination(self, provider: str, name: str = "next") -> View:
-        cluster = self.view.cluster
-        view = View(cluster, name, self.view.domain, provider)
-        if backend := cluster.backends.get(provider):
-            backend.prepare_zone(view.domain)
-        cluster.apply(view.zone_class())
-        return view
-
-    def start(self, destination: View, **more: object) -> None:
-        zone_class = {"namespace": PLATFORM, "name": destination.name}
-        self.moves.append({"zoneClassRef": zone_class, "provider": provider_ref(destination.provider)})
-        self.edit(**more)
-
-    def edit(self, **fields: object) -> None:
-        self.moves[-1] |= fields
-        self.apply()
-
-    def apply(self) -> None:
-        self.view.cluster.apply(self.manifest | {"spec": self.manifest["spec"] | {"moves": self.moves}})
-
-    @property
-    def status(self) -> Object:
-        zone = self.view.cluster.get(self.manifest) or {}
-        is_current = zone["status"]["observedGeneration"] == zone["metadata"]["generation"]
-        return dict(zone["status"].get("move", {})) if is_current else {}
-
-    def wait_for(self, phase: str | None) -> None:
-        world = self.view.cluster.world
-        world.poll_until(
-            lambda: self.status.get("phase") == phase,
-            lambda: f"{phase}: {self.status} {world.logged_errors()[-500:]}",
-            LONG_S,
-        )
-
-
-@contextmanager
-def run_site(provider: str, *others: str, second_manager: bool = False) -> Iterator[tuple[Site, MovingZone]]:
-    providers = sorted({provider, *others} - {HOSTED})
-    with run_cluster(Features(providers, second_manager=second_manager)) as cluster:
-        create_namespaces(cluster)
-        site = Site(cluster, "example", provider)
-        site.create()
-        yield site, MovingZone(site.public, site.public_zone())
-        assert cluster.world.logged_errors() == ""
-
-
-def publish(site: Site, author: str, label: str) -> str:
-    """Write a RecordSet that names the zone's first provider, and return its address once it is Programmed."""
-    change = site.change(author, label)
-    site.cluster.apply(site.public.record_set(change))
-    wait_until_programmed(site.cluster, site.public.record_set(change))
-    return change.value
 
 
 @pytest.mark.parametrize(
@@ -104,7 +39,7 @@ def publish(site: Site, author: str, label: str) -> str:
     [(HOSTED, "rfc2136"), (HOSTED, HOSTED), (HOSTED, "route53"), (HOSTED, "cloudflare"), ("webhook", HOSTED)],
 )
 def test_a_zone_moves_away_and_back_with_its_record_sets_and_owners(first: str, second: str) -> None:
-    with run_site(first, second) as (site, zone):
+    with run_moving_site(first, second) as (site, zone):
         cluster = site.cluster
         publish(site, SHOP, "shop")
         cluster.apply(site.public.record_set(site.change(OTHER_TEAM, "shop")))
@@ -139,7 +74,7 @@ def reason_of(site: Site, manifest: Object, kind: str = "Accepted") -> str | Non
 
 
 def test_what_one_place_cannot_publish_is_refused_before_and_during_a_move() -> None:
-    with run_site(HOSTED, "rfc2136") as (site, zone):
+    with run_moving_site(HOSTED, "rfc2136") as (site, zone):
         cluster, away = site.cluster, zone.destination("rfc2136")
         alias = site.public.record_set(site.change(PLATFORM, "alias"))
         del alias["spec"]["a"]
@@ -173,7 +108,7 @@ def test_what_one_place_cannot_publish_is_refused_before_and_during_a_move() -> 
 
 
 def test_an_outage_of_the_destination_holds_up_the_switch_and_shows_in_each_change() -> None:
-    with run_site(HOSTED, "rfc2136") as (site, zone):
+    with run_moving_site(HOSTED, "rfc2136") as (site, zone):
         cluster, away = site.cluster, zone.destination("rfc2136")
         zone.start(away)
         zone.wait_for("Ready")
@@ -195,7 +130,7 @@ def test_an_outage_of_the_destination_holds_up_the_switch_and_shows_in_each_chan
 
 
 def test_a_zone_leaves_a_provider_that_is_down_but_not_a_foreign_record_to_a_tenant() -> None:
-    with run_site("rfc2136", HOSTED) as (site, zone):
+    with run_moving_site("rfc2136", HOSTED) as (site, zone):
         cluster, away = site.cluster, zone.destination(HOSTED)
         zone.start(away)
         zone.wait_for("Ready")
@@ -214,7 +149,7 @@ def test_a_zone_leaves_a_provider_that_is_down_but_not_a_foreign_record_to_a_ten
 
 
 def test_a_zone_of_several_parts_moves_while_edits_never_pause() -> None:
-    with run_site(HOSTED, "route53") as (site, zone):
+    with run_moving_site(HOSTED, "route53") as (site, zone):
         cluster, away = site.cluster, zone.destination("route53")
         latest = {f"n{n}": site.change(SHOP, f"n{n}") for n in range(30)}
         cluster.apply(*map(site.public.record_set, latest.values()))
@@ -232,7 +167,7 @@ def test_a_zone_of_several_parts_moves_while_edits_never_pause() -> None:
 
 
 def test_the_old_place_outlasts_its_delegation_with_a_kill_at_every_write() -> None:
-    with run_site("rfc2136", "route53", second_manager=True) as (site, _):
+    with run_moving_site("rfc2136", "route53", second_manager=True) as (site, _):
         cluster, child = site.cluster, child_of(site)
         zone = MovingZone(child, child.zone(delegation={"ttl": TTL}))
         change = site.change(SHOP, "www")
@@ -273,7 +208,7 @@ def test_a_move_finishes_although_each_leader_makes_only_one_write() -> None:
 
 
 def test_a_manual_delegation_in_a_managed_parent_must_change_first() -> None:
-    with run_site(HOSTED, "route53") as (site, _):
+    with run_moving_site(HOSTED, "route53") as (site, _):
         cluster, child = site.cluster, child_of(site, PLATFORM)
         zone = MovingZone(child, child.zone())
         cut = Change(PLATFORM, LABEL, f"{child.name_server}.{child.domain}", "NS")
@@ -289,7 +224,7 @@ def test_a_manual_delegation_in_a_managed_parent_must_change_first() -> None:
 
 
 def test_a_zone_that_is_created_again_continues_where_its_zone_units_are() -> None:
-    with run_site(HOSTED, "rfc2136") as (site, zone):
+    with run_moving_site(HOSTED, "rfc2136") as (site, zone):
         cluster, away = site.cluster, zone.destination("rfc2136")
 
         def create_again() -> None:
@@ -320,7 +255,7 @@ def test_a_zone_that_is_created_again_continues_where_its_zone_units_are() -> No
 
 
 def test_a_renamed_zone_keeps_its_names_from_tenants_and_a_revoked_child_frozen() -> None:
-    with run_site(HOSTED) as (site, zone):
+    with run_moving_site(HOSTED) as (site, zone):
         cluster, child = site.cluster, child_of(site)
         cluster.apply(child.zone_class(), child.zone())
         wait_until_programmed(cluster, child.zone())

@@ -29,9 +29,9 @@ from kube.objects import ObjectKey
 from standalone.store.record import Event
 from tests.simulation import cluster as simulated
 from tests.simulation.fleet import Cost, Fleet, run_fleet
+from tests.simulation.orphans import SETTLE_S, run_tracked_zone
 from tests.simulation.site import OTHER_TEAM, SHOP, Site
-from tests.simulation.test_orphans import SETTLE_S, run_tracked_zone
-from tests.simulation.test_tracked_zone import NEW, OLD, expose, ingress, records_at, wait_for_records
+from tests.simulation.tracked_zones import NEW, OLD, expose, ingress, records_at, wait_for_records
 
 pytestmark = pytest.mark.slow
 

@@ -11,9 +11,9 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.ownership import SHARED_RECORDS, TRACKING_BLOCKED
 from controllers.providers.rfc2136.backend import PrimaryBackend
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, Rejection
+from tests.simulation.moving_zones import run_moving_site
 from tests.simulation.site import HOSTED, SHOP
-from tests.simulation.test_moves import run_site
-from tests.simulation.test_zone_restore import INGRESS, SETTLE_S, publish, run_shared_site
+from tests.simulation.zone_edits import INGRESS, SETTLE_S, publish, run_shared_site
 
 pytestmark = pytest.mark.slow
 
@@ -71,7 +71,7 @@ def test_hostname_and_doctor_name_the_cause(
 
 
 def test_zone_moves_with_a_shared_record_whose_edit_is_blocked(monkeypatch: pytest.MonkeyPatch) -> None:
-    with run_site("rfc2136", HOSTED) as (site, zone):
+    with run_moving_site("rfc2136", HOSTED) as (site, zone):
         publish(site, "recordset", site.change(SHOP, "web"))
         block_changes(monkeypatch, Reason.PROVIDER_CONFLICT, Cause.SHARED)
         site.cluster.apply(site.public.record_set(edit := site.change(SHOP, "web")))
@@ -83,7 +83,7 @@ def test_zone_moves_with_a_shared_record_whose_edit_is_blocked(monkeypatch: pyte
 
 
 def test_move_waits_while_tracking_cannot_tell_who_owns_a_name(monkeypatch: pytest.MonkeyPatch) -> None:
-    with run_site("rfc2136", HOSTED) as (site, zone):
+    with run_moving_site("rfc2136", HOSTED) as (site, zone):
         block_changes(monkeypatch, Reason.PROVIDER_CONFLICT, Cause.TRACKING_BLOCKED)
         site.cluster.apply(site.public.record_set(site.change(SHOP, "web")))
         site.cluster.world.sleep(SETTLE_S)

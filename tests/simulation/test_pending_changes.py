@@ -15,9 +15,9 @@ from controllers.providers.shared.lifecycle.store import StatusStore
 from tests.product.harness import is_programmed
 from tests.simulation.backends import Route53Backend
 from tests.simulation.cluster import Object
+from tests.simulation.orphans import SETTLE_S, publish, run_tracked_zone
 from tests.simulation.site import OTHER_TEAM, PLATFORM, SHOP, Change, Site, only, wait_until_programmed
-from tests.simulation.test_orphans import SETTLE_S, publish, run_tracked_zone
-from tests.simulation.test_tracked_zone import (
+from tests.simulation.tracked_zones import (
     BALANCER,
     OTHER_BALANCER,
     check_drift,

@@ -17,12 +17,11 @@ from controllers.api.zone import parse_zone
 from controllers.audit.records import read_zone
 from controllers.providers.route53.contract import evaluate_parameters
 from kube.errors import KubeError
-from tests.controllers.providers.route53.test_zone import foreign_zone
+from tests.controllers.providers.route53.harness import foreign_zone
 from tests.simulation.cluster import Object
+from tests.simulation.hostnames import SETTLE_S, WEB, WWW, create, run_route53_site, states
 from tests.simulation.network import VirtualSocket
 from tests.simulation.site import PLATFORM, Change, Site, View, only, wait_until_programmed
-from tests.simulation.test_hostname_states import SETTLE_S, states
-from tests.simulation.test_routes import WEB, WWW, create, run_site
 from tests.support.gateway_move import ingress
 
 pytestmark = pytest.mark.slow
@@ -32,7 +31,7 @@ PRIVATE = {"zoneType": "Private", "ownership": {"mode": "Snapshot", "ownerID": "
 
 @pytest.fixture
 def site() -> Iterator[Site]:
-    with run_site() as found:
+    with run_route53_site() as found:
         zone_class = private_view(found).zone_class()
         zone_class["spec"]["parameters"] = PRIVATE
         found.cluster.apply(zone_class)

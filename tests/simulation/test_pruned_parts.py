@@ -6,8 +6,8 @@ import pytest
 
 from controllers.api.group import ZONE_UNITS
 from tests.simulation.cluster import Object
+from tests.simulation.moving_zones import Owner, run_owner
 from tests.simulation.site import HOSTED, only
-from tests.simulation.test_move_commands import Owner, run_owner
 
 pytestmark = pytest.mark.slow
 

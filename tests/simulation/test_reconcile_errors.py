@@ -9,9 +9,9 @@ import pytest
 from controllers.providers.shared.lifecycle.steps import Steps
 from kube.workqueue import DEFAULT_BACKOFF
 from tests.product.harness import condition
+from tests.simulation.orphans import publish, run_tracked_zone
 from tests.simulation.site import SHOP
-from tests.simulation.test_frozen_names import SETTLE_S, restart_manager, stored_zone
-from tests.simulation.test_orphans import publish, run_tracked_zone
+from tests.simulation.zone_edits import SETTLE_S, restart_manager, stored_zone
 
 pytestmark = pytest.mark.slow
 

@@ -8,13 +8,12 @@ from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.group import RECORD_SETS
 from tests.simulation import faults
 from tests.simulation.backends import Route53Backend
+from tests.simulation.competing_requests import listing
+from tests.simulation.hostnames import grant
+from tests.simulation.orphans import SETTLE_S, change_zone, rebuild, run_tracked_zone
 from tests.simulation.site import FOREIGN, OTHER_TEAM, Site
-from tests.simulation.test_frozen_names import blocked, classes, edit
-from tests.simulation.test_orphans import SETTLE_S, rebuild, run_tracked_zone
-from tests.simulation.test_refused_requests import change_zone
-from tests.simulation.test_routes import grant
-from tests.simulation.test_takeover import listing
-from tests.simulation.test_tracked_zone import NEW, OLD, THIRD, expose, publications, records_at
+from tests.simulation.tracked_zones import NEW, OLD, THIRD, expose, publications, records_at
+from tests.simulation.zone_edits import blocked, classes, edit
 
 pytestmark = pytest.mark.slow
 

@@ -7,13 +7,12 @@ import pytest
 from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from kube.objects import ObjectKey
-from tests.simulation.cluster import Object
+from tests.simulation.competing_requests import IPV6, listing
+from tests.simulation.hostnames import grant
+from tests.simulation.orphans import PROVIDERS, SETTLE_S, change_zone, run_tracked_zone
 from tests.simulation.site import FOREIGN, HOSTED, OTHER_TEAM, PLATFORM, SHOP, Site, View, only, provider_ref
-from tests.simulation.test_frozen_names import blocked, classes, edit
-from tests.simulation.test_orphans import PROVIDERS, SETTLE_S, run_tracked_zone
-from tests.simulation.test_routes import grant
-from tests.simulation.test_takeover import IPV6, listing
-from tests.simulation.test_tracked_zone import NEW, OLD, THIRD, expose, ingress, publications, records_at
+from tests.simulation.tracked_zones import NEW, OLD, THIRD, expose, ingress, publications, records_at
+from tests.simulation.zone_edits import blocked, classes, edit
 from tests.support.objects import new_namespace
 
 pytestmark = pytest.mark.slow
@@ -22,11 +21,6 @@ pytestmark = pytest.mark.slow
 def tenants_with_items(site: Site) -> set[str]:
     units = site.cluster.list(ZONE_UNITS)
     return {item["recordSetNamespace"] for unit in units for item in unit["spec"].get("recordSets", ())}
-
-
-def change_zone(site: Site, **spec: list[Object]) -> None:
-    site.cluster.patch(site.public.zone(), {"spec": spec})
-    site.cluster.world.sleep(SETTLE_S)
 
 
 @pytest.mark.parametrize(

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from base64 import b64encode
-from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import replace
 
 import dns.tsig
@@ -16,7 +14,7 @@ from controllers.api.reverse import PTR_ANNOTATION
 from tests.controllers.providers.webhook.services import FakeWebhook
 from tests.product.update.client import Updater
 from tests.server.client import DnsClient
-from tests.simulation.cluster import ADDRESSES, DNS_PORT, Features, Object, run_cluster
+from tests.simulation.cluster import ADDRESSES, DNS_PORT, Features, Object
 from tests.simulation.paths import PATHS, UpdatePath
 from tests.simulation.site import (
     HOSTED,
@@ -25,26 +23,15 @@ from tests.simulation.site import (
     POINTER_GRANT,
     SHOP,
     Change,
-    Site,
     View,
-    create_namespaces,
     manifest,
     only,
     wait_until_programmed,
 )
+from tests.simulation.site_setups import run_reverse_site
 
 pytestmark = pytest.mark.slow
 DOMAIN, ADDRESS = "0.18.198.in-addr.arpa", "198.18.0.7"
-
-
-@contextmanager
-def run_site(features: Features, *, internal: bool = False) -> Iterator[Site]:
-    with run_cluster(features, 0) as cluster:
-        create_namespaces(cluster)
-        site = Site(cluster, "example", internal=internal)
-        site.create()
-        yield site
-        assert cluster.world.logged_errors() == ""
 
 
 def annotated(obj: Object, choice: str) -> Object:
@@ -52,7 +39,7 @@ def annotated(obj: Object, choice: str) -> Object:
 
 
 def test_tenant_keeps_its_address_and_internal_names_stay_inside() -> None:
-    with run_site(replace(PATHS["ingress"].features, second_manager=True), internal=True) as site:
+    with run_reverse_site(replace(PATHS["ingress"].features, second_manager=True), internal=True) as site:
         cluster, public, internal = site.cluster, site.public, site.internal
         assert internal is not None
         reverse = View(cluster, "reverse", DOMAIN)
@@ -108,7 +95,7 @@ def test_dynamic_update_displaces_an_automatic_record_under_the_change_guard(
 ) -> None:
     """The webhook provider cannot swap two RecordSets in one step."""
     monkeypatch.setattr(FakeWebhook, "types", (*FakeWebhook.types, "PTR"))
-    with run_site(Features(gateway=True, providers=() if provider == HOSTED else (provider,))) as site:
+    with run_reverse_site(Features(gateway=True, providers=() if provider == HOSTED else (provider,))) as site:
         cluster = site.cluster
         reverse = View(cluster, "reverse", DOMAIN, provider)
         if provider != HOSTED:
@@ -145,7 +132,7 @@ def test_dynamic_update_displaces_an_automatic_record_under_the_change_guard(
 
 
 def test_included_challenge_never_switches_off_the_wildcard() -> None:
-    with run_site(Features(), internal=True) as site:
+    with run_reverse_site(Features(), internal=True) as site:
         cluster, internal = site.cluster, site.internal
         assert internal is not None
         wildcard = internal.record_set(Change(PLATFORM, "wildcard", "10.0.0.1"))

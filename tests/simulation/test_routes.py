@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -18,10 +17,21 @@ from controllers.providers.shared.lifecycle.ownership.snapshot import REVISION_D
 from kube.objects import ResourceRef
 from kube.timestamp import format_now
 from tests.simulation import faults
-from tests.simulation.cluster import Features, Object, run_cluster
-from tests.simulation.site import OUTSIDER, PLATFORM, SHOP, Site, create_namespaces, only
-from tests.simulation.test_hostname_states import SETTLE_S, events, findings, gauge, states
-from tests.simulation.test_migration import DOMAIN, Migration
+from tests.simulation.cluster import Object
+from tests.simulation.hostnames import (
+    SETTLE_S,
+    WEB,
+    WWW,
+    create,
+    events,
+    findings,
+    gauge,
+    grant,
+    run_route53_site,
+    states,
+)
+from tests.simulation.migration import DOMAIN, Migration
+from tests.simulation.site import OUTSIDER, PLATFORM, SHOP, Site, only
 from tests.support.gateway_move import (
     EDGE,
     NEW_ADDRESS,
@@ -38,46 +48,14 @@ from tests.support.objects import new_namespace
 
 pytestmark = pytest.mark.slow
 
-WWW = "www.example.test"
-WEB = {"namespace": SHOP, "name": "web"}
 EXPIRY_S = NO_TARGETS_GRACE_S + 3 * SETTLE_S
 UNREADABLE = {WWW: "Frozen/SourceUnreadable"}
 
 
-def grant(namespace: str, pattern: str) -> Object:
-    selector = {"matchLabels": {"kubernetes.io/metadata.name": namespace}}
-    return {"namespaces": {"selector": selector}, "records": [{"name": {"pattern": pattern}, "types": ["A"]}]}
-
-
-@contextmanager
-def run_site(*, internal: bool = False) -> Iterator[Site]:
-    """Start a zone at Route 53 with the chart's settings."""
-    with run_cluster(
-        Features(providers=("route53",), sources=frozenset({"ingress", "gateway", "listenerset"}))
-    ) as cluster:
-        create_namespaces(cluster)
-        cluster.apply(new_namespace(EDGE))
-        site = Site(cluster, "example", "route53", internal=internal)
-        site.create()
-        ownership = {"mode": "Snapshot", "ownerID": "prod"}
-        cluster.patch(site.public.zone_class(), {"spec": {"parameters": {"ownership": ownership}}})
-        grants = [{"namespaces": {"from": "All"}}, grant(SHOP, "@|[*][.]shop")]
-        cluster.apply(site.public.zone(allowedRecordSets=grants))
-        yield site
-        assert cluster.world.logged_errors() == ""
-
-
 @pytest.fixture
 def site() -> Iterator[Site]:
-    with run_site() as found:
+    with run_route53_site() as found:
         yield found
-
-
-def create(site: Site, *objects: Object) -> None:
-    for each in objects:
-        site.cluster.apply(without(each, "status"))
-        if "status" in each:
-            site.cluster.apply(without(each, "spec"), subresource="status")
 
 
 def publish(site: Site, *objects: Object) -> None:
@@ -215,7 +193,7 @@ def test_name_outlasts_a_source_that_is_recreated_just_after_a_change_of_type(si
 
 
 def test_each_view_follows_only_its_own_gateway_of_a_route() -> None:
-    with run_site(internal=True) as site:
+    with run_route53_site(internal=True) as site:
         assert site.internal is not None
         sources = {"select": [{"gateways": [{"namespace": EDGE, "name": "internal"}]}]}
         site.cluster.apply(site.internal.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}], sources=sources))

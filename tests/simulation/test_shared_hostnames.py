@@ -15,12 +15,11 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, LEAVING_ANNOTAT
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from controllers.api.routing import MAX_MEMBER_VALUES
 from controllers.apps.endpoint.writer import RecordSetWriter
-from controllers.apps.source.routing import HEALTH_CHECK_ANNOTATION
-from controllers.runtime.recorder import EVENTS
 from kube.objects import MAX_METADATA_ENTRIES
 from tests.product.harness import condition
 from tests.simulation import faults
 from tests.simulation.cluster import Object
+from tests.simulation.competing_requests import LABEL, in_namespace, refusals, request
 from tests.simulation.site import (
     FOREIGN,
     FOREIGN_ADDRESS,
@@ -35,11 +34,9 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
-from tests.simulation.test_zone_restore import SETTLE_S, publish, run_shared_site
+from tests.simulation.zone_edits import SETTLE_S, publish, run_shared_site
 from tests.support.objects import new_namespace
 
-ANNOTATION = "external-dns.alpha.kubernetes.io/"
-LABEL = "api"
 BLUE, GREEN, RED, BLUE_V6 = "198.51.100.1", "198.51.100.2", "198.51.100.3", "2001:db8::1"
 BALANCER = "one-1.us-east-1.elb.amazonaws.com"
 LIVE, CONFLICT = "Live/Programmed", "Refused/RecordSetConflict"
@@ -53,38 +50,14 @@ def site() -> Iterator[Site]:
         assert created.cluster.world.logged_errors() == ""
 
 
-def request(
-    site: Site, namespace: str, *targets: str, name: str = "web", label: str = LABEL, **annotations: str
-) -> Object:
-    """Apply an Ingress whose load balancer has these addresses or this hostname, and let it take effect."""
-    prefixed = {ANNOTATION + key.replace("_", "-"): value for key, value in annotations.items()}
-    if check := prefixed.pop(f"{ANNOTATION}health-check", None):
-        prefixed[HEALTH_CHECK_ANNOTATION] = check
-    metadata = {"namespace": namespace, "name": name, "annotations": prefixed}
-    obj = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata}
-    balancers = [{"ip" if each[-1].isdigit() else "hostname": each} for each in targets]
-    site.cluster.apply(obj | {"spec": {"rules": [{"host": f"{label}.{site.domain}"}]}})
-    site.cluster.apply(obj | {"status": {"loadBalancer": {"ingress": balancers}}}, subresource="status")
-    site.cluster.world.sleep(SETTLE_S)
-    return obj
-
-
 def member(site: Site, namespace: str, target: str, weight: int = 50, **annotations: str) -> Object:
     return request(site, namespace, target, **{"set_identifier": namespace, "aws_weight": str(weight), **annotations})
-
-
-def in_namespace(site: Site, ref: Any, namespace: str) -> list[Object]:
-    return [each for each in site.cluster.list(ref) if each["metadata"]["namespace"] == namespace]
 
 
 def states(site: Site, namespace: str) -> list[str]:
     endpoints = in_namespace(site, ENDPOINT_RECORD_SETS, namespace)
     entries = (entry for each in endpoints for entry in each["status"].get("hostnames", ()))
     return sorted("{state}/{reason}".format(**each["publication"]) for each in entries)
-
-
-def refusals(site: Site, namespace: str) -> int:
-    return sum(each["count"] for each in in_namespace(site, EVENTS, namespace) if each["reason"] == "HostnameRefused")
 
 
 def items(site: Site) -> list[Object]:

@@ -17,9 +17,9 @@ from operations.read.store import dnssec_status
 from tests.simulation.backends import RFC2136_PORT, Rfc2136Backend
 from tests.simulation.cluster import INTERNAL_GROUP, Features, Object, run_cluster
 from tests.simulation.monitors import Validator
+from tests.simulation.moving_zones import LONG_S, MovingZone, publish, run_moving_site, wait_for_problem
 from tests.simulation.primary import FakePrimary
 from tests.simulation.site import PLATFORM, SHOP, TTL, Site, View, create_namespaces, only
-from tests.simulation.test_moves import LONG_S, MovingZone, publish, run_site
 
 pytestmark = pytest.mark.slow
 
@@ -44,13 +44,6 @@ def other_group(view: View) -> View:
 
 def key_secrets(view: View) -> list[Object]:
     return [each for each in view.cluster.list(SECRETS) if DNSSEC_LABEL in each["metadata"].get("labels", {})]
-
-
-def wait_for_problem(zone: MovingZone, phase: str, text: str) -> None:
-    world = zone.view.cluster.world
-    world.poll_until(lambda: text in str(zone.status.get("problems")), lambda: f"{text}: {zone.status}", LONG_S)
-    world.sleep(6.0)
-    assert zone.status["phase"] == phase
 
 
 def wait_for_phase(view: View, phase: str) -> None:
@@ -140,7 +133,7 @@ def test_a_destination_that_would_not_keep_the_keys_is_refused() -> None:
 
 
 def test_an_unsigned_zone_gets_its_first_keys_after_the_move() -> None:
-    with run_site("hosted") as (site, zone):
+    with run_moving_site("hosted") as (site, zone):
         site.cluster.primary.add_zone("test")
         away = other_group(site.public)
         zone.start(away)
@@ -184,7 +177,7 @@ def test_a_zone_that_returns_with_other_keys_waits_for_their_import(tmp_path: Pa
 
 
 def test_a_managed_parent_keeps_the_ds_record_of_a_moving_child() -> None:
-    with run_site("rfc2136") as (site, _):
+    with run_moving_site("rfc2136") as (site, _):
         cluster, parent = site.cluster, site.public
         home = View(cluster, "child", f"child.{site.domain}", is_signed=True)
         zone = MovingZone(home, home.zone(delegation={"ttl": 5, "serverGroup": ""}))

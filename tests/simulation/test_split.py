@@ -9,31 +9,26 @@ from dataclasses import replace
 import dns.flags
 import pytest
 
-from controllers.api.group import HOSTED_ZONES, RECORD_SETS
+from controllers.api.group import HOSTED_ZONES
 from tests.simulation import faults
-from tests.simulation.cluster import run_cluster
+from tests.simulation.delegations import (
+    DB,
+    GRANTS,
+    child_of,
+    generated,
+    names_in,
+    run_parent_site,
+    run_signed_parent,
+    wait_for_reason,
+    wait_until_gone,
+)
 from tests.simulation.paths import PATHS
 from tests.simulation.resolver import proves_zone_cut
-from tests.simulation.site import HOSTED, PLATFORM, SHOP, Change, Site, View, create_namespaces, only
-from tests.simulation.test_delegation import child_of, generated, run_site, wait_for_reason, wait_until_gone
+from tests.simulation.site import HOSTED, PLATFORM, SHOP, Change, View, only
 from zonemodel.hosted_zone import AWAITS_CUT_ANNOTATION
 
-DB = Change(PLATFORM, "db.child", "192.0.2.5")
 APP = Change(SHOP, "app.child", "192.0.2.6")
-GRANTS = [{"namespaces": {"from": "All"}}]
 pytestmark = pytest.mark.slow
-
-
-@contextmanager
-def run_signed_parent(*providers: str) -> Iterator[Site]:
-    with run_cluster(replace(PATHS["ingress"].features, providers=providers)) as cluster:
-        create_namespaces(cluster)
-        site = Site(cluster, "example", signed=True)
-        site.create()
-        cluster.apply(site.public.zone(allowedRecordSets=GRANTS), site.public.record_set(DB))
-        site.public.wait_for(DB.label, DB.value)
-        yield site
-        assert cluster.world.logged_errors() == ""
 
 
 @contextmanager
@@ -59,11 +54,6 @@ def always_resolving(parent: View, child: View, *changes: Change) -> Iterator[No
     yield
     cluster.world.sleep(10.0)
     assert problems == []
-
-
-def names_in(view: View) -> set[str]:
-    specs = (each["spec"] for each in view.cluster.list(RECORD_SETS))
-    return {each["name"] for each in specs if each["zoneRef"]["name"] == view.name}
 
 
 @pytest.mark.parametrize("provider", [HOSTED, "route53"])
@@ -117,7 +107,7 @@ def test_child_without_a_cut_stays_out_after_a_restart_and_can_be_deleted() -> N
 
 
 def test_confirmation_gives_up_names_in_all_views_and_a_grandchild_stays_delegated() -> None:
-    with run_site(internal=True) as site:
+    with run_parent_site(internal=True) as site:
         cluster, parent, child = site.cluster, site.public, child_of(site, PLATFORM)
         grandchild = replace(child, name="deep", domain=f"deep.{child.domain}")
         cluster.apply(parent.record_set(DB), grandchild.zone_class(), grandchild.zone(delegation={}))

@@ -15,6 +15,17 @@ from tests.conformance.drivers import Route53Driver
 from tests.controllers.providers.route53 import harness as route53
 from tests.simulation import faults
 from tests.simulation.cluster import MANAGERS, Cluster
+from tests.simulation.competing_requests import refusals
+from tests.simulation.competing_requests import request as request_targets
+from tests.simulation.delegations import (
+    GRANTS,
+    LABEL,
+    child_of,
+    names_in,
+    run_signed_parent,
+    wait_for_reason,
+    wait_until_gone,
+)
 from tests.simulation.resolver import proves_zone_cut
 from tests.simulation.site import (
     ANCHOR,
@@ -33,11 +44,7 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
-from tests.simulation.test_delegation import LABEL, child_of, wait_for_reason, wait_until_gone
-from tests.simulation.test_shared_hostnames import refusals
-from tests.simulation.test_shared_hostnames import request as request_targets
-from tests.simulation.test_split import GRANTS, names_in, run_signed_parent
-from tests.simulation.test_zone_restore import INGRESS, SETTLE_S, ZONE, assert_holds, publish, run_shared_site
+from tests.simulation.zone_edits import INGRESS, SETTLE_S, ZONE, assert_holds, publish, run_shared_site
 
 WEB = f"web.{LABEL}"
 CHILD = f"{PLATFORM}/{LABEL}"

@@ -21,9 +21,10 @@ from ownership.naming import MARKER_LABEL, OwnerID
 from tests.controllers.providers.route53.harness import api_record_set
 from tests.simulation.backends import CloudflareBackend, Route53Backend, add_text
 from tests.simulation.cluster import Object
+from tests.simulation.competing_requests import FOR_ALL, IPV6, listing
+from tests.simulation.orphans import PROVIDERS, SETTLE_S, publish, rebuild, run_tracked_zone
 from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, OTHER_TEAM, PLATFORM, SHOP, Site
-from tests.simulation.test_orphans import PROVIDERS, SETTLE_S, publish, rebuild, run_tracked_zone
-from tests.simulation.test_tracked_zone import (
+from tests.simulation.tracked_zones import (
     BALANCER,
     NEW,
     OLD,
@@ -45,12 +46,6 @@ pytestmark = pytest.mark.slow
 
 QUOTA: Final = 20
 BALANCER_ZONE_ID: Final = "Z215JYRZR1TBD5"
-IPV6: Final = "2001:db8::66"
-FOR_ALL: Final[Object] = {"namespaces": {"from": "All"}}
-
-
-def listing(pattern: str) -> Object:
-    return FOR_ALL | {"records": [{"name": {"pattern": pattern}, "types": ["A", "AAAA", "CNAME"]}]}
 
 
 def retain_records(site: Site) -> None:

@@ -11,7 +11,7 @@ from controllers.providers.hosted.alias.lookup import Lookup, combine_families
 from tests.product.harness import condition
 from tests.simulation.cluster import Features
 from tests.simulation.site import PLATFORM, SHOP, Change, only, wait_until_programmed
-from tests.simulation.test_reverse import run_site
+from tests.simulation.site_setups import run_reverse_site
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.records import RecordType
 
@@ -67,7 +67,7 @@ def test_alias_has_no_more_addresses_than_a_secondary_accepts() -> None:
 
 @pytest.mark.slow
 def test_only_the_owner_can_publish_a_set_that_stops_transfers() -> None:
-    with run_site(Features()) as site:
+    with run_reverse_site(Features()) as site:
         cluster = site.cluster
 
         def publish(author: str, label: str, count: int) -> dict[str, Any]:

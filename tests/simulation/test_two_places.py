@@ -10,6 +10,7 @@ from controllers.api.group import HOSTED_ZONES
 from controllers.providers.hosted.catalog import member_id
 from controllers.runtime.metrics import UNHEALTHY_RECORD_SETS
 from tests.simulation.cluster import INTERNAL_GROUP, PRIMARY_PORT
+from tests.simulation.moving_zones import MovingZone, publish, run_moving_site, wait_for_problem
 from tests.simulation.site import (
     ANCHOR,
     ANCHOR_ADDRESS,
@@ -22,15 +23,13 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
-from tests.simulation.test_moves import MovingZone, publish, run_site
-from tests.simulation.test_signed_moves import wait_for_problem
 from tests.simulation.web_servers import BACKUP, BLUE, CHECK, NOTICED_S, start_web_server
 
 pytestmark = pytest.mark.slow
 
 
 def test_the_first_snapshot_of_a_standby_has_the_healthy_addresses_and_the_aliases() -> None:
-    with run_site(HOSTED) as (site, zone):
+    with run_moving_site(HOSTED) as (site, zone):
         cluster, home = site.cluster, site.public
         away = replace(home, name="next", group=INTERNAL_GROUP)
         cluster.primary.add_zone("hosts.test")
@@ -62,7 +61,7 @@ def test_the_first_snapshot_of_a_standby_has_the_healthy_addresses_and_the_alias
 
 @pytest.mark.parametrize("is_parent_moving", [False, True], ids=["child", "parent"])
 def test_zones_on_the_same_servers_part_only_after_a_delegation(is_parent_moving: bool) -> None:
-    with run_site(HOSTED, "rfc2136") as (site, parent_zone):
+    with run_moving_site(HOSTED, "rfc2136") as (site, parent_zone):
         cluster, child = site.cluster, View(site.cluster, "child", f"child.{site.domain}")
         child_zone = MovingZone(child, child.zone())
         cluster.apply(child.zone_class(), child.zone(), child.record_set(Change(PLATFORM, ANCHOR, ANCHOR_ADDRESS)))
@@ -80,7 +79,7 @@ def test_zones_on_the_same_servers_part_only_after_a_delegation(is_parent_moving
 
 
 def test_a_new_child_hides_no_name_at_the_standby_of_its_parent() -> None:
-    with run_site("rfc2136") as (site, zone):
+    with run_moving_site("rfc2136") as (site, zone):
         cluster, child = site.cluster, View(site.cluster, "child", f"child.{site.domain}")
         address = publish(site, PLATFORM, "db.child")
         zone.start(away := zone.destination(HOSTED))
@@ -98,7 +97,7 @@ def test_a_new_child_hides_no_name_at_the_standby_of_its_parent() -> None:
 
 
 def test_a_catalog_drops_a_zone_that_moves_to_a_class_of_another_namespace() -> None:
-    with run_site(HOSTED) as (site, zone):
+    with run_moving_site(HOSTED) as (site, zone):
         cluster, catalog = site.cluster, View(site.cluster, "catalog", "catalog.invalid")
         zone_class = replace(site.public, name="next").zone_class()
         zone_class["metadata"]["namespace"] = SHOP
@@ -113,7 +112,7 @@ def test_a_catalog_drops_a_zone_that_moves_to_a_class_of_another_namespace() -> 
 
 @pytest.mark.parametrize("was_deleted", [False, True], ids=["kept", "deleted"])
 def test_a_zone_returns_to_route_53(was_deleted: bool) -> None:
-    with run_site(HOSTED, "route53") as (site, zone):
+    with run_moving_site(HOSTED, "route53") as (site, zone):
         away = zone.destination("route53")
         zone.start(away, step="Finish")
         zone.wait_for("Finished")

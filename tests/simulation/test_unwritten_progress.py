@@ -13,10 +13,10 @@ from controllers.core.zoneunit.bursts import LONE_SOURCES, MAX_GATHER_S, PAUSE_S
 from tests.product.harness import condition
 from tests.simulation.backends import Route53Backend
 from tests.simulation.fleet import Cost
+from tests.simulation.hostnames import events, findings, gauge, states
+from tests.simulation.orphans import run_tracked_zone
 from tests.simulation.site import FOREIGN, OTHER_TEAM, SHOP, Site
-from tests.simulation.test_hostname_states import events, findings, gauge, states
-from tests.simulation.test_orphans import run_tracked_zone
-from tests.simulation.test_tracked_zone import NEW, OLD, THIRD, expose
+from tests.simulation.tracked_zones import NEW, OLD, THIRD, expose
 
 pytestmark = pytest.mark.slow
 

@@ -11,10 +11,10 @@ from kube.client import Client
 from kube.errors import KubeError
 from tests.simulation import faults
 from tests.simulation.cluster import MANAGERS, Cluster, Features, run_cluster
+from tests.simulation.hostnames import states
+from tests.simulation.orphans import run_tracked_zone
 from tests.simulation.site import FOREIGN, PLATFORM, SHOP, Site, create_namespaces
-from tests.simulation.test_hostname_states import states
-from tests.simulation.test_orphans import run_tracked_zone
-from tests.simulation.test_tracked_zone import NEW, OLD, expose, ingress
+from tests.simulation.tracked_zones import NEW, OLD, expose, ingress
 
 pytestmark = pytest.mark.slow
 

@@ -16,6 +16,8 @@ from controllers.api.group import RECORD_SETS
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS
 from kube.errors import Invalid
 from tests.simulation.cluster import Cluster, Object
+from tests.simulation.hostnames import states
+from tests.simulation.orphans import PROVIDERS, SETTLE_S, run_tracked_zone
 from tests.simulation.site import (
     OTHER_TEAM,
     PLATFORM,
@@ -27,9 +29,7 @@ from tests.simulation.site import (
     provider_ref,
     wait_until_programmed,
 )
-from tests.simulation.test_hostname_states import states
-from tests.simulation.test_orphans import PROVIDERS, SETTLE_S, run_tracked_zone
-from tests.simulation.test_tracked_zone import NEW, OLD, THIRD, expose, ingress, records_at, wait_for_records
+from tests.simulation.tracked_zones import NEW, OLD, THIRD, expose, ingress, records_at, wait_for_records
 
 pytestmark = pytest.mark.slow
 

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -18,6 +16,7 @@ from tests.cli.command import printed_restore
 from tests.conformance.drivers import CloudDriver
 from tests.product.harness import condition
 from tests.simulation.cluster import Features, run_cluster
+from tests.simulation.delegations import LABEL, child_of, run_parent_site, wait_for_reason, wait_until_gone
 from tests.simulation.paths import PATHS
 from tests.simulation.site import (
     ANCHOR,
@@ -36,47 +35,10 @@ from tests.simulation.site import (
     only,
     wait_until_programmed,
 )
-from tests.simulation.test_delegation import LABEL, child_of, run_site, wait_for_reason, wait_until_gone
+from tests.simulation.zone_edits import INGRESS, SETTLE_S, ZONE, assert_holds, delete_zone, publish, run_shared_site
 from tests.support.objects import new_namespace
 
-ZONE = f"{PLATFORM}/example"
-INGRESS = PATHS["ingress"]
-SETTLE_S = 30.0
 pytestmark = pytest.mark.slow
-
-
-@contextmanager
-def run_shared_site(provider: str = HOSTED, *, tracking: bool = False) -> Iterator[Site]:
-    """Start a zone with the chart's settings, in which every namespace can ask for names."""
-    features = Features(providers=() if provider == HOSTED else (provider,), sources=INGRESS.features.sources)
-    with run_cluster(features) as cluster:
-        create_namespaces(cluster)
-        site = Site(cluster, "example", provider)
-        site.create()
-        if tracking:
-            ownership = {"mode": "Snapshot", "ownerID": "prod"}
-            cluster.patch(site.public.zone_class(), {"spec": {"parameters": {"ownership": ownership}}})
-        cluster.apply(site.public.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}]))
-        yield site
-
-
-def delete_zone(site: Site, *options: str) -> list[str]:
-    """Delete the zone, and return the arguments of the command that restores it."""
-    site.cluster.world.sleep(SETTLE_S)
-    return printed_restore(site.cluster.cli.ok("zone", "delete", ZONE, "--yes", "--force", *options))
-
-
-def publish(site: Site, path: str, change: Change) -> Change:
-    PATHS[path].publish(site, change)
-    site.public.wait_for(change.label, change.value, rdtype=change.type)
-    return change
-
-
-def assert_holds(site: Site, path: str, change: Change) -> None:
-    """Check that a name has the tenant's value, and that the tenant can change it."""
-    site.cluster.world.sleep(SETTLE_S)
-    assert site.public.answers(change.label, change.type) == only(change.value)
-    publish(site, path, site.change(change.author, change.label, change.type))
 
 
 @pytest.mark.parametrize(
@@ -229,7 +191,7 @@ def test_request_that_waits_for_a_foreign_record_keeps_its_turn() -> None:
 
 
 def test_restore_warns_about_records_that_cannot_return() -> None:
-    with run_site() as site:
+    with run_parent_site() as site:
         publish(site, "recordset", site.change(OTHER_TEAM, "blog"))
         site.revoke(OTHER_TEAM)
         assert f"{OTHER_TEAM}/example-blog-a has lost its grant" in site.cluster.cli.run(*delete_zone(site)).stderr
@@ -268,7 +230,7 @@ def test_records_of_a_deleted_source_do_not_return() -> None:
 
 
 def test_included_record_keeps_its_name_in_a_restored_view() -> None:
-    with run_site(internal=True) as site:
+    with run_parent_site(internal=True) as site:
         cluster, view = site.cluster, site.internal
         assert view is not None
         cluster.patch(view.zone(), {"spec": {"allowedRecordSets": [{"namespaces": {"from": "All"}}]}})
@@ -286,7 +248,7 @@ def test_included_record_keeps_its_name_in_a_restored_view() -> None:
 
 
 def test_zone_that_took_the_domain_prevents_the_restore() -> None:
-    with run_site() as site:
+    with run_parent_site() as site:
         cluster, usurper = site.cluster, replace(site.public, namespace=OTHER_TEAM)
         cluster.apply(usurper.zone())
         cluster.world.sleep(SETTLE_S)
@@ -303,7 +265,7 @@ def test_zone_that_took_the_domain_prevents_the_restore() -> None:
 
 
 def test_records_that_the_provider_kept_are_managed_again() -> None:
-    with run_site("rfc2136", parent="rfc2136") as site:
+    with run_parent_site("rfc2136", parent="rfc2136") as site:
         cluster, public, child = site.cluster, site.public, child_of(site)
         cluster.apply(child.zone_class(), child.zone(delegation={"ttl": TTL}))
         wait_for_reason(child, "Delegated")
@@ -319,7 +281,7 @@ def test_records_that_the_provider_kept_are_managed_again() -> None:
 
 
 def test_delegation_to_a_child_that_was_deleted_meanwhile_does_not_return() -> None:
-    with run_site("rfc2136", parent="rfc2136") as site:
+    with run_parent_site("rfc2136", parent="rfc2136") as site:
         cluster, child = site.cluster, child_of(site)
         cluster.apply(child.zone_class(), child.zone(delegation={"ttl": TTL}))
         wait_for_reason(child, "Delegated")
@@ -412,7 +374,7 @@ def test_interrupted_deletion_is_restored_completely(is_repeated: bool) -> None:
 
 @pytest.mark.parametrize("last_call", ["_release", "_create_with_history"])
 def test_interrupted_cancellation_is_finished_by_a_restore(last_call: str) -> None:
-    with run_site() as site:
+    with run_parent_site() as site:
         cluster, public = site.cluster, site.public
         record_set = public.record_set(Change(PLATFORM, ANCHOR, ANCHOR_ADDRESS))
         cluster.patch(public.zone_class(), {"spec": {"deletionProtection": True}})
@@ -433,7 +395,7 @@ def test_interrupted_cancellation_is_finished_by_a_restore(last_call: str) -> No
 
 
 def test_cancellation_waits_for_a_record_set_that_another_finalizer_keeps() -> None:
-    with run_site() as site:
+    with run_parent_site() as site:
         cluster, public = site.cluster, site.public
         record_set = public.record_set(Change(PLATFORM, ANCHOR, ANCHOR_ADDRESS))
         finalizers = [*(cluster.get(record_set) or {})["metadata"]["finalizers"], "example.com/slow"]

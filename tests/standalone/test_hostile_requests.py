@@ -17,12 +17,11 @@ from standalone.fields.managed_fields import MAX_MANAGERS
 from standalone.status import MAX_REPORTED
 from standalone.tokens import Binding, Role
 from tests.effort import effort
-from tests.standalone import test_roles
-from tests.standalone.apiserver.test_robustness import JUNK, iter_paths, with_value
+from tests.standalone.apiserver.malformed import JUNK, iter_paths, with_value
 from tests.standalone.rest_client import APPLY_PATCH, JSON, JSON_PATCH
-from tests.standalone.test_roles import ADMIN_ZONE, OWN, Installation, path_of
+from tests.standalone.roles import ADMIN_ZONE, OWN, Installation, path_of, up
 
-up = test_roles.up
+__all__ = ["up"]
 REVIEWS: Final = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
 YAML: Final = "application/yaml"
 SOURCES: Final = {"excludeNetworks": ["private"], "select": [{"ingressClasses": ["public"]}]}

@@ -6,10 +6,9 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator, Iterator
 from contextlib import AsyncExitStack
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import product
-from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import aiohttp
 import orjson
@@ -26,28 +25,33 @@ from controllers.api.group import (
     SECRETS,
 )
 from controllers.api.update_key import UPDATE_KEYS
-from controllers.apps.endpoint.conversion_api import ConversionApi
-from controllers.registry import REGISTRATIONS
 from kube import system
 from kube.client import Client
 from kube.errors import Forbidden
 from kube.objects import ObjectKey, ResourceRef
-from kube.timestamp import format_now
 from kube.transport import config_with_token
 from operations.access.tokens import parse_expiry, revoke_token
-from server.credential import digest_entry
 from standalone.apiserver.users import MAX_REQUESTS_PER_USER
 from standalone.resource import Resource
-from standalone.store.record import Key
-from standalone.tokens import Binding, Role, Token, generate_token, parse_secret, secret_key
-from standalone.up.controllers import serve_conversions
-from standalone.up.install import install
-from tests.standalone.insecure import InsecureApiServer
+from standalone.tokens import Binding, Role, Token, parse_secret, secret_key
 from tests.standalone.rest_client import Response, RestClient
+from tests.standalone.roles import (
+    ADMIN_ZONE,
+    EDIT_ZONE,
+    FOREIGN,
+    OWN,
+    SIBLING,
+    Installation,
+    Object,
+    build_object,
+    path_of,
+    up,
+)
+
+__all__ = ["up"]
 
 pytestmark = pytest.mark.slow
 
-Object = dict[str, Any]
 NOBODY: Final = "- - -"
 # The lowest role that can read, write and delete the objects of its scope: first for a namespace, then for a zone.
 # `create` differs from the other writes only where it is given as a fourth word.
@@ -91,99 +95,8 @@ TABLE: Final = {
 PUBLIC_PATHS: Final = {"/", "/api", "/apis", "/healthz", "/livez", "/openapi/v3", "/readyz", "/version"}
 VERBS: Final = ("get", "list", "watch", "create", "update", "patch", "apply", "delete", "deletecollection")
 
-OWN, SIBLING, FOREIGN = ObjectKey("team", "own"), ObjectKey("team", "sibling"), ObjectKey("other", "own")
-"""Each is a Zone, and the key of one object of every kind that belongs to it."""
 BINDINGS: Final = [Binding(role, OWN.namespace, zone) for role in Role for zone in (None, OWN)]
-EDIT_ZONE, ADMIN_ZONE = Binding(Role.EDIT, "team", OWN), Binding(Role.ADMIN, "team", OWN)
 ADMIN_NAMESPACE: Final = Binding(Role.ADMIN, "team")
-
-
-@dataclass
-class Installation:
-    api: InsecureApiServer
-    client: Client
-    stack: AsyncExitStack
-
-    @property
-    def resources(self) -> tuple[Resource, ...]:
-        assert self.api._registry is not None
-        return self.api._registry.resources()
-
-    def resource(self, plural: str) -> Resource:
-        return next(each for each in self.resources if each.plural == plural)
-
-    async def connect(self, *headers: tuple[str, str]) -> RestClient:
-        session = aiohttp.ClientSession(headers=headers, connector=aiohttp.TCPConnector(limit=0))
-        return RestClient(await self.stack.enter_async_context(session), self.api.url)
-
-    async def issue(self, binding: Binding, name: str = "", expires: str = "") -> str:
-        name = name or system.token_hex(4)
-        text = generate_token(name)
-        await self.client.create(SECRETS, Token(name, binding, digest_entry(text), expires=expires).to_secret())
-        return text
-
-    async def sign_in(self, binding: Binding, name: str = "", expires: str = "") -> RestClient:
-        return await self.connect(("Authorization", f"Bearer {await self.issue(binding, name, expires)}"))
-
-    async def impersonate(self, *bindings: Binding, name: str = "") -> RestClient:
-        groups = [name or system.token_hex(4) for _ in bindings]
-        for group, binding in zip(groups, bindings, strict=True):
-            await self.client.create(SECRETS, Token(group, binding, group=group).to_secret())
-        headers = (("Impersonate-Group", f"dns-api:{each}") for each in groups)
-        return await self.connect(("Impersonate-User", "alice"), *headers)
-
-
-def build_object(resource: Resource, zone: ObjectKey, name: str = "") -> Object:
-    metadata = {"name": name or zone.name} | ({"namespace": zone.namespace} if resource.namespaced else {})
-    if resource.kind == "Namespace":
-        metadata["name"] = name or zone.namespace
-    bodies: dict[str, Object] = {
-        "Zone": {"spec": {"domainName": "example.com", "zoneClassRef": {"name": zone.name}}},
-        "ZoneUnit": {"spec": {"zone": {"ref": zone._asdict()}}},
-        "RecordWithdrawalWaiver": {"spec": {"claimRef": {"name": zone.name, "uid": f"recordwithdrawals/{zone}"}}},
-        "Event": {"involvedObject": {"kind": "RecordSet", "name": zone.name, "uid": f"recordsets/{zone}"}},
-        "SelfSubjectReview": {},
-        "SelfSubjectRulesReview": {"spec": {"namespace": "team"}},
-        "SelfSubjectAccessReview": {"spec": {"nonResourceAttributes": {}}},
-    }
-    refers = resource.kind in ("RecordSet", "UpdateKey", "RecordWithdrawal")
-    body = bodies.get(resource.kind, {"spec": {"zoneRef": {"name": zone.name}} if refers else {}})
-    is_stored = "get" in resource.verbs
-    return {
-        "apiVersion": resource.api_version,
-        "kind": resource.kind,
-        "metadata": metadata if is_stored else {},
-        **body,
-    }
-
-
-def path_of(resource: Resource, zone: ObjectKey, name: str = "") -> str:
-    ref = ResourceRef(resource.group, resource.version, resource.plural, resource.kind, resource.namespaced)
-    return ref.path(zone.namespace if resource.namespaced else "", name)
-
-
-@pytest.fixture
-async def up(tmp_path: Path) -> AsyncIterator[Installation]:
-    """The routes of `dns-api up`, without its controllers."""
-    async with AsyncExitStack() as stack:
-        api = await stack.enter_async_context(InsecureApiServer(tmp_path / "data"))
-        client = await stack.enter_async_context(Client(api.in_process()))
-        await install(client)
-        serve_conversions(api, (ConversionApi(each.endpoint) for each in REGISTRATIONS if each.endpoint))
-        found = Installation(api, client, stack)
-        assert api._store is not None
-        for resource, zone in product(found.resources, (OWN, SIBLING, FOREIGN)):
-            if "get" in resource.verbs and resource.kind != "CustomResourceDefinition":
-                obj = build_object(resource, zone)
-                key = Key(*resource.storage_key, *ObjectKey.parse(obj))
-                obj["metadata"] |= {
-                    "uid": f"{resource.plural}/{zone}",
-                    "generation": 1,
-                    "creationTimestamp": format_now(),
-                }
-                async with api._store.locked(key):
-                    await api._store.put(key, obj)
-        yield found
 
 
 def is_allowed(binding: Binding, resource: Resource, verb: str) -> bool:

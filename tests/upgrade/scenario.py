@@ -21,10 +21,10 @@ from kube.client import Client
 from tests.controllers.providers.cloudflare.harness import TOKEN
 from tests.product.availability.cloud import Cloud, serving_cloudflare, serving_route53
 from tests.product.claim import claim
+from tests.product.commands import run_cli
 from tests.product.dnssec.signed import transfer, until_phase
 from tests.product.harness import Harness, Object, condition
 from tests.product.product import Product
-from tests.product.test_restore import run_cli
 from tests.product.update.client import nsupdate
 from tools.polling import poll_until
 

@@ -12,7 +12,7 @@ from kube.config import connect
 from tests.cluster.conftest import programs as programs
 from tests.cluster.installation import DNSSEC
 from tests.cluster.product import ClusterProduct
-from tests.cluster.test_release import Release, for_any_server
+from tests.cluster.release import Release, for_any_server
 from tests.product.product import ENTRY
 from tests.upgrade.previous import extract_previous_version
 from tests.upgrade.scenario import Scenario, cloud_options, serve_clouds

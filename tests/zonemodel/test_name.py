@@ -5,6 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.support.wire_names import from_labels
+from tests.zonemodel.strategies import NAMES
 from zonemodel.name import (
     APEX,
     Fqdn,
@@ -21,9 +22,6 @@ from zonemodel.name import (
     validate_owner_name,
     wire_labels,
 )
-
-LABELS = st.from_regex(r"[a-z0-9]([a-z0-9-]{0,8}[a-z0-9])?", fullmatch=True)
-NAMES = st.lists(LABELS, min_size=1, max_size=6).map(".".join)
 
 
 @given(NAMES, NAMES)

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import ValidationError
 
-from tests.zonemodel.test_name import NAMES
+from tests.zonemodel.strategies import NAMES
 from zonemodel.records import MODELS, RecordBodies, RecordType, encode_bodies
 from zonemodel.records.address import AAAABody, ABody, format_address
 from zonemodel.records.caa import CAABody, CAARecord

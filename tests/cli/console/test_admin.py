@@ -25,8 +25,8 @@ from operations.read.setting import edit_spec, settings_of
 from operations.read.store import Record
 from operations.read.values import InputError
 from tests.cli.command import TIMEOUT_S, Cli
-from tests.cli.console.test_server import Session, form_value, sign_in
-from tests.cli.test_record import resolve
+from tests.cli.console.session import confirm, form_value, sign_in
+from tests.cli.queries import resolve
 from tests.product.product import Up
 from tests.server.transfer.daemon import Role, run_daemon
 from tests.support.objects import manifest, record_set, to_yaml, zone, zone_class
@@ -34,12 +34,6 @@ from tools.polling import poll_until
 from zonemodel.name import Fqdn
 
 pytestmark = [pytest.mark.real_process, pytest.mark.slow]
-
-
-async def confirm(session: Session, path: str, form: dict[str, str]) -> str:
-    """Preview a change, apply it, and return the next page."""
-    plan = (await session.send(path, form))[1]
-    return (await session.send(path, form | {"confirm": form_value(plan, "confirm")}))[1]
 
 
 async def test_child_zone_is_delegated_when_that_is_turned_on(url: str, up: Up, cli: Cli, served_zone: str) -> None:

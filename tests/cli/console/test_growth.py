@@ -13,8 +13,7 @@ from kube.errors import KubeError
 from kube.objects import ResourceRef
 from kube.untrusted import USER_LIMITS
 from standalone.apiserver.roles import RULES
-from tests.cli.console import test_roles
-from tests.cli.console.test_roles import TABLE, Site
+from tests.cli.console.roles import TABLE, Site, site
 from tests.growth.documents import Grow, build_sample, list_growths
 from tests.growth.steps import ON_ONE_WORKER, StepCounter
 from tests.product.product import Up
@@ -24,7 +23,7 @@ from zonemodel.records import RecordBodies
 
 pytestmark = ON_ONE_WORKER
 
-site = test_roles.site
+__all__ = ["site"]
 CRDS: Final = ResourceRef("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", False)
 LINES: Final = {
     "text": (

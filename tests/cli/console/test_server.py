@@ -7,14 +7,10 @@ import os
 import re
 import signal
 import socket
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock
 
-import aiohttp
 import pytest
 from aiohttp.test_utils import TestServer as AppServer
 from yarl import URL
@@ -29,33 +25,11 @@ from kube.config import connect
 from kube.errors import Forbidden
 from standalone.up.web_console import Sample
 from tests.cli.command import Cli, spawn
+from tests.cli.console.session import form_value, sign_in
 from tests.product.product import Up
 from tools.polling import poll_until
 
 pytestmark = pytest.mark.real_process
-
-
-@dataclass
-class Session:
-    http: aiohttp.ClientSession
-    root: str
-    csrf: str
-
-    async def send(self, path: str, form: dict[str, str] | None = None, **headers: str) -> tuple[int, str]:
-        method, data = ("GET", None) if form is None else ("POST", {"csrf": self.csrf, **form})
-        async with self.http.request(method, self.root + path, data=data, headers=headers) as response:
-            assert "default-src 'none'" in response.headers["Content-Security-Policy"]
-            return response.status, await response.text()
-
-
-def form_value(html: str, name: str) -> str:
-    return str(re.findall(rf'name="{name}" value="([^"]+)"', html)[0])
-
-
-@asynccontextmanager
-async def sign_in(url: str) -> AsyncIterator[Session]:
-    async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as http, http.get(url) as response:
-        yield Session(http, str(response.url).rstrip("/"), form_value(await response.text(), "csrf"))
 
 
 def paths(namespace: str) -> list[str]:

@@ -28,28 +28,13 @@ from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from kube.client import Client
 from kube.transport import ClientConfig
+from tests.controllers.apps.conversion_request import GROUP, PATH, REQUEST
 from tests.standalone.insecure import InsecureApiServer
 from tools.certificates import CertificateAuthority, KeyPairFiles
 
 pytestmark = pytest.mark.real_process  # The simulator skips TLS.
 
-GROUP = "/apis/endpoint.hosted.dns.appthrust.io"
-PATH = f"{GROUP}/v1alpha1/endpointrecordsetconversions"
 USER = {"X-Remote-User": "system:serviceaccount:dns-api-system:dns-api"}
-REQUEST: dict[str, Any] = {
-    "apiVersion": "endpoint.hosted.dns.appthrust.io/v1alpha1",
-    "kind": "EndpointRecordSetConversion",
-    "metadata": {},
-    "spec": {
-        "uid": "one",
-        "input": {
-            "hostname": "app.example.test",
-            "name": "app",
-            "zone": {"domainName": "example.test"},
-            "targets": [{"type": "IPAddress", "value": "192.0.2.1"}],
-        },
-    },
-}
 
 
 class Cluster:

@@ -24,7 +24,7 @@ from controllers.apps.source.zones import SourceZones
 from kube.objects import ObjectKey
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, status, store
 from tests.controllers.apps.conftest import target
-from tests.controllers.apps.test_placement import Views
+from tests.controllers.apps.views import Views
 from tests.support.objects import zone_class
 
 Object = dict[str, Any]

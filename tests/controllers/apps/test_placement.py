@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from controllers.api.endpoint import EndpointOptions, EndpointReason, Origin, merge_options
-from controllers.api.endpoint_group import MANAGED_BY_LABEL, SELECTED_BY_ANNOTATION
+from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import LabelSelector, selector_matches
 from controllers.api.zone_sources import SourceKind, ZoneSources
 from controllers.apps.endpoint.matching import LABELS, result_key
@@ -25,42 +25,14 @@ from controllers.core.webhook.zone_sources import validate_provider_defaults, va
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
-from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
+from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, status, store
 from tests.controllers.apps.conftest import target
+from tests.controllers.apps.views import Views
 from zonemodel.field import Field
 
 PUBLIC, PRIVATE = "203.0.113.7", "10.0.0.7"
 BY_PUBLIC, BY_INTERNAL = [{"ingressClasses": ["public"]}], [{"ingressClasses": ["internal"]}]
 REJECTED = status("Accepted", "False", "ZoneConflict")
-
-
-class Views(Caches):
-    def view(self, name: str, zone_status: object = None, **sources: Any) -> None:
-        self.zone(name, zone_status, {"sources": sources or None})
-
-    def ingress(self, name: str, target: str, override: dict[str, Any] | None = None, **origin: Any) -> None:
-        origins = [{"kind": "Ingress", "ingressClass": name, "inferred": True, **origin}]
-        self.endpoint(name, target, {"origins": origins, **(override or {})})
-
-    def published_in(self, zone: str) -> None:
-        """Store a RecordSet that the Zone's current settings have selected, so that it is not frozen."""
-        inputs = self.inputs()
-        (digest,) = (inputs.settings_of(each).digest for each in self.context.zones.values() if each.meta.name == zone)
-        self.record_set(f"in-{zone}", {"zoneRef": {"name": zone}}, annotations={SELECTED_BY_ANNOTATION: digest})
-
-    def targets(self) -> dict[str, list[str] | str]:
-        """Return what each Zone gets, or why it keeps what it has."""
-        found: dict[str, list[str] | str] = {}
-        for each in self.inputs().placements():
-            values = [target.value for target in each.spec.targets or ()] if each.spec else []
-            found[each.zone.meta.name] = each.blocked_by.reason if each.blocked_by else values
-        return found
-
-    def reason(self, endpoint: str) -> str:
-        return str(self.report(endpoint).hostnames[0].conditions[0].reason)
-
-    def orphans(self) -> list[str]:
-        return [each.meta.name for each in self.decide().deleted]
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ from controllers.registry import REGISTRATIONS
 from kube.tls import client_context
 from tests.cluster.installation import WEBHOOK_SERVICE
 from tests.cluster.product import ClusterProduct
-from tests.controllers.apps.test_aggregation import PATH, REQUEST
+from tests.controllers.apps.conversion_request import PATH, REQUEST
 from tests.helm.chart import PROVIDERS
 from tests.standalone.kubectl.command import Command
 from tools.certificates import CertificateAuthority, KeyPairFiles

@@ -16,9 +16,7 @@ from controllers.apps.source.gateway_plan import HTTP_ROUTES, parse_gateway, par
 from controllers.apps.source.writer import EndpointWriter
 from kube.objects import ObjectKey
 from tests.controllers.apps.caches import HOSTNAME, Caches, store
-from tests.controllers.apps.test_route_rules import LISTENER, gateway
-from tests.controllers.apps.test_source_rules import source_context
-from tests.controllers.apps.test_sources import manifest
+from tests.controllers.apps.source_objects import LISTENER, gateway, manifest, source_context
 
 A, B, NEW, LAN, LAN2 = "192.0.2.1", "192.0.2.2", "192.0.2.3", "10.0.0.1", "10.0.0.2"
 OTHER = "other.example.test"

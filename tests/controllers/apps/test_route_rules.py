@@ -25,17 +25,10 @@ from kube.errors import Forbidden
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta
 from tests.controllers.apps.caches import NAMESPACE, Caches, store
-from tests.controllers.apps.test_source_rules import source_context
-from tests.controllers.apps.test_sources import manifest, targets
+from tests.controllers.apps.source_objects import gateway, manifest, source_context, targets
 from tests.support.gateway_move import with_listener_set
 
-LISTENER = {"name": "http", "port": 80, "protocol": "HTTP"}
 WWW = "www.dev.test"
-
-
-def gateway(name: str, *addresses: str, listener: Any = None, **annotations: str) -> dict[str, Any]:
-    status = {"addresses": [{"value": each} for each in addresses]}
-    return manifest({"listeners": [LISTENER | (listener or {})]}, status, name, **annotations)
 
 
 def route(*parents: str, hostnames: Any = (WWW,), accepted: bool = True, **annotations: str) -> dict[str, Any]:

@@ -9,8 +9,6 @@ import pytest
 from controllers.api.endpoint import MAX_PROPERTIES, EndpointRecordSet, EndpointRecordSetSpec, HostnameSpec
 from controllers.api.group import SERVICES
 from controllers.api.zone_sources import SourceKind
-from controllers.apps.shared.context import SourceContext
-from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.source.annotations import (
     HOSTNAMES_ANNOTATION,
     MAX_LIST_ITEMS,
@@ -29,15 +27,10 @@ from controllers.apps.source.writer import EndpointWriter, _owner_labels, _statu
 from kube.informer import Change
 from kube.objects import ObjectKey
 from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
-from tests.controllers.apps.test_sources import BALANCED, annotated, manifest, targets
+from tests.controllers.apps.source_objects import BALANCED, PUBLISHED, annotated, manifest, source_context, targets
 
-PUBLISHED = {HOSTNAME: HostnameSpec(hostname=HOSTNAME)}
 TOO_MANY_NAMES = [f"h{number}.example.test" for number in range(MAX_LIST_ITEMS + 1)]
 SERVICE = ObjectKey(NAMESPACE, "web")
-
-
-def source_context(caches: Caches, *enabled: str) -> SourceContext:
-    return SourceContext(caches.context, caches.informers.endpoints, 300, 300, frozenset(enabled), DeletionDelay(0))
 
 
 @pytest.mark.parametrize("annotation", [HOSTNAMES_ANNOTATION, f"{PREFIXES[0]}hostname", f"{PREFIXES[0]}target"])

@@ -26,7 +26,7 @@ from controllers.apps.source.gateway_plan import (
     UDP_ROUTES,
 )
 from controllers.apps.source.ingress import INGRESSES, parse_ingress, plan_ingress
-from controllers.apps.source.plan import KEEP, DesiredEndpoint
+from controllers.apps.source.plan import KEEP
 from controllers.apps.source.service import SERVICE_SOURCES, ServicePlanner, parse_service
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.runtime.recorder import EVENTS
@@ -36,26 +36,11 @@ from standalone.up.install import install
 from tests.cluster.api import allow_sources
 from tests.controllers.apps.conftest import NAMESPACE, Harness, grant
 from tests.controllers.apps.gateway_api import definition
+from tests.controllers.apps.source_objects import BALANCED, OLD, annotated, manifest, targets
 from tools.polling import wait_until
 
-NEW, OLD = PREFIXES
-BALANCED = {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}
 PARENTS = {"parentRefs": [{"name": "x"}]}
 ACCEPTED = {"parents": [{"parentRef": {"name": "x"}, "conditions": [{"type": "Accepted", "status": "True"}]}]}
-
-
-def annotated(prefix: str = NEW, **values: str) -> dict[str, str]:
-    return {prefix + name.replace("_", "-"): value for name, value in values.items()}
-
-
-def manifest(spec: object, status: object = None, name: str = "x", **annotations: str) -> dict[str, Any]:
-    metadata = {"namespace": NAMESPACE, "name": name, "generation": 3, "resourceVersion": "1"}
-    metadata |= {"annotations": annotated(**annotations), "labels": {"kubernetes.io/service-name": "x"}}
-    return {"metadata": metadata, "spec": spec, "status": status}
-
-
-def targets(desired: DesiredEndpoint) -> dict[str, str]:
-    return {name: ",".join(each.value for each in host.targets.valid) for name, host in desired.hostnames.items()}
 
 
 @pytest.mark.parametrize("prefix", PREFIXES)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from base64 import b64encode
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -12,10 +12,11 @@ from controllers.api.provider import Provider, parse_provider
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.zone import Zone, parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
-from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, parse_zone_unit, part_name
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec, parse_zone_unit, part_name
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.providercontract.conversion import ConversionKey, ConversionOutcome
 from controllers.core.state.inputs import Namespaces, ZoneInputs, resolve_versions
+from controllers.core.state.parts import MergedZoneUnit
 from controllers.core.zoneunit.composition import Composition
 from kube.objects import ObjectKey
 
@@ -199,3 +200,12 @@ def unit(
         }
     name = part_name(ZONE.name, spec.part)
     return parse_zone_unit({"metadata": meta("team", name, **(metadata or {})), "spec": spec.dump(), "status": status})
+
+
+def position(parts: Mapping[int, Sequence[UnitRecordSet]]) -> dict[ObjectKey, int]:
+    return {item.key: part for part, items in parts.items() for item in items}
+
+
+def stored_in(parts: Mapping[int, Sequence[UnitRecordSet]]) -> MergedZoneUnit:
+    items = {item.key: item for members in parts.values() for item in members}
+    return MergedZoneUnit(items, position(parts), {})

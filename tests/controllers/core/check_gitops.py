@@ -9,7 +9,7 @@ from pathlib import Path
 import yaml
 
 from controllers.api.condition import Condition, with_health
-from tests.controllers.core.test_health import CASES
+from tests.controllers.core.health_cases import CASES
 
 ROOT = Path(__file__).parents[3]
 VERDICTS = {"": "Current Healthy", "Reconciling": "InProgress Progressing", "Stalled": "Failed Degraded"}

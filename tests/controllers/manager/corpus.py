@@ -5,8 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from tests.controllers.core.webhook.build import ABSENT, TYPES, Manifest, condition, record_set, with_changes, zone
-from tests.controllers.core.webhook.test_handler import MANIFESTS, review
+from tests.controllers.core.webhook.build import (
+    ABSENT,
+    MANIFESTS,
+    TYPES,
+    Manifest,
+    condition,
+    record_set,
+    review,
+    with_changes,
+    zone,
+)
 
 INVALID_VALUES: tuple[Any, ...] = (ABSENT, None, 0, "Ünfit..", [], {}, ["x"], {"x": "y"})
 STATUSES: tuple[Manifest, ...] = (

@@ -13,8 +13,7 @@ import pytest
 
 from controllers.core.webhook.handler import AdmissionHandlers
 from controllers.core.webhook.server import ServingCertificate, WebhookServer
-from tests.controllers.core.webhook.build import FakeReader, record_set
-from tests.controllers.core.webhook.test_handler import review
+from tests.controllers.core.webhook.build import FakeReader, record_set, review
 from tests.effort import effort
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.polling import wait_until

@@ -17,9 +17,8 @@ from controllers.api.pattern import Pattern
 from controllers.core.webhook.claims import MAX_PATTERN_INSTRUCTIONS, MAX_PATTERNS
 from controllers.core.webhook.provider import validate_provider
 from kube.objects import ObjectKey
-from tests.controllers.core.webhook.build import Manifest, provider, record_set, zone, zone_class
-from tests.controllers.core.webhook.test_handler import review
-from tests.controllers.core.webhook.test_malformed_input import HUGE, put
+from tests.controllers.core.webhook.build import Manifest, provider, record_set, review, zone, zone_class
+from tests.controllers.core.webhook.hostile_manifests import HUGE, put
 from tests.controllers.manager.harness import Harness
 from tests.effort import effort
 from tests.support.objects import new_namespace

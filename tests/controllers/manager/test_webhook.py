@@ -15,8 +15,7 @@ from controllers.core.webhook.server import ListenError
 from controllers.manager import LEASE_NAME
 from kube.errors import Forbidden, Invalid
 from kube.objects import ResourceRef
-from tests.controllers.core.webhook.build import Manifest, record_set, zone, zone_class, zone_unit
-from tests.controllers.core.webhook.test_handler import review
+from tests.controllers.core.webhook.build import Manifest, record_set, review, zone, zone_class, zone_unit
 from tests.controllers.manager.corpus import reviews
 from tests.controllers.manager.harness import SYSTEM_NAMESPACE, Harness
 from tests.support.objects import new_namespace

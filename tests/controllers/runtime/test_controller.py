@@ -2,10 +2,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager, suppress
+from contextlib import suppress
 from itertools import pairwise
-from typing import Any
 
 import pytest
 from prometheus_client import REGISTRY
@@ -22,10 +20,9 @@ from kube.errors import (
     Unauthorized,
     Unavailable,
 )
+from tests.controllers.runtime.harness import running
 from tests.kube.virtual_loop import eventually
 from tests.simulation.world import STEP_S
-
-Reconcile = Callable[[str], Awaitable[Requeue | None]]
 
 
 class FakeReconciler:
@@ -57,19 +54,6 @@ class FakeReconciler:
     def gaps(self) -> list[float]:
         times = [moment for _, moment in self.started]
         return [later - earlier for earlier, later in pairwise(times)]
-
-
-@asynccontextmanager
-async def running(reconcile: Reconcile, **options: Any) -> AsyncIterator[Controller[str]]:
-    controller: Controller[str] = Controller("tested", reconcile, **options)
-    task = asyncio.create_task(controller.run())
-    try:
-        yield controller
-    finally:
-        assert not task.done()
-        task.cancel()
-        with suppress(asyncio.CancelledError):
-            await task
 
 
 async def test_keys_are_reconciled_concurrently_up_to_worker_limit() -> None:

@@ -14,9 +14,10 @@ from kube import own_writes, system
 from kube.client import Client, WatchEvent
 from kube.errors import Conflict
 from kube.workqueue import WorkerPool
-from tests.controllers.runtime.test_controller import running
+from tests.controllers.runtime.harness import running
 from tests.kube.fake_api import FakeApi
-from tests.kube.test_informer import COLLECTION, THINGS, run_informer, thing
+from tests.kube.informers import run_informer, thing
+from tests.kube.things import COLLECTION, THINGS
 
 LAG_S = 2.0
 Action = Callable[[Client], Awaitable[object]]

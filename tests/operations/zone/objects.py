@@ -5,19 +5,24 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Any
 
+import pytest
 from aiohttp import web
 
 from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.group import API_VERSION, ENDPOINT_SLICES, HOSTED_ZONES, SECRETS
 from controllers.api.include import INCLUDE_MANAGER
+from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.zone import BlockCause, BlockedChange
 from controllers.api.zone_history import CONTENT_FIELDS
 from kube.objects import Manifest
-from operations.change.builder import DEDICATED_ANNOTATION
+from operations.change.builder import DEDICATED_ANNOTATION, ImportTarget
+from operations.imports import conversion
+from operations.imports.formats.master_file import read_master_text
 from operations.read.objects import StoredZone
 from operations.read.store import Record, find_owner
 from tests.kube.fake_api import FakeApi, Request, error_response
 from zonemodel.name import Fqdn
+from zonemodel.rrset import ZoneData
 
 Run = Callable[..., Awaitable[str]]
 
@@ -33,6 +38,13 @@ GITOPS = {"labels": {"kustomize.toolkit.fluxcd.io/name": "dns"}}
 INCLUDED = {"labels": {MANAGED_BY_LABEL: INCLUDE_MANAGER}}
 GENERATED = {"ownerReferences": [{"kind": "Service", "name": "web", "uid": "web", "controller": True}]}
 DELETING = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
+
+IMPORT_TARGET = ImportTarget("z", None, NamespacedRef(name="c"), ProviderRef(**HOSTED))
+SECONDARY_HEAD = "@ 60 SOA ns.example.net. admin 7 1 2 3 4\n@ 60 NS ns.example.net.\n"
+OLD_ORPHAN = {"name": "old.z.test", "type": "A", "values": ["192.0.2.7"]}
+KEPT_ORPHAN = {"name": "kept.z.test", "type": "A", "values": ["192.0.2.8"], "retained": True}
+NO_ORPHANS: Manifest = {"ownerID": "prod"}
+ORPHANS = NO_ORPHANS | {"orphanCount": 2, "orphans": [OLD_ORPHAN, KEPT_ORPHAN], "removalToken": "first"}
 
 
 def status(failed: str = "", reason: str = "Invalid", message: str = "no", **provider_data: Any) -> Manifest:
@@ -167,3 +179,13 @@ def refuse(api: FakeApi, method: str, path: str, reason: str = "Forbidden", *, d
 def keep_deleted(api: FakeApi) -> None:
     """Accept deletions without removing anything, as if a finalizer remained."""
     api.intercept(lambda request: web.json_response({}) if request.method == "DELETE" else None)
+
+
+def transfer(monkeypatch: pytest.MonkeyPatch, text: str) -> None:
+    """Set the content of the published copy."""
+    source = read_master_text(text, DOMAIN, "copy")
+
+    async def read(*_: object) -> ZoneData:
+        return ZoneData(source.origin, tuple(source.rrsets))
+
+    monkeypatch.setattr(conversion, "read_published_zone", read)

@@ -11,9 +11,9 @@ from typing import Any
 import dns.rdatatype
 import pytest
 
-from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.api.meta import ProviderRef
 from controllers.providers.shared.source_zone import Alias, SkipReason, SourceZone
-from operations.change.builder import ImportTarget, ZoneImportError, record_set_object_name
+from operations.change.builder import ZoneImportError, record_set_object_name
 from operations.imports import sources
 from operations.imports.exporter import ExportOptions, ZoneExportError, export_zone
 from operations.imports.formats import octodns
@@ -29,6 +29,7 @@ from tests.cli.command import Cli
 from tests.operations.zone.objects import (
     DOMAIN,
     HOSTED,
+    IMPORT_TARGET,
     ROUTE53,
     SECONDARY,
     build,
@@ -46,7 +47,6 @@ from zonemodel.records.rdata import format_rdata
 
 HEAD = "@ 60 SOA ns.example.net. admin 7 1 2 3 4\n@ 60 NS ns.example.net.\n"
 ADDRESS = {"type": "A", "value": "192.0.2.1"}
-TARGET = ImportTarget("z", None, NamespacedRef(name="c"), ProviderRef(**HOSTED))
 
 
 def read(root: Path, files: Mapping[str, object], path: str = "") -> FoundZones:
@@ -190,7 +190,9 @@ def test_octodns_routing(tmp_path: Path, fields: dict[str, Any], key: str, expec
     (source,) = read(tmp_path, {"z.test.yaml": {"www": ADDRESS | fields}}).zones
     assert source.routed[0].routing[key] == expected
     is_imported = key != "geolocation"  # The hosted provider has no such policy.
-    assert [each.reason for each in import_zone(source, TARGET).skipped] == [SkipReason.ROUTING] * (not is_imported)
+    assert [each.reason for each in import_zone(source, IMPORT_TARGET).skipped] == [SkipReason.ROUTING] * (
+        not is_imported
+    )
 
 
 def test_pool_without_a_healthy_value_is_skipped(tmp_path: Path) -> None:
@@ -302,16 +304,16 @@ def test_alias_of_another_type_copies_only_its_target() -> None:
     for name in ("other", "target"):
         source.add(to_wire(f"{name}.z.test"), RecordType.TXT.code, 60, [to_wire(name)[:-1]])
     source.aliases.append(Alias(to_wire("copy.z.test"), RecordType.TXT, 60, "target.z.test"))
-    assert import_zone(source, TARGET).record_sets[-1]["spec"]["txt"] == {"values": ["target"]}
+    assert import_zone(source, IMPORT_TARGET).record_sets[-1]["spec"]["txt"] == {"values": ["target"]}
 
     source.add(to_wire("copy.z.test"), RecordType.TXT.code, 60, [b"\1a"])
-    assert "the type is repeated" in import_zone(source, TARGET).skipped[0].detail
+    assert "the type is repeated" in import_zone(source, IMPORT_TARGET).skipped[0].detail
 
 
 @pytest.mark.parametrize("line", ["a.*.b CNAME example.net.", "a.*.b NS example.net.", "a.*.b A 192.0.2.1"])
 def test_invalid_name_is_not_reported_as_a_special_case(tmp_path: Path, line: str) -> None:
     (source,) = read(tmp_path, {"a.zone": f"$ORIGIN z.test.\n{HEAD}{line}\n"}).zones
-    assert [each.reason for each in import_zone(source, TARGET).skipped] == [SkipReason.NAME]
+    assert [each.reason for each in import_zone(source, IMPORT_TARGET).skipped] == [SkipReason.NAME]
 
 
 ROUTING = {"routing": {"backup": ["192.0.2.2"]}}
@@ -362,7 +364,7 @@ def test_glue_has_the_type_of_its_address() -> None:
 
 def test_ownership_records_are_not_imported(tmp_path: Path) -> None:
     (source,) = read(tmp_path, {"a.zone": f'$ORIGIN z.test.\n{HEAD}{MARKER_LABEL}.www TXT "a"\n'}).zones
-    assert [each.reason for each in import_zone(source, TARGET).skipped] == [SkipReason.UNMANAGED]
+    assert [each.reason for each in import_zone(source, IMPORT_TARGET).skipped] == [SkipReason.UNMANAGED]
 
 
 @pytest.mark.parametrize(("fields", "ttl_s"), [({}, 60), ({"ttl": 120}, 120)])
@@ -390,13 +392,13 @@ def test_object_names_of_the_core_types_are_stable() -> None:
 
 def test_zone_is_adopted_only_by_its_own_provider() -> None:
     source = SourceZone.for_domain(DOMAIN, ROUTE53["name"], "Z1")
-    targets = [replace(TARGET, provider=ProviderRef(**each)) for each in (ROUTE53, HOSTED)]
+    targets = [replace(IMPORT_TARGET, provider=ProviderRef(**each)) for each in (ROUTE53, HOSTED)]
     assert ["adoption" in import_zone(source, each).zone_manifests[-1]["spec"] for each in targets] == [True, False]
 
 
 def test_name_with_a_valid_wildcard_and_an_invalid_label_is_no_wildcard_delegation(tmp_path: Path) -> None:
     (source,) = read(tmp_path, {"a.zone": f"$ORIGIN z.test.\n{HEAD}*.a.*.b A 192.0.2.1\n"}).zones
-    assert [each.reason for each in import_zone(source, TARGET).skipped] == [SkipReason.NAME]
+    assert [each.reason for each in import_zone(source, IMPORT_TARGET).skipped] == [SkipReason.NAME]
 
 
 @pytest.mark.parametrize(
@@ -412,14 +414,16 @@ def test_provider_decides_what_is_adopted(name: str, zone_id: str | None, in_zon
     provider = ProviderRef(name=f"{name}.dns.appthrust.io", version="v1alpha1")
     source = SourceZone.for_domain(DOMAIN, provider.name, zone_id)
     source.add(to_wire("www.z.test"), RecordType.A.code, 60, [bytes(4)])
-    result = import_zone(source, replace(TARGET, provider=provider))
+    result = import_zone(source, replace(IMPORT_TARGET, provider=provider))
     manifests = (result.zone_manifests[-1], result.record_sets[0])
     assert ["adoption" in each["spec"] for each in manifests] == [in_zone, in_records]
 
 
 def test_unknown_version_of_a_built_in_provider_is_refused() -> None:
     with pytest.raises(ZoneImportError, match="v9"):
-        import_zone(SourceZone.for_domain(DOMAIN), replace(TARGET, provider=ProviderRef(**HOSTED | {"version": "v9"})))
+        import_zone(
+            SourceZone.for_domain(DOMAIN), replace(IMPORT_TARGET, provider=ProviderRef(**HOSTED | {"version": "v9"}))
+        )
 
 
 def test_only_ds_records_have_the_old_field_names() -> None:

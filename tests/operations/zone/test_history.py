@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from datetime import timedelta
-from functools import reduce
-from operator import xor
 from typing import Any
 from unittest.mock import AsyncMock
 
 import pytest
 
-from controllers.api.zone_history import RecordChange, Revision, ZoneHistorySpec, content_of, record_checksum
-from controllers.api.zone_unit import ZoneUnitSpec
+from controllers.api.zone_history import RecordChange
 from kube.client import Client
 from kube.objects import Manifest, ObjectKey
 from operations.change.prediction import Prediction
@@ -29,7 +26,6 @@ from tests.operations.zone.objects import (
     REJECTED,
     Run,
     blocked,
-    build,
     content,
     record_set,
     refuse,
@@ -39,8 +35,8 @@ from tests.operations.zone.objects import (
     stored,
     unit,
     zone,
-    zone_class,
 )
+from tests.operations.zone.revisions import change, publish, revision
 from tests.simulation.world import active_world
 
 KEY = ObjectKey("own", "z")
@@ -52,23 +48,6 @@ TEXT = content("www", "hello", "TXT")
 @pytest.fixture(autouse=True)
 def _no_catch_up_delay(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(history, "CATCH_UP_DELAYS_S", (0,) * 5)
-
-
-def change(key: str, old: Manifest | None, new: Manifest | None, source: str | None = None) -> RecordChange:
-    namespace, _, name = key.rpartition("/")
-    return RecordChange(namespace=namespace or "own", record_set=name, old=old, new=new, source=source)
-
-
-def revision(number: int, *changes: RecordChange, incomplete: bool = False) -> Revision:
-    return Revision(number=number, time=f"2026-01-0{number}T00:00:00.000000Z", changes=changes, incomplete=incomplete)
-
-
-def publish(api: FakeApi, published: Manifest, *revisions: Revision, **fields: Any) -> None:
-    """Store a Zone with its ZoneUnit and an up-to-date history."""
-    items = ZoneUnitSpec.model_validate(published["spec"]).record_sets
-    checksum = reduce(xor, (record_checksum(each.key, content_of(each)) for each in items), 0)
-    spec = ZoneHistorySpec().extend(revisions, checksum).dump() | fields
-    store(api, zone(), zone_class(), published, build("ZoneHistory", "z", spec))
 
 
 def describe(proposal: Proposal) -> list[str]:

@@ -13,7 +13,7 @@ from operations.imports.formats.master_file import read_master_text
 from operations.imports.importer import import_zone
 from operations.imports.sources import read_zones
 from operations.output.errors import CommandError
-from tests.operations.zone.test_formats import TARGET
+from tests.operations.zone.objects import IMPORT_TARGET
 
 
 @pytest.mark.parametrize(
@@ -22,7 +22,7 @@ from tests.operations.zone.test_formats import TARGET
 )
 def test_target_without_its_dot_fails_a_strict_import(record: str, is_exact: bool) -> None:
     text = f"$TTL 60\n@ SOA ns.example.net. admin 1 1 1 1 1\n@ NS ns.example.net.\nweb.eu A 192.0.2.1\nwww {record}\n"
-    assert import_zone(read_master_text(text, "z.test", "file"), TARGET).is_exact == is_exact
+    assert import_zone(read_master_text(text, "z.test", "file"), IMPORT_TARGET).is_exact == is_exact
 
 
 def test_yaml_files_do_not_invent_zones(tmp_path: Path) -> None:

@@ -13,13 +13,9 @@ from operations.output.errors import CommandError
 from operations.read.objects import SharedZone, StoredZone
 from operations.read.orphans import tracked_places
 from operations.zones.orphans import RemoveOrphans, propose_orphan_removal
-from tests.operations.zone.objects import HOSTED, SERVED, zone
+from tests.operations.zone.objects import HOSTED, KEPT_ORPHAN, NO_ORPHANS, ORPHANS, SERVED, zone
 
-OLD = {"name": "old.z.test", "type": "A", "values": ["192.0.2.7"]}
-KEPT = {"name": "kept.z.test", "type": "A", "values": ["192.0.2.8"], "retained": True}
-CLEAN: Manifest = {"ownerID": "prod"}
-ORPHANS = CLEAN | {"orphanCount": 2, "orphans": [OLD, KEPT], "removalToken": "first"}
-ONLY_RETAINED = CLEAN | {"orphanCount": 1, "orphans": [KEPT]}
+ONLY_RETAINED = NO_ORPHANS | {"orphanCount": 1, "orphans": [KEPT_ORPHAN]}
 DUPLICATE: Manifest = {"problem": {"reason": "DuplicateOwner", "message": "Another cluster is prod too."}}
 
 
@@ -29,7 +25,7 @@ def tracked(ownership: Manifest) -> StoredZone:
 
 @pytest.mark.parametrize(
     ("ownership", "expected"),
-    [(CLEAN, [Status.OK]), (ORPHANS, [Status.WARNING]), (ORPHANS | DUPLICATE, [Status.PROBLEM, Status.WARNING])],
+    [(NO_ORPHANS, [Status.OK]), (ORPHANS, [Status.WARNING]), (ORPHANS | DUPLICATE, [Status.PROBLEM, Status.WARNING])],
 )
 def test_doctor_and_console_fail_on_a_problem_and_warn_about_orphans(
     ownership: Manifest, expected: list[Status]
@@ -41,7 +37,7 @@ def test_doctor_and_console_fail_on_a_problem_and_warn_about_orphans(
     assert shown == [each for each in expected if each is not Status.OK]
 
 
-@pytest.mark.parametrize(("ownership", "expected"), [(ORPHANS, "Live"), (CLEAN | DUPLICATE, "Degraded")])
+@pytest.mark.parametrize(("ownership", "expected"), [(ORPHANS, "Live"), (NO_ORPHANS | DUPLICATE, "Degraded")])
 def test_lists_do_not_call_a_zone_with_a_problem_live(ownership: Manifest, expected: str) -> None:
     assert Health().zone_status(tracked(ownership)) == expected
 

@@ -13,7 +13,6 @@ from operations.change.proposal import WriteContext
 from operations.imports import conversion
 from operations.imports.apply import PatchHeader
 from operations.imports.conversion import BecomePrimary, StageRecords, propose_conversion
-from operations.imports.formats.master_file import read_master_text
 from operations.output.errors import CommandError
 from operations.read.objects import StoredZone
 from operations.zones.secondary import (
@@ -26,11 +25,11 @@ from operations.zones.secondary import (
 from tests.kube.fake_api import FakeApi
 from tests.operations.zone.objects import (
     DEDICATED,
-    DOMAIN,
     GITOPS,
     REJECTED,
     ROUTE53,
     SECONDARY,
+    SECONDARY_HEAD,
     Run,
     record_set,
     refuse,
@@ -40,28 +39,17 @@ from tests.operations.zone.objects import (
     status,
     store,
     stored,
+    transfer,
     zone,
     zone_class,
 )
-from zonemodel.rrset import ZoneData
 
 KEY = 'key "k" { algorithm hmac-sha256; secret "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0MTI="; };\n'
 TRANSFERRED = status(secondary={"primary": "192.0.2.9", "serial": 7, "recordSets": 3})
 COPY = zone(secondary=SECONDARY, state=TRANSFERRED)
 CONVERTED = status(secondary=None)
-HEAD = "@ 60 SOA ns.example.net. admin 7 1 2 3 4\n@ 60 NS ns.example.net.\n"
 RECORDS = "www 60 A 192.0.2.1\n"
 SIGNATURE = "www 60 RRSIG A 13 3 60 20300101000000 20200101000000 1 z.test. AAAA\n"
-
-
-def transfer(monkeypatch: pytest.MonkeyPatch, text: str) -> None:
-    """Set the content of the published copy."""
-    source = read_master_text(text, DOMAIN, "copy")
-
-    async def read(*_: object) -> ZoneData:
-        return ZoneData(source.origin, tuple(source.rrsets))
-
-    monkeypatch.setattr(conversion, "read_published_zone", read)
 
 
 def test_transfer_error_ends_the_wait_only_if_it_is_current() -> None:
@@ -126,12 +114,12 @@ async def test_new_secondary_zone_reports_its_transfer(api: FakeApi, run: Run, t
 @pytest.mark.parametrize(
     ("objects", "head", "is_changed"),
     [
-        ([zone_class(meta=DEDICATED)], HEAD, True),
-        ([zone_class(meta=DEDICATED)], HEAD.splitlines(keepends=True)[0], False),
-        ([zone_class()], HEAD, False),
-        ([zone_class(meta=DEDICATED | GITOPS)], HEAD, False),
-        ([zone_class(meta=DEDICATED), zone("y")], HEAD, False),
-        ([], HEAD, False),
+        ([zone_class(meta=DEDICATED)], SECONDARY_HEAD, True),
+        ([zone_class(meta=DEDICATED)], SECONDARY_HEAD.splitlines(keepends=True)[0], False),
+        ([zone_class()], SECONDARY_HEAD, False),
+        ([zone_class(meta=DEDICATED | GITOPS)], SECONDARY_HEAD, False),
+        ([zone_class(meta=DEDICATED), zone("y")], SECONDARY_HEAD, False),
+        ([], SECONDARY_HEAD, False),
     ],
 )
 async def test_conversion_changes_only_the_zones_own_class(
@@ -145,7 +133,7 @@ async def test_conversion_changes_only_the_zones_own_class(
 
 
 async def test_conversion(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
-    transfer(monkeypatch, HEAD + RECORDS)
+    transfer(monkeypatch, SECONDARY_HEAD + RECORDS)
     store(api, zone(), zone_class(meta=DEDICATED), record_set("staged"))
     assert "not a secondary zone" in await run("zone convert z", 1)
     assert "--no-wait" in await run("zone convert z --no-wait", 2)
@@ -162,7 +150,7 @@ async def test_conversion(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatc
 
 
 async def test_losses_must_be_accepted(api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
-    transfer(monkeypatch, HEAD + RECORDS + SIGNATURE)
+    transfer(monkeypatch, SECONDARY_HEAD + RECORDS + SIGNATURE)
     store(api, zone(state=TRANSFERRED), zone_class())  # An earlier attempt has removed spec.secondary.
     assert "skipped the primary's DNSSEC signatures" in await run("zone convert z --dry-run")
     assert "--accept-losses" in await run("zone convert z", 1)
@@ -180,7 +168,7 @@ async def test_losses_must_be_accepted(api: FakeApi, run: Run, monkeypatch: pyte
 async def test_copy_is_served_until_every_record_is_staged(
     api: FakeApi, run: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    transfer(monkeypatch, HEAD + RECORDS)
+    transfer(monkeypatch, SECONDARY_HEAD + RECORDS)
     store(api, COPY, zone_class())
     report(api, "PATCH", "recordsets", REJECTED)
     await run("zone convert z", 1)

@@ -3,54 +3,28 @@
 from __future__ import annotations
 
 import asyncio
-import secrets
 import signal
-from collections.abc import AsyncIterator, Iterable
-from pathlib import Path
+from collections.abc import Iterable
 
 import pytest
 
-from controllers.api.group import NAMESPACES, RECORD_SETS
+from controllers.api.group import RECORD_SETS
 from kube.client import Client
 from tests.effort import effort
-from tests.product.availability.cluster import API, Cluster, run_cluster, wait_for_leader
+from tests.product.availability.cluster import Cluster, wait_for_leader
+from tests.product.availability.fixtures import api, client, cluster, harness
 from tests.product.availability.proxy import DisconnectingProxy
 from tests.product.availability.publications import Publications, watch_publications
 from tests.product.availability.reports import scrape, until_reported
 from tests.product.claim import Claim, claim
 from tests.product.harness import Harness, condition
-from tests.support.objects import new_namespace
+
+__all__ = ["api", "client", "cluster", "harness"]
 
 pytestmark = pytest.mark.real_process
 
 COUNT = effort(60, full=150)
 TAKEOVER_S = 60.0
-
-
-@pytest.fixture
-def api() -> str:
-    """The module that is run as the API server."""
-    return API
-
-
-@pytest.fixture
-async def cluster(tmp_path: Path, api: str) -> AsyncIterator[Cluster]:
-    async with run_cluster(tmp_path, api=api) as cluster:
-        yield cluster
-        assert cluster.logged_errors() == ""
-
-
-@pytest.fixture
-async def client(cluster: Cluster) -> AsyncIterator[Client]:
-    async with cluster.connect() as client:
-        yield client
-
-
-@pytest.fixture
-async def harness(cluster: Cluster, client: Client) -> Harness:
-    name = f"test-{secrets.token_hex(4)}"
-    await client.create(NAMESPACES, new_namespace(name))
-    return Harness(client, cluster.server.dns, name, f"{name}.test")
 
 
 def batch(first: int = 0, count: int = COUNT) -> list[Claim]:

@@ -15,16 +15,15 @@ from controllers.api.group import DNSSEC_NAMESPACE, HOSTED_ZONES, RECORD_SETS, Z
 from kube.timestamp import utc_now
 from operations.diagnose.doctor.zones import evaluate_dnssec
 from tests.product.availability.cluster import Cluster, publish_server_endpoints
+from tests.product.availability.fixtures import api, client, cluster, harness
 from tests.product.availability.reports import scrape, until_reported
-from tests.product.availability.test_managers import api as api
-from tests.product.availability.test_managers import client as client
-from tests.product.availability.test_managers import cluster as cluster
-from tests.product.availability.test_managers import harness as harness
 from tests.product.claim import ZONE, claim
 from tests.product.dnssec.signed import signed_class, transfer, until_status
 from tests.product.harness import Harness, is_programmed
 from tests.support.objects import zone
 from tools.control_plane import binary_dir
+
+__all__ = ["api", "client", "cluster", "harness"]
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 

@@ -8,8 +8,7 @@ import pytest
 
 from controllers.api.group import MOVE_TO, RECORD_SETS, ZONES
 from tests.product.claim import ZONE, claim, zone_class
-from tests.product.harness import TIMEOUT_S, Harness, condition
-from tests.product.test_cascade import add_namespace
+from tests.product.harness import TIMEOUT_S, Harness, add_namespace, condition
 from tests.support.objects import zone
 
 OLD, NEW = claim("www", "A", "192.0.2.1"), claim("www", "A", "192.0.2.2")

@@ -13,11 +13,11 @@ from controllers.api.group import RECORD_SETS, SECRETS, ZONES
 from controllers.providers.hosted.dnssec.keys import ds_record
 from operations.zones.key_store import read_bind_key
 from tests.product.claim import NAME_SERVERS, ZONE, claim, zone_class
+from tests.product.commands import run_cli
 from tests.product.conftest import new_harness
 from tests.product.dnssec.signed import signed_class, until_phase, until_status, validate
 from tests.product.harness import Harness, condition
 from tests.product.product import Up
-from tests.product.test_restore import run_cli
 from tests.support.objects import zone
 
 WWW = claim("*.www", "A", "192.0.2.1", ttl=1)

@@ -12,10 +12,10 @@ from controllers.api.derived import TENANT_LABEL
 from controllers.api.group import CORE_FINALIZER, RECORD_SETS, ZONE_UNITS, ZONES
 from tests.cli.command import Cli
 from tests.product.claim import ZONE, Claim, claim, zone_class
+from tests.product.existing_zones import zone_text
 from tests.product.harness import Harness
 from tests.product.product import Up
 from tests.product.tenancy.conftest import label, tenant_record_set, zone_with_grant
-from tests.product.test_secondary import zone_text
 from tests.server.transfer.daemon import KEY_LINE, Role, run_daemon
 from tests.server.transfer.zone import serial, wait_for_serial
 from tests.support.name_servers import HOST

@@ -9,20 +9,30 @@ from pathlib import Path
 from typing import Any
 
 import dns.asyncquery
+import dns.flags
 import dns.message
 import dns.name
+import dns.opcode
+import dns.rcode
 import dns.rdataclass
 import dns.rdatatype
 import dns.rrset
 
+from server.answer.query import Query
 from server.app import NameServer
 from server.config import Address, ServerConfig, ZoneFile
+from server.protocol.wire import Question, Transport
 from server.transfer.config import TransferConfig
+from server.transfer.message_writer import TransferEncoder
+from server.transfer.service import TransferService
+from server.zone.catalog import Catalog
 from tests.server.async_server import run_server
 from tests.server.client import query_udp
 from tests.server.transfer.daemon import KEY_LINE, KEY_NAME
 from tests.server.transfer.zone import MutableZone, keyring
+from tests.server.zone_strategy import APEX
 from tests.support.name_servers import HOST
+from zonemodel.records.model import name_text
 
 ZONE = "edit.test"
 TIMEOUT_S = 30.0
@@ -105,3 +115,14 @@ def _is_complete(records: list[dns.rrset.RRset]) -> bool:
 def serials(messages: list[dns.message.Message]) -> list[int]:
     """Return the serials of a response's SOA records, in order."""
     return [rrset[0].serial for each in messages for rrset in each.answer if rrset.rdtype == dns.rdatatype.SOA]
+
+
+def build_service(catalog: Catalog) -> TransferService:
+    return TransferService(TransferConfig(), catalog, None, (), lambda *_: None, 1232, TransferEncoder())
+
+
+def build_request(kind: str, opcode: dns.opcode.Opcode = dns.opcode.QUERY, serial: int | None = None) -> Query:
+    message = query(kind, name_text(APEX), serial=serial)
+    message.set_opcode(opcode)
+    question = Question(APEX, message.question[0].rdtype, 1, 12 + len(APEX) + 4)
+    return Query(message.to_wire(), HOST, Transport.UDP, question)

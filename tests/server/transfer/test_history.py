@@ -2,44 +2,19 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
 
-from server.transfer.history import HistoryManager, ZoneHistory
-from server.transfer.journal import JournalEntry, TransferStorage
+from server.transfer.history import ZoneHistory
+from server.transfer.journal import JournalEntry
 from server.transfer.record import decode_records, encode_record, soa_record
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
-from tests.server.transfer.test_journal import apply_versions, derive, open_storage, serials, version
+from tests.server.transfer.journals import apply_versions, derive, open_storage, serials, serve, track, version
 from tests.server.zone_strategy import APEX
 from zonemodel.name import WireName
 from zonemodel.protocol.record import read_soa
-
-
-@asynccontextmanager
-async def track(
-    catalog: Catalog,
-    tracked: set[WireName],
-    notify: Callable[[WireName], None] = lambda _: None,
-    storage: TransferStorage | None = None,
-) -> AsyncIterator[HistoryManager]:
-    manager = HistoryManager(catalog, storage, tracked.__contains__, notify)
-    task = asyncio.create_task(manager.run())
-    try:
-        yield manager
-    finally:
-        task.cancel()
-        await asyncio.wait([task])
-
-
-async def serve(catalog: Catalog, manager: HistoryManager, *zones: Zone) -> None:
-    for zone in zones:
-        catalog.replace(zone)
-        await manager.wait_until_synced(APEX)
 
 
 async def test_journal_is_not_used_for_a_version_that_it_has_not_reached() -> None:

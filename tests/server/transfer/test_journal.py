@@ -18,46 +18,16 @@ from server.storage import CacheError
 from server.transfer.config import TransferConfig
 from server.transfer.history import ZoneHistory
 from server.transfer.journal import MAX_JOURNAL_BYTES, TransferStorage
-from server.zone.index import ZoneChanges, ZoneIndex
-from server.zone.version import Zone
+from server.zone.index import ZoneIndex
 from tests.effort import effort
 from tests.server.async_server import ANY_PORT, run_server
 from tests.server.transfer.harness import query, stream
-from tests.server.zone_strategy import APEX, apex_ns, soa
+from tests.server.transfer.journals import apply_versions, open_storage, serials, version
+from tests.server.zone_strategy import APEX
 from tools.polling import wait_until
 from zonemodel import rdtype
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import WireName, to_wire
-from zonemodel.rrset import RRset, ZoneData
-
-
-def version(serial: int, *hosts: int, size: int = 4) -> ZoneIndex:
-    owners = (WireName(b"\x04" + f"{host:04}".encode() + APEX) for host in hosts)
-    sets = tuple(RRset(owner, 65280, 60, (bytes(size),)) for owner in owners)
-    return ZoneIndex.from_zone(ZoneData(APEX, (soa(serial), apex_ns(), *sets)))
-
-
-def derive(zone: Zone, serial: int, *hosts: int) -> Zone:
-    """Return a version with more hosts that knows its changes since `zone`."""
-    sets = (rrset for at_name in version(serial, *hosts).sets.values() for rrset in at_name.values())
-    changed = tuple(each for each in sets if zone.index.rrsets_at(each.owner).get(each.rdtype) != each)
-    return zone.with_changes(ZoneChanges(changed))
-
-
-def open_storage(folder: Path) -> TransferStorage:
-    storage = TransferStorage(folder)
-    storage.open()
-    return storage
-
-
-def apply_versions(history: ZoneHistory, *versions: ZoneIndex) -> None:
-    for index in versions:
-        history.advance(history.prepare_update(index, None))
-        history.save()
-
-
-def serials(history: ZoneHistory) -> list[int]:
-    return [entry.from_serial for entry in history.journal]
 
 
 def test_journal_is_restored_after_restart(tmp_path: Path) -> None:

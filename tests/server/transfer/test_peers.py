@@ -18,17 +18,25 @@ from server.answer.query import Query
 from server.answer.responder import DECLINED
 from server.answer.response import Rcode
 from server.config import Address
-from server.protocol.wire import Question, Transport
-from server.transfer.config import TransferConfig, parse_peer
+from server.transfer.config import parse_peer
 from server.transfer.handler import build_empty_reply
-from server.transfer.message_writer import MessageBuilder, TransferEncoder, pack
+from server.transfer.message_writer import MessageBuilder, pack
 from server.transfer.notifier import SourceAddresses, exchange_datagram
 from server.transfer.quota import TransferQuota
 from server.transfer.service import TransferService
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
-from tests.server.transfer.harness import edit, query, run_primary, send_tcp, serials, stream
-from tests.server.transfer.test_journal import version
+from tests.server.transfer.harness import (
+    build_request,
+    build_service,
+    edit,
+    query,
+    run_primary,
+    send_tcp,
+    serials,
+    stream,
+)
+from tests.server.transfer.journals import version
 from tests.server.transfer.zone import MutableZone
 from tests.server.zone_strategy import APEX
 from tests.support.name_servers import HOST
@@ -37,18 +45,6 @@ from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire
 from zonemodel.protocol.message_reader import read_message
 from zonemodel.protocol.record import Record
-from zonemodel.records.model import name_text
-
-
-def build_service(catalog: Catalog) -> TransferService:
-    return TransferService(TransferConfig(), catalog, None, (), lambda *_: None, 1232, TransferEncoder())
-
-
-def request(kind: str, opcode: dns.opcode.Opcode = dns.opcode.QUERY, serial: int | None = None) -> Query:
-    message = query(kind, name_text(APEX), serial=serial)
-    message.set_opcode(opcode)
-    question = Question(APEX, message.question[0].rdtype, 1, 12 + len(APEX) + 4)
-    return Query(message.to_wire(), HOST, Transport.UDP, question)
 
 
 def rcode(service: TransferService, received: Query) -> str:
@@ -59,28 +55,28 @@ def rcode(service: TransferService, received: Query) -> str:
 
 async def test_only_well_formed_queries_are_transfers() -> None:
     delegate = build_service(Catalog()).delegate
-    assert delegate.handle(request("AXFR", dns.opcode.STATUS)) is DECLINED
-    assert delegate.handle(replace(request("AXFR"), malformed=True)) is DECLINED
+    assert delegate.handle(build_request("AXFR", dns.opcode.STATUS)) is DECLINED
+    assert delegate.handle(replace(build_request("AXFR"), malformed=True)) is DECLINED
 
 
 async def test_unavailable_zone_is_not_transferred() -> None:
     catalog = Catalog()
     service = build_service(catalog)
     catalog.replace(Zone(version(2)), Transfer(allow=(HOST,)))
-    assert rcode(service, request("IXFR", serial=1)) == "NOERROR"
+    assert rcode(service, build_request("IXFR", serial=1)) == "NOERROR"
     catalog.mark_unavailable(APEX)
-    assert rcode(service, request("IXFR", serial=1)) == "SERVFAIL"
+    assert rcode(service, build_request("IXFR", serial=1)) == "SERVFAIL"
 
 
 async def test_notify_is_accepted_only_for_a_secondary_zone() -> None:
-    catalog, notify = Catalog(), request("SOA", dns.opcode.NOTIFY)
+    catalog, notify = Catalog(), build_request("SOA", dns.opcode.NOTIFY)
     service = build_service(catalog)
     assert rcode(service, notify) == "NOTAUTH"
     catalog.replace(Zone(version(1)))
     assert rcode(service, notify) == "REFUSED"
     service.delegate.relay_notify = lambda apex, sender: (apex, sender) == (APEX, HOST)
     assert rcode(service, notify) == "NOERROR"
-    assert rcode(service, request("A", dns.opcode.NOTIFY)) == "NOTIMP"
+    assert rcode(service, build_request("A", dns.opcode.NOTIFY)) == "NOTIMP"
 
 
 async def test_reply_to_a_signed_notify_is_signed_and_authoritative(tmp_path: Path) -> None:
@@ -145,7 +141,7 @@ async def test_refusals_are_logged_with_a_rate_limit(monkeypatch: pytest.MonkeyP
     service = build_service(Catalog())
     with monkeypatch.context() as patch, capture_logs() as logs:
         patch.setattr("kube.system.monotonic", lambda: 1.0)
-        assert [rcode(service, request("AXFR")) for _ in range(2)] == ["SERVFAIL"] * 2
+        assert [rcode(service, build_request("AXFR")) for _ in range(2)] == ["SERVFAIL"] * 2
     assert len(logs) == 1
 
 

@@ -19,9 +19,8 @@ from server.transfer.record import iter_records
 from server.transfer.service import _on_task_done
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
-from tests.server.transfer.test_history import serve, track
-from tests.server.transfer.test_journal import derive, open_storage, version
-from tests.server.transfer.test_peers import build_service, request
+from tests.server.transfer.harness import build_request, build_service
+from tests.server.transfer.journals import derive, open_storage, serve, track, version
 from tests.server.zone_strategy import APEX
 from tests.spy import spy
 from tests.support.name_servers import HOST
@@ -86,7 +85,7 @@ async def test_large_ixfr_is_not_built_for_udp(monkeypatch: pytest.MonkeyPatch, 
     monkeypatch.setattr(history.HistoryManager, "entries_since", lambda *_: [entry])
     service = build_service(catalog := Catalog())
     catalog.replace(Zone(version(2)), Transfer(allow=(HOST,)))
-    reply = service.delegate.handle(request("IXFR", serial=1))
+    reply = service.delegate.handle(build_request("IXFR", serial=1))
     assert isinstance(reply, bytes)
     assert len(read_message(reply).answer) == answers
 
@@ -127,5 +126,5 @@ async def test_notify_with_an_unknown_key_is_relayed(
     monkeypatch.setattr(handler, "verify_request", lambda *_: b"error")
     delegate = build_service(Catalog()).delegate
     delegate.relay_notify = relay = Mock()
-    assert delegate.handle(replace(request("SOA", opcode), tsig_offset=1)) == b"error"
+    assert delegate.handle(replace(build_request("SOA", opcode), tsig_offset=1)) == b"error"
     assert relay.call_count == relays

@@ -20,21 +20,21 @@ from standalone.apiserver.context import ApiContext
 from standalone.apiserver.delete import DeleteOptions, delete
 from standalone.apiserver.request import ADMIN
 from standalone.status import ApiError
-from tests.standalone.apiserver.test_event import core_event
-from tests.standalone.apiserver.test_validation import Json, api, crd, create, edit, read, target_of
+from tests.standalone.apiserver.objects import (
+    Json,
+    api,
+    collect,
+    core_event,
+    crd,
+    create,
+    edit,
+    read,
+    reference,
+    target_of,
+)
 from tests.standalone.widget import config_map
 
 __all__ = ["api"]
-
-
-def reference(owner: Json, **fields: Any) -> Json:
-    identity = {name: owner["metadata"][name] for name in ("name", "uid")}
-    return {"apiVersion": owner["apiVersion"], "kind": owner["kind"], **identity, **fields}
-
-
-async def collect(api: ApiContext, obj: Json) -> Json | None:
-    await GarbageCollector(api)._reconcile(target_of(api, obj, obj["metadata"]["name"]).key)
-    return read(api, obj)
 
 
 async def test_content_of_a_recreated_namespace_or_crd_is_kept(api: ApiContext) -> None:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
-
+from tests.standalone.apiserver.objects import core_event, newer_event
 from tests.standalone.rest_client import RestClient
 from tests.standalone.widget import NAMESPACES
 
@@ -14,38 +13,6 @@ def _core(namespace: str) -> str:
 
 def _newer(namespace: str) -> str:
     return f"/apis/events.k8s.io/v1/namespaces/{namespace}/events"
-
-
-def core_event(name: str, namespace: str, about: str) -> dict[str, Any]:
-    return {
-        "apiVersion": "v1",
-        "kind": "Event",
-        "metadata": {"name": name},
-        "involvedObject": {"apiVersion": "v1", "kind": "ConfigMap", "name": about, "namespace": namespace},
-        "reason": "Checked",
-        "message": "all is well",
-        "type": "Normal",
-        "source": {"component": "tester"},
-        "firstTimestamp": "2026-01-01T00:00:00Z",
-        "lastTimestamp": "2026-01-01T00:00:00Z",
-        "count": 1,
-    }
-
-
-def newer_event(name: str, namespace: str, about: str) -> dict[str, Any]:
-    return {
-        "apiVersion": "events.k8s.io/v1",
-        "kind": "Event",
-        "metadata": {"name": name},
-        "regarding": {"apiVersion": "v1", "kind": "ConfigMap", "name": about, "namespace": namespace},
-        "reason": "Checked",
-        "note": "all is well",
-        "action": "Check",
-        "type": "Normal",
-        "eventTime": "2026-01-01T00:00:00.000000Z",
-        "reportingController": "example.com/tester",
-        "reportingInstance": "tester-1",
-    }
 
 
 async def test_core_event_is_readable_through_events_api(rest: RestClient, namespace: str) -> None:

@@ -18,7 +18,7 @@ from standalone.apiserver.write import create_object
 from standalone.registry import Registry
 from standalone.store.errors import CommitError
 from standalone.store.store import Store
-from tests.standalone.apiserver.test_event import core_event
+from tests.standalone.apiserver.objects import core_event
 
 
 class Clock:

@@ -41,16 +41,17 @@ from standalone.schema.structural import StructuralSchema, parse_node
 from standalone.status import ApiError
 from standalone.store.record import Key, Record, encode_at
 from tests.spy import spy
-from tests.standalone.apiserver.test_cleanup_races import collect, reference
-from tests.standalone.apiserver.test_validation import (
+from tests.standalone.apiserver.objects import (
     VERSION,
     Json,
     api,
+    collect,
     crd,
     create,
     edit,
     errors_of,
     read,
+    reference,
     service,
     target_of,
     with_metadata,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Iterator
 from typing import Any
 
 import orjson
@@ -14,7 +13,8 @@ from hypothesis import strategies as st
 
 from standalone.apiserver.server import ApiServer
 from tests.effort import effort
-from tests.standalone.apiserver.test_event import core_event, newer_event
+from tests.standalone.apiserver.malformed import JUNK, PARAMETERS, iter_paths, with_value
+from tests.standalone.apiserver.objects import core_event, newer_event
 from tests.standalone.conftest import REAL_URL
 from tests.standalone.rest_client import APPLY_PATCH, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, Response, RestClient
 from tests.standalone.widget import CRDS, Widgets, config_map, config_maps
@@ -61,48 +61,12 @@ METADATA: dict[str, Any] = {
     "finalizers": ["example.com/a"],
     "ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": "o", "uid": "1", "controller": True}],
 }
-JUNK = st.recursive(
-    st.none() | st.booleans() | st.integers(-3, 3) | st.floats(allow_nan=False, width=16) | st.text(max_size=3),
-    lambda inner: st.lists(inner, max_size=2) | st.dictionaries(st.text(max_size=2), inner, max_size=2),
-    max_leaves=4,
-)
-PARAMETERS = (
-    "allowWatchBookmarks",
-    "continue",
-    "fieldSelector",
-    "includeObject",
-    "labelSelector",
-    "limit",
-    "resourceVersion",
-    "resourceVersionMatch",
-    "sendInitialEvents",
-    "timeoutSeconds",
-    "watch",
-)
 ARGUMENTS = ("", "0", "1", "-1", "a", "a=b", "a in (b)", "=", ",", "(", "Exact", "NotOlderThan", "true", "é")
 FUZZ = settings(
     max_examples=effort(10, full=40),
     deadline=None,
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
-
-
-def iter_paths(value: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]:
-    """Yield the path of every value nested in a JSON value."""
-    members = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
-    for key, member in members:
-        yield (*path, key)
-        yield from iter_paths(member, (*path, key))
-
-
-def with_value(manifest: dict[str, Any], path: tuple[Any, ...], junk: Any) -> dict[str, Any]:
-    """Return a copy of the manifest with the value at `path` replaced."""
-    result = copy.deepcopy(manifest)
-    inner: Any = result
-    for key in path[:-1]:
-        inner = inner[key]
-    inner[path[-1]] = junk
-    return result
 
 
 def full_manifest(path: str, name: str) -> dict[str, Any]:

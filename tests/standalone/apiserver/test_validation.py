@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
 from contextlib import aclosing
 from dataclasses import replace
-from pathlib import Path
-from typing import Any
 from unittest.mock import Mock
 
 import pytest
@@ -18,76 +15,26 @@ from standalone.apiserver.context import ApiContext
 from standalone.apiserver.conversion import encode_record
 from standalone.apiserver.delete import DeleteOptions, delete
 from standalone.apiserver.read import list_page
-from standalone.apiserver.request import ADMIN, ApiRequest, ListOptions, RequestTarget, WriteOptions
+from standalone.apiserver.request import ADMIN, ApiRequest, ListOptions
 from standalone.apiserver.response import Response
 from standalone.apiserver.router import MAX_BODY_BYTES, Router
-from standalone.apiserver.server import ensure_namespaces
-from standalone.apiserver.write import create_object, update_object
-from standalone.patch.merge_patch import merge_patch
-from standalone.registry import Registry
 from standalone.status import ApiError
-from standalone.store.store import Store
+from tests.standalone.apiserver.objects import (
+    VERSION,
+    api,
+    crd,
+    create,
+    edit,
+    errors_of,
+    service,
+    target_of,
+    with_metadata,
+)
 from tests.standalone.widget import Widgets, config_map
 
-Json = dict[str, Any]
-VERSION = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+__all__ = ["api"]
+
 EVENT_OWNER = {"apiVersion": "v1", "kind": "Event", "name": "a", "uid": "a"}
-
-
-@pytest.fixture
-async def api(tmp_path: Path) -> AsyncIterator[ApiContext]:
-    """The state of an API server without its listener and controllers."""
-    context = ApiContext(await Store.open(tmp_path), Registry())
-    context.store.add_listener(context.registry.on_event)
-    await ensure_namespaces(context)
-    yield context
-    await context.store.close()
-
-
-def target_of(api: ApiContext, obj: Json, name: str = "") -> RequestTarget:
-    resource = api.registry.lookup_kind(obj["apiVersion"], obj["kind"])
-    assert resource is not None
-    return RequestTarget(resource, obj["metadata"].get("namespace", "default") if resource.namespaced else "", name)
-
-
-def read(api: ApiContext, obj: Json) -> Json | None:
-    record = api.store.get(target_of(api, obj, obj["metadata"]["name"]).key)
-    return None if record is None else record.object()
-
-
-async def create(api: ApiContext, obj: Json) -> Json:
-    await create_object(api, target_of(api, obj), obj, WriteOptions("tester"), ADMIN)
-    stored = read(api, obj)
-    assert stored is not None
-    return stored
-
-
-async def edit(api: ApiContext, obj: Json, patch: Json) -> Json:
-    target = target_of(api, obj, obj["metadata"]["name"])
-    await update_object(api, target, lambda live: merge_patch(live, patch), WriteOptions("tester"), ADMIN)
-    return read(api, obj) or {}
-
-
-def service(**spec: Any) -> Json:
-    return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "a"}, "spec": spec}
-
-
-def crd(plural: str = "widgets", **spec: Any) -> Json:
-    manifest = Widgets("example.com", "default", plural).crd
-    manifest["spec"] |= {"versions": [VERSION], **spec}
-    return manifest
-
-
-def with_metadata(**metadata: Any) -> Json:
-    return config_map("a", metadata=metadata)
-
-
-async def errors_of(api: ApiContext, obj: Json) -> str:
-    try:
-        await create_object(api, target_of(api, obj), obj, WriteOptions("tester", dry_run=True), ADMIN)
-    except ApiError as error:
-        return error.message
-    return ""
 
 
 async def test_valid_objects_are_accepted(api: ApiContext) -> None:

@@ -13,8 +13,7 @@ import pytest
 from controllers.api.update_key import Dyndns
 from controllers.apps.update.dyndns import AddressRequest, BadRequestError, parse_request
 from controllers.apps.update.keys import parse_credentials
-from tests.controllers.apps.update.test_gateway import SECRET, Gateway
-from tests.controllers.apps.update.test_plan import KEY
+from tests.controllers.apps.update.harness import KEY, SECRET, Gateway
 
 PASSWORD = b"a:sixteen-bytes!"
 LOGIN = f"Basic {b64encode(b'key.team:' + PASSWORD).decode()}"

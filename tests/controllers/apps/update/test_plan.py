@@ -9,13 +9,10 @@ import dns.rdataclass
 import pytest
 from dns.rdatatype import RdataType
 
-from controllers.api.update_key import parse_update_key
 from controllers.apps.update.message import Record, RejectedError
 from controllers.apps.update.plan import Changes, Content, Value, check_prerequisites, plan_updates
-from tests.controllers.core.build import meta
+from tests.controllers.apps.update.harness import KEY
 
-SPEC = {"zoneRef": {"name": "example"}, "secretRef": {"name": "key"}, "names": ["*"], "types": ["*"]}
-KEY = parse_update_key({"metadata": meta("team", "key"), "spec": SPEC})
 SOA = "a. b. 1 1 1 1 1"
 
 

@@ -20,8 +20,7 @@ from controllers.apps.update.keys import parse_credentials
 from controllers.apps.update.message import Record, RejectedError
 from controllers.apps.update.powerdns_content import format_content, parse_content
 from controllers.apps.update.powerdns_patch import MAX_RRSETS, order_update, parse_patch
-from tests.controllers.apps.update.test_gateway import SECRET
-from tests.controllers.apps.update.test_plan import KEY
+from tests.controllers.apps.update.harness import KEY, SECRET
 from zonemodel.records.rdata import canonical_rdata, load_rdata
 
 ORIGIN = dns.name.from_text("example.com")

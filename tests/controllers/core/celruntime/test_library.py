@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from controllers.core.celruntime.expression import CelFailure, ResultType
-from tests.controllers.core.celruntime.test_expression import bind_self, compile_error, compiled
+from tests.controllers.core.celruntime.expressions import bind_self, compile_error, compiled
 
 SELF = {"tags": ["b", "a"], "inner": {"namespace": "n"}, "open": {"a": 1, "b": {"c": None}}, "name": '{"n": [1, 1.5]}'}
 

@@ -13,7 +13,7 @@ from controllers.api.record_set import RecordSetStatus
 from controllers.core.state.inputs import IncludeInputs
 from tests.controllers.core import build
 from tests.controllers.core.declaration.tenants import SharedZone, grant
-from tests.controllers.core.state.test_authority import CHILD, DENIED, PARENT, Cluster
+from tests.controllers.core.state.nested_zones import CHILD, DENIED, PARENT, Cluster
 
 OK, CONFLICT, NOT_ALLOWED = "Accepted", "RecordSetConflict", "NotAllowedByZone"
 

@@ -21,29 +21,8 @@ from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
 from kube.objects import ObjectKey
 from tests.controllers.core.build import TYPES, inputs, provider, record_set, schema, two_versions, units, zone
+from tests.controllers.core.declaration.payloads import BODIES, FLATTENING
 
-BODIES: dict[str, dict[str, Any]] = {
-    "A": {"a": {"addresses": ["192.0.2.1"]}},
-    "AAAA": {"aaaa": {"addresses": ["2001:db8::1"]}},
-    "TXT": {"txt": {"values": ["x"]}},
-    "CNAME": {"cname": {"target": "x.test"}},
-    "MX": {"mx": {"records": [{"preference": 1, "exchange": "x.test"}]}},
-    "CAA": {"caa": {"records": [{"flags": 0, "tag": "issue", "value": "x.test"}]}},
-    "NS": {"ns": {"nameServers": ["ns.test"]}},
-}
-FLATTENING = {
-    "zoneUnit": {
-        "disableValidations": [
-            {
-                "name": "forbid-cname-coexistence",
-                "when": "self.type == 'CNAME' && other.type in ['TXT', 'MX', 'CAA']",
-            }
-        ],
-        "validationRules": [
-            {"rule": "self.type != 'NS'", "message": "NS must be the only type."},
-        ],
-    }
-}
 TYPE_PAIRS = [tuple(sorted(pair)) for pair in combinations(TYPES, 2)]
 
 

@@ -40,10 +40,10 @@ from tests.controllers.core.build import (
     zone,
     zone_class,
 )
+from tests.controllers.core.declaration.payloads import RAW_SCHEMA
 
 TRUE, FALSE, UNKNOWN = ConditionStatus.TRUE, ConditionStatus.FALSE, ConditionStatus.UNKNOWN
 MODE = schema(mode={"type": "string", "enum": ["raw", "plain"]})
-RAW = schema(raw={"type": "boolean"})
 ID = schema(id={"type": "string", "maxLength": 4})
 STRICT: dict[str, Any] = {
     "zone": {
@@ -298,7 +298,7 @@ def test_rules_are_evaluated_again_when_labels_change() -> None:
 
 
 def converting(
-    to_storage: dict[str, Any] | None, options: dict[str, Any] = RAW, generation: int = 1, **zone_contract: Any
+    to_storage: dict[str, Any] | None, options: dict[str, Any] = RAW_SCHEMA, generation: int = 1, **zone_contract: Any
 ) -> Provider:
     """Build a Provider that has options.mode in v1alpha1 and options.raw in v2."""
     conversion = {"conversion": {"toStorage": to_storage}} if to_storage else {}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 import pytest
@@ -22,7 +21,7 @@ from controllers.core.state.parts import (
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.items import _build_part
 from kube.objects import ObjectKey
-from tests.controllers.core.build import inputs, record_set, unit
+from tests.controllers.core.build import inputs, position, record_set, stored_in, unit
 from tests.controllers.core.withdrawal.build import inputs as with_withdrawal
 from tests.controllers.core.withdrawal.build import withdrawal
 
@@ -32,15 +31,6 @@ EMPTY = MergedZoneUnit.empty()
 def large(number: int, kilobytes: int) -> UnitRecordSet:
     values = [f"{index:03}" + "x" * 1021 for index in range(kilobytes)]
     return build_item(record_set(f"r{number}", f"w{number}", type="TXT", txt={"values": values}))
-
-
-def position(parts: Mapping[int, Sequence[UnitRecordSet]]) -> dict[ObjectKey, int]:
-    return {item.key: part for part, items in parts.items() for item in items}
-
-
-def stored_in(parts: Mapping[int, Sequence[UnitRecordSet]]) -> MergedZoneUnit:
-    items = {item.key: item for members in parts.values() for item in members}
-    return MergedZoneUnit(items, position(parts), {})
 
 
 def test_small_or_empty_zone_has_one_part() -> None:

@@ -34,6 +34,14 @@ BODIES: Final[Mapping[str, Manifest]] = {
     "NS": {"ns": {"nameServers": ["ns1.example.net", "ns2.example.net"]}},
 }
 
+KINDS = {
+    "providers": "Provider",
+    "zoneclasses": "ZoneClass",
+    "zones": "Zone",
+    "recordsets": "RecordSet",
+    "zoneunits": "ZoneUnit",
+}
+
 
 def record_set(record_type: str = "A", changes: Mapping[str, Any] | None = None) -> Manifest:
     spec = {"zoneRef": {"name": "example"}, "provider": REF, "type": record_type, "name": "www", "ttl": 300}
@@ -235,3 +243,28 @@ class FakeReader:
     def _check_reachable(self) -> None:
         if not self.reachable:
             raise LookupUnavailableError("no answer")
+
+
+MANIFESTS = {
+    "providers": provider,
+    "zoneclasses": zone_class,
+    "zones": zone,
+    "recordsets": lambda changes=None: record_set("A", changes),
+    "zoneunits": zone_unit,
+}
+
+
+def review(plural: str, operation: str, new: Manifest | None, old: Manifest | None = None, **more: Any) -> Manifest:
+    metadata = (new or old or {}).get("metadata", {})
+    request = {
+        "uid": "7b4f",
+        "kind": {"group": "dns.appthrust.io", "version": "v1alpha1", "kind": KINDS[plural]},
+        "operation": operation,
+        "name": metadata.get("name", ""),
+        "namespace": metadata.get("namespace", ""),
+        "object": new,
+        "oldObject": old,
+        "dryRun": False,
+        **more,
+    }
+    return {"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request}

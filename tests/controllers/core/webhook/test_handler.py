@@ -12,47 +12,19 @@ from controllers.api.zone import parse_zone
 from controllers.core.webhook.handler import AdmissionHandlers, ReviewError
 from tests.controllers.core.webhook.build import (
     ABSENT,
+    KINDS,
+    MANIFESTS,
     PROVIDER,
     FakeReader,
     Manifest,
     condition,
     provider,
     record_set,
+    review,
     zone,
     zone_class,
     zone_unit,
 )
-
-KINDS = {
-    "providers": "Provider",
-    "zoneclasses": "ZoneClass",
-    "zones": "Zone",
-    "recordsets": "RecordSet",
-    "zoneunits": "ZoneUnit",
-}
-MANIFESTS = {
-    "providers": provider,
-    "zoneclasses": zone_class,
-    "zones": zone,
-    "recordsets": lambda changes=None: record_set("A", changes),
-    "zoneunits": zone_unit,
-}
-
-
-def review(plural: str, operation: str, new: Manifest | None, old: Manifest | None = None, **more: Any) -> Manifest:
-    metadata = (new or old or {}).get("metadata", {})
-    request = {
-        "uid": "7b4f",
-        "kind": {"group": "dns.appthrust.io", "version": "v1alpha1", "kind": KINDS[plural]},
-        "operation": operation,
-        "name": metadata.get("name", ""),
-        "namespace": metadata.get("namespace", ""),
-        "object": new,
-        "oldObject": old,
-        "dryRun": False,
-        **more,
-    }
-    return {"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request}
 
 
 async def send_review(cluster: FakeReader, plural: str, subresource: str | None, body: Manifest) -> Manifest:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from types import FrameType
 from typing import Any
@@ -27,13 +27,18 @@ from tests.controllers.core.webhook.build import (
     Manifest,
     provider,
     record_set,
+    review,
     with_changes,
     zone,
     zone_class,
     zone_unit,
 )
-from tests.controllers.core.webhook.test_handler import review
-from zonemodel.field import FieldError
+from tests.controllers.core.webhook.hostile_manifests import (
+    HUGE,
+    Validator,
+    check_record_set,
+    put,
+)
 
 CALL_LIMIT = 200_000
 ANSWER_LIMIT_OCTETS = 200_000
@@ -57,75 +62,6 @@ def counted() -> Iterator[Calls]:
         yield calls
     finally:
         sys.setprofile(None)
-
-
-def nest(depth: int) -> Any:
-    value: Any = "x"
-    for _ in range(depth):
-        value = {"a": value}
-    return value
-
-
-LABELS = {f"l{i}": "v" for i in range(100_000)}
-PATTERNS = [{"name": {"pattern": "(\\pL{20}){9}" + str(i)}, "types": ["A"]} for i in range(20_000)]
-SCHEMA = "spec.versions.0.zone.schemas.adoption.openAPIV3Schema"
-RULES = "spec.versions.0.zone.validationRules"
-Validator = Callable[[Manifest], list[FieldError]]
-
-
-def check_record_set(manifest: Manifest) -> list[FieldError]:
-    return validate_record_set(manifest, None, RESOLUTION, "example.com")
-
-
-def check_zone(manifest: Manifest) -> list[FieldError]:
-    return validate_zone(manifest, None, RESOLUTION)
-
-
-def check_zone_class(manifest: Manifest) -> list[FieldError]:
-    return validate_zone_class(manifest, None, RESOLUTION)
-
-
-def check_zone_status(manifest: Manifest) -> list[FieldError]:
-    return validate_zone_status(manifest, zone(), STORAGE)
-
-
-def check_record_set_status(manifest: Manifest) -> list[FieldError]:
-    return validate_record_set_status(manifest, record_set(), STORAGE)
-
-
-HUGE: dict[str, tuple[Validator, Manifest, str, Any]] = {
-    "half a million wrong addresses": (check_record_set, record_set(), "spec.a.addresses", ["x"] * 500_000),
-    "maximum number of invalid addresses": (check_record_set, record_set(), "spec.a.addresses", ["x"] * 4_096),
-    "maximum number of duplicate TXT values": (check_record_set, record_set("TXT"), "spec.txt.values", ["x"] * 4_096),
-    "one text of a megabyte": (check_record_set, record_set("TXT"), "spec.txt.values", ["é" * 500_000]),
-    "a name of a megabyte": (check_record_set, record_set(), "spec.name", "a." * 500_000),
-    "half a million mail exchanges": (check_record_set, record_set("MX"), "spec.mx.records", [{}] * 500_000),
-    "a hundred thousand options": (check_record_set, record_set(), "spec.options", LABELS),
-    "deep options": (check_record_set, record_set(), "spec.options", nest(900)),
-    "a hundred thousand tags": (check_record_set, record_set(), "spec.options", {"tags": ["x"] * 100_000}),
-    "a hundred thousand labels": (check_record_set, record_set(), "metadata.labels", LABELS),
-    "twenty thousand patterns": (check_zone, zone(), "spec.allowedRecordSets.0.records", PATTERNS),
-    "a hundred heavy patterns": (check_zone, zone(), "spec.allowedRecordSets.0.records", PATTERNS[:100]),
-    "a hundred thousand grants": (check_zone, zone(), "spec.allowedRecordSets", [{}] * 100_000),
-    "selected labels": (check_zone, zone(), "spec.allowedRecordSets.0.namespaces.selector.matchLabels", LABELS),
-    "a parameter of a megabyte": (check_zone_class, zone_class(), "spec.parameters.policy", "x" * 1_000_000),
-    "a hundred thousand conditions": (check_zone_status, zone(), "status.conditions", [{}] * 100_000),
-    "a hundred thousand name servers": (check_zone_status, zone(), "status.nameServers", ["A."] * 100_000),
-    "deep provider data": (check_record_set_status, record_set(), "status.provider.data", nest(900)),
-    "a hundred thousand versions": (validate_provider, provider(), "spec.versions", [{}] * 100_000),
-    "a hundred thousand properties": (validate_provider, provider(), f"{SCHEMA}.properties", LABELS),
-    "a deep schema": (validate_provider, provider(), SCHEMA, nest(900)),
-    "a hundred thousand rules": (validate_provider, provider(), RULES, [{"rule": "true"}] * 100_000),
-}
-
-
-def put(manifest: Manifest, path: str, value: Any) -> None:
-    """Set a value that is too large or too deep to be copied."""
-    *parents, last = path.split(".")
-    place: Any = manifest
-    for part in parents:
-        place = place[int(part)] if isinstance(place, list) else place.setdefault(part, {})
-    place[last] = value
 
 
 @pytest.mark.parametrize(("validate", "manifest", "path", "value"), HUGE.values(), ids=HUGE.keys())

@@ -23,8 +23,7 @@ from controllers.core.webhook.server import (
     WebhookServer,
 )
 from kube.fairness import FairScheduler
-from tests.controllers.core.webhook.build import FakeReader, Manifest, record_set, zone
-from tests.controllers.core.webhook.test_handler import review
+from tests.controllers.core.webhook.build import FakeReader, Manifest, record_set, review, zone
 from tools.certificates import CertificateAuthority, KeyPairFiles
 
 pytestmark = pytest.mark.real_process  # The simulator skips TLS.

@@ -23,8 +23,7 @@ from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.conversion import conversion_requests
 from tests.controllers.core.build import TYPES, WEBHOOK, deleting, inputs, meta, record_set, schema, two_versions, zone
-from tests.controllers.core.declaration.test_pair_rule import BODIES, FLATTENING
-from tests.controllers.core.declaration.test_payload_rule import RAW
+from tests.controllers.core.declaration.payloads import BODIES, FLATTENING, RAW_SCHEMA
 from tests.effort import effort
 
 MODE = schema(mode={"type": "string", "enum": ["raw", "plain"]})
@@ -51,7 +50,7 @@ def provider(number: int) -> Provider:
     rules = [{"rule": "!has(self.spec.ttl) || self.spec.ttl != 13"}] if number % 3 else []
     served = {"supportedTypes": TYPES, "schemas": {"options": MODE}, "conversion": conversion, "validationRules": rules}
     storage = {
-        "recordSet": {"supportedTypes": TYPES, "schemas": {"options": RAW}},
+        "recordSet": {"supportedTypes": TYPES, "schemas": {"options": RAW_SCHEMA}},
         **(FLATTENING if number > 2 else {}),
     }
     return two_versions({"recordSet": served}, storage, generation=number)

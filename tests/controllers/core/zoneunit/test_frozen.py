@@ -17,7 +17,7 @@ from controllers.core.state.inputs import SourceInputs, settings_keys_of
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
 from tests.controllers.core.build import deleting, inputs, record_set, zone
-from tests.controllers.core.zoneunit.test_guard import GUARDED, claims, confirmed, programmed_units
+from tests.controllers.core.zoneunit.guarded_zone import GUARDED, claims, confirmed, programmed_units
 
 GENERATED = {OWNER_NAME_LABEL: "web"}
 FROZEN = {SELECTED_BY_ANNOTATION: "earlier", FROZEN_BY_ANNOTATION: NO_SETTINGS.digest}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from controllers.api.condition import ConditionResult, ConditionStatus, ConditionType, Reason, find_condition
 from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, UNDELETE
 from controllers.api.record_set import RecordSet
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.state.inputs import (
     GuardInputs,
     Namespaces,
@@ -54,13 +54,9 @@ from tests.controllers.core.build import (
     zone,
     zone_class,
 )
+from tests.controllers.core.zoneunit.guarded_zone import GUARDED, claims, confirmed, programmed_units
 
-GUARDED = zone_class(changeGuard={"maxPercent": 30, "minRecords": 10})
 MOVED = {"a": {"addresses": ["192.0.2.9"]}}
-
-
-def claims(count: int) -> list[RecordSet]:
-    return [record_set(f"r{number:04}", f"w{number}") for number in range(count)]
 
 
 def deleted(claim: RecordSet) -> RecordSet:
@@ -71,14 +67,6 @@ def edited(claim: RecordSet, generation: int = 2, **spec: Any) -> RecordSet:
     metadata = {"generation": generation}
     name, owner, namespace = claim.meta.name, claim.spec.name, claim.meta.namespace
     return record_set(name, owner, namespace=namespace, metadata=metadata, type="A", **(spec or MOVED))
-
-
-def programmed_units(existing: Sequence[RecordSet], **more: Any) -> list[ZoneUnit]:
-    return units(compose(inputs(*existing, **more)))
-
-
-def confirmed(by: str | None) -> Any:
-    return zone({"annotations": {CONFIRM_CHANGE: by}} if by is not None else {})
 
 
 def items(composition: Composition) -> dict[ObjectKey, UnitRecordSet]:

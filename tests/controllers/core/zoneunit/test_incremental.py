@@ -18,7 +18,7 @@ from controllers.core.zoneunit.compose import compose
 from kube.objects import ObjectKey
 from tests.controllers.core import build
 from tests.controllers.core.build import NOW, TYPES, inputs, meta, record_set, zone
-from tests.controllers.core.declaration.test_pair_rule import BODIES
+from tests.controllers.core.declaration.payloads import BODIES
 from tests.effort import effort
 from zonemodel.overlay import OverlayDict
 

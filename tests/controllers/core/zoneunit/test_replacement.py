@@ -15,8 +15,7 @@ from controllers.core.state.parts import assign_parts, build_item
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.composition import Composition
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures
-from tests.controllers.core.build import NOW, deleting, inputs, provider, record_set, units
-from tests.controllers.core.state.test_parts import stored_in
+from tests.controllers.core.build import NOW, deleting, inputs, provider, record_set, stored_in, units
 
 ATOMIC = provider(zoneUnit={"atomicReplacement": True})
 CNAME: dict[str, Any] = {"type": "CNAME", "cname": {"target": "example.net"}}

@@ -18,7 +18,7 @@ from controllers.core.zoneunit.projection import (
     with_reconcile_error,
 )
 from tests.controllers.core.build import NOW, condition, deleting, zone
-from tests.controllers.core.zoneunit.test_guard import claims, programmed_units
+from tests.controllers.core.zoneunit.guarded_zone import claims, programmed_units
 
 PENDING = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Confirm it.")
 

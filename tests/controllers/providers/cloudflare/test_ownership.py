@@ -21,8 +21,7 @@ from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, owner_state_name
 from ownership.publish import Publisher
 from ownership.view import read_ownership
-from tests.cli import test_zone_import as zone_import
-from tests.cli.command import Cli
+from tests.cli.command import Cli, documents, run_import
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.harness import (
@@ -202,8 +201,8 @@ async def test_import_adopts_everything_but_ownership_records(env: Harness, monk
         await env.publish(each)
     monkeypatch.setenv("CLOUDFLARE_API_TOKEN", TOKEN)
     monkeypatch.setenv("CLOUDFLARE_BASE_URL", env.cloudflare.url)
-    result = await asyncio.to_thread(zone_import.run, "--cloudflare", zone_id, "--name", ZONE)
-    imported_zone, *imported = (each["spec"] for each in zone_import.documents(result))
+    result = await asyncio.to_thread(run_import, "--cloudflare", zone_id, "--name", ZONE)
+    imported_zone, *imported = (each["spec"] for each in documents(result))
     assert imported_zone["adoption"] == {"zoneID": zone_id}
     assert sorted(imported, key=lambda spec: spec["name"]) == [
         {**each["spec"], "adoption": {"recordIDs": sorted(env.record_ids(each["metadata"]["name"]))}}

@@ -20,7 +20,7 @@ from tests.controllers.apps.caches import store
 from tests.controllers.providers.hosted.builders import manifest, single_item, unit, zone_class
 from tests.controllers.providers.hosted.harness import TEAM, item
 from tests.controllers.providers.hosted.publishing import START, Publishing
-from tests.controllers.providers.hosted.test_publish_decision import decide, view
+from tests.controllers.providers.hosted.reconciling import decide, view
 from zonemodel.hosted_zone import SecondaryState
 
 SECONDARY = {"primaries": ["192.0.2.1"]}

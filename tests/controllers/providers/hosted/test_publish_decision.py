@@ -2,26 +2,20 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import pytest
 
-from controllers.api.condition import ZONE_REASONS, ConditionType
-from controllers.api.provider import Provider, parse_provider
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.config import BINDING
-from controllers.providers.hosted.contract import provider_manifest
 from controllers.providers.hosted.zoneunit.view import (
     ConflictingZone,
-    HostedView,
     PublishAction,
-    PublishDecision,
-    decide_publication,
     find_replacement,
 )
-from tests.controllers.providers.hosted.builders import KEY, manifest, unit, zone_class
+from tests.controllers.providers.hosted.builders import manifest, unit, zone_class
 from tests.controllers.providers.hosted.harness import TEAM
+from tests.controllers.providers.hosted.reconciling import decide, view
 from tests.support.objects import CONTROLLER
 from zonemodel.hosted_zone import SOA
 
@@ -30,37 +24,8 @@ FOREIGN = {"provider": {"name": "other.example", "version": "v1alpha1"}}
 SOA_VALUES = SOA(mname="ns1.dns.test", rname="hostmaster.example.test").dump()
 
 
-def provider() -> Provider:
-    return parse_provider(provider_manifest())
-
-
-def view(**changes: Any) -> HostedView:
-    """Build the view of a publishable zone with optional overrides."""
-    base = HostedView(
-        key=KEY,
-        parts=(unit(),),
-        zone_class=zone_class(),
-        provider=provider(),
-        manifest=None,
-        pages={},
-        live=(),
-        conflicting_zones=(),
-    )
-    return replace(base, **changes)
-
-
 def deleting(part: int = 0, **more: Any) -> Any:
     return unit(part=part, deletionTimestamp="2026-11-30T12:00:00Z", **more)
-
-
-def decide(found: HostedView) -> PublishDecision:
-    decision = decide_publication(found, BINDING)
-    for kind, condition in (
-        (ConditionType.ACCEPTED, decision.accepted),
-        (ConditionType.PROGRAMMED, decision.programmed),
-    ):
-        assert condition is None or condition.reason in ZONE_REASONS[kind, condition.status]
-    return decision
 
 
 @pytest.mark.parametrize(

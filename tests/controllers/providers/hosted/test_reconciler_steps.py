@@ -3,49 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-from datetime import timedelta
 from math import inf
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import Mock
 
 import pytest
 
-from controllers.providers.hosted.dnssec.keys import KeyRing
-from controllers.providers.hosted.dnssec.zone_keys import ZoneKeys
-from controllers.providers.hosted.parameters import DAY_S, DnssecPolicy
-from controllers.providers.hosted.zoneunit import controller
+from controllers.providers.hosted.parameters import DAY_S
 from controllers.providers.hosted.zoneunit.view import PublishAction, PublishDecision
 from controllers.providers.shared.reporter import StatusReporter
 from kube import own_writes
-from tests.controllers.providers.hosted.builders import DOMAIN, KEY, build_items
-from tests.controllers.providers.hosted.harness import INTERVALS, item
-from tests.controllers.providers.hosted.publishing import START, Publishing
+from tests.controllers.providers.hosted.builders import KEY, build_items
+from tests.controllers.providers.hosted.harness import item
+from tests.controllers.providers.hosted.reconciling import Steps
 from zonemodel.hosted_zone import SERVER_GROUP_LABEL
-
-
-class Steps:
-    """A reconciler that publishes to an in-memory zone. `prepare` stands in for the key manager."""
-
-    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.zone = zone = Publishing()
-        ring = KeyRing((), policy=DnssecPolicy(enabled=True))
-        self.prepare = AsyncMock(return_value=ZoneKeys(KEY, DOMAIN, KEY, ring=ring, signing=zone.signing))
-        context = Mock(now=zone.clock, wall_clock=lambda: START + timedelta(seconds=zone.passed_s))
-        dnssec = Mock(prepare=self.prepare)
-        self.reconciler = controller.ZoneUnitReconciler(Mock(), context, Mock(), INTERVALS, Mock(), Mock(), dnssec)
-        self.reconciler._publisher = zone.publisher
-        self.reconciler._caches[KEY] = zone.cache
-        monkeypatch.setattr(controller, "gather", lambda *_: zone.view())
-
-    async def publish_signed(self) -> None:
-        self.zone.use_new_keys()
-        await self.zone.publish(item("www"))
-
-    async def renew(self) -> float:
-        return await self.reconciler._renew_signatures(KEY)
-
-    @property
-    def signatures(self) -> object:
-        return self.zone.manifest["spec"]["soaSignatures"]
 
 
 @pytest.fixture

@@ -24,7 +24,7 @@ from controllers.providers.hosted.parameters import DAY_S
 from controllers.providers.hosted.served.monitor import ServedZoneMonitor, build_expectations
 from controllers.providers.hosted.served.validate import ExpectedZone, find_problem
 from tests.controllers.providers.hosted.builders import KEY, manifest, report
-from tests.controllers.providers.hosted.dnssec.test_signer import DOMAIN, NOW, ORIGIN, new_signer, parse_zone
+from tests.controllers.providers.hosted.dnssec.signing import DOMAIN, NOW, ORIGIN, new_signer, parse_zone
 from tests.controllers.providers.hosted.harness import INTERVALS, Harness, item
 from zonemodel import rdtype
 

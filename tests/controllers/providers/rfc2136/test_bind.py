@@ -29,7 +29,7 @@ from ownership.state import read_state
 from tests.controllers.providers.rfc2136.forwarder import forwarding
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, KEY, KEY_NAME, SECRET, ZONE_TEXT, Bind
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN
-from tests.controllers.providers.shared.lifecycle.test_rrset import item
+from tests.controllers.providers.shared.lifecycle.rrsets import item
 from tests.ownership import golden
 from tests.support.name_servers import HOST
 from zonemodel.name import Fqdn

@@ -28,7 +28,7 @@ from controllers.providers.shared.lifecycle.rrset import Edit
 from kube.objects import ObjectKey
 from tests.controllers.providers.rfc2136.servers import KEY
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN
-from tests.controllers.providers.shared.lifecycle.test_rrset import WWW, item, rrset
+from tests.controllers.providers.shared.lifecycle.rrsets import WWW, item, rrset
 from tests.support.name_servers import HOST
 from zonemodel.records import RecordType
 

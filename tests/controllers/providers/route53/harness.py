@@ -154,3 +154,13 @@ def api_record_set(name: str, rdtype: str, *values: str, ttl: int = 60, **more: 
         "ResourceRecords": [{"Value": value} for value in values],
         **more,
     }
+
+
+def foreign_zone(aws: FakeAws, domain: str = DOMAIN, *, private: bool = False) -> HostedZone:
+    """Create a hosted zone out of band."""
+    request = {"Name": domain, "CallerReference": f"{domain}-{len(aws.route53.zones)}", "HostedZoneConfig": {}}
+    if private:
+        request["VPC"] = {"VPCId": "vpc-1"}
+    with aws.lock:
+        aws.route53.create_hosted_zone(ACCOUNT, request)
+    return list(aws.route53.zones.values())[-1]

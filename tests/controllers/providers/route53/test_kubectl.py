@@ -16,7 +16,7 @@ import yaml
 from botocore.config import Config
 from moto.server import ThreadedMotoServer
 
-from tests.cli import test_zone_import as zone_import
+from tests.cli.command import run_import
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.controllers.providers.route53.harness import (
     KEY_ID,
@@ -250,7 +250,7 @@ def test_import_adds_aliases_within_the_zone_once_it_exists(sandbox: Sandbox, tm
     )
     # The fake has no name servers. A closed port keeps the final comparison, which fails, on this machine.
     flags = ("--apply", "--strict", "--name=zone", "--provider=route53", "--timeout=30s", "--verify-server=127.0.0.1:9")
-    result = zone_import.run(path, *flags, "-n", sandbox.namespace, "--kubeconfig", sandbox.stack.product.kubeconfig)
+    result = run_import(path, *flags, "-n", sandbox.namespace, "--kubeconfig", sandbox.stack.product.kubeconfig)
     assert "2 record sets imported" in result.stderr, result
     target = sandbox.record_sets()[f"{sandbox.domain}.", "A"]["AliasTarget"]
     assert (target["DNSName"], target["HostedZoneId"]) == (f"www.{sandbox.domain}.", sandbox.zone_id())

@@ -13,10 +13,9 @@ from controllers.providers.route53.permissions import DENIAL_RETRY_S
 from controllers.providers.shared.account import ExternalDnsFlags
 from tests.controllers.providers.route53.fake.server import EXTERNAL_DNS_ACTIONS, FakeAws
 from tests.controllers.providers.route53.fake.zone import HostedZone
-from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, api_record_set
+from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, api_record_set, foreign_zone
+from tests.controllers.providers.route53.iam_policy import documented_actions
 from tests.controllers.providers.route53.in_memory_harness import InMemoryHarness, item
-from tests.controllers.providers.route53.test_policy import documented_actions
-from tests.controllers.providers.route53.test_zone import foreign_zone
 
 FULL_POLICY = frozenset(each.removeprefix("route53:") for each in documented_actions())
 

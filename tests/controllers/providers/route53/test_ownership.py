@@ -25,8 +25,7 @@ from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
 from ownership.publish import Publisher
 from ownership.view import ZoneOwnership, read_ownership
-from tests.cli import test_zone_import as zone_import
-from tests.cli.command import Cli
+from tests.cli.command import Cli, documents, run_import
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import (
@@ -250,8 +249,8 @@ async def test_import_adopts_everything_but_ownership_records(
     ]
     await env.set_up(*records, parameters=SNAPSHOT)
     monkeypatch.setenv("AWS_ENDPOINT_URL", aws.url)
-    result = await asyncio.to_thread(zone_import.run, "--route53", env.zone.id, "--name", "zone")
-    imported_zone, *imported = (each["spec"] for each in zone_import.documents(result))
+    result = await asyncio.to_thread(run_import, "--route53", env.zone.id, "--name", "zone")
+    imported_zone, *imported = (each["spec"] for each in documents(result))
     assert imported_zone["adoption"] == {"hostedZoneId": env.zone.id}
     assert sorted(imported, key=lambda spec: spec["name"]) == [
         {**each["spec"], "adoption": {"enabled": True}} for each in records

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import ast
-import json
 from pathlib import Path
 
 from botocore import xform_name
 from botocore.loaders import Loader
 
 from controllers.providers.route53 import client
+from tests.controllers.providers.route53.iam_policy import documented_actions
 
-ROOT = Path(__file__).resolve().parents[4]
 ALTERNATIVES = {"route53:ListHostedZones", "route53:ListTagsForResources"}
 """Actions in the role of external-dns. With the documented policy, others take their place."""
 
@@ -23,16 +22,6 @@ def used_actions() -> set[str]:
     tree = ast.parse(Path(str(client.__file__)).read_text(encoding="utf-8"))
     texts = {node.value for node in ast.walk(tree) if isinstance(node, ast.Constant) and isinstance(node.value, str)}
     return {f"route53:{by_method[text]}" for text in texts & by_method.keys()}
-
-
-def documented_actions() -> set[str]:
-    policy = json.loads((ROOT / "docs" / "route53-policy.json").read_text(encoding="utf-8"))
-    allowed: set[str] = set()
-    for statement in policy["Statement"]:
-        assert statement["Effect"] == "Allow"
-        actions = statement["Action"]
-        allowed |= set([actions] if isinstance(actions, str) else actions)
-    return allowed
 
 
 def test_iam_policy_matches_client_operations() -> None:

@@ -7,16 +7,14 @@ from typing import Any
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from controllers.api.zone_unit import UnitRecordSet
-from controllers.providers.route53.codec import Route53Record
 from controllers.providers.route53.record_group import desired_sets, find_group_conflict
-from controllers.providers.route53.records import Route53Records
 from controllers.providers.route53.state import Route53Format
 from controllers.providers.shared.lifecycle.gate import block_intruders
 from controllers.providers.shared.lifecycle.holders import Holders
-from controllers.providers.shared.lifecycle.model import Item, Listing
+from controllers.providers.shared.lifecycle.model import Listing
 from controllers.providers.shared.lifecycle.peers import share_ttl
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
+from tests.controllers.providers.route53.builders import CODEC, ONE, TWO, convert, routed, sets, weighted
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, Harness, a
 from tests.controllers.providers.route53.in_memory_harness import InMemoryHarness, item
@@ -24,29 +22,7 @@ from tests.controllers.providers.shared.planning import plan_all
 from tests.support.objects import Object
 from zonemodel.name import Fqdn
 
-ONE, TWO = "192.0.2.1", "192.0.2.2"
 ALIAS = {"dnsName": "lb.example.net.", "hostedZoneID": "Z14GRHDCWA56QT", "evaluateTargetHealth": True}
-CODEC = Route53Records()
-
-
-def routed(*addresses: str, ttl: int | None = 60, **routing: Any) -> Object:
-    body = {"addresses": list(addresses)} if addresses else None
-    fields = item("www", ONE) | {"a": body, "ttl": ttl, "options": {"routing": routing}}
-    return {name: value for name, value in fields.items() if value is not None}
-
-
-def convert(fields: Object) -> Item:
-    return CODEC.convert(UnitRecordSet.model_validate(fields), Fqdn(DOMAIN))
-
-
-def sets(fields: Object) -> tuple[Route53Record, ...]:
-    converted = convert(fields)
-    assert not converted.error
-    return desired_sets(converted)
-
-
-def weighted(name: str, weight: int = 1, address: str = ONE, ttl: int = 60) -> Object:
-    return routed(address, ttl=ttl, weighted=[{"id": name, "weight": weight}])
 
 
 def primary(name: str) -> Object:

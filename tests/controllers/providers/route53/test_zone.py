@@ -8,10 +8,7 @@ from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
 from kube.errors import Invalid
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
-from tests.controllers.providers.route53.fake.server import FakeAws
-from tests.controllers.providers.route53.fake.zone import HostedZone
 from tests.controllers.providers.route53.harness import (
-    ACCOUNT,
     DOMAIN,
     OTHER_ACCOUNT,
     TEAM,
@@ -19,6 +16,7 @@ from tests.controllers.providers.route53.harness import (
     a,
     alias,
     api_record_set,
+    foreign_zone,
     identity,
     zone,
     zone_class,
@@ -26,16 +24,6 @@ from tests.controllers.providers.route53.harness import (
 from tools.polling import wait_until
 
 ROLE = f"arn:aws:iam::{OTHER_ACCOUNT}:role/dns-api-route53"
-
-
-def foreign_zone(aws: FakeAws, domain: str = DOMAIN, *, private: bool = False) -> HostedZone:
-    """Create a hosted zone out of band."""
-    request = {"Name": domain, "CallerReference": f"{domain}-{len(aws.route53.zones)}", "HostedZoneConfig": {}}
-    if private:
-        request["VPC"] = {"VPCId": "vpc-1"}
-    with aws.lock:
-        aws.route53.create_hosted_zone(ACCOUNT, request)
-    return list(aws.route53.zones.values())[-1]
 
 
 async def test_created_zone_has_owner_and_class_tags(env: Harness) -> None:

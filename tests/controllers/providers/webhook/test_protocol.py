@@ -29,7 +29,7 @@ from controllers.providers.webhook.zone import ListingHistory, WebhookZone
 from controllers.providers.webhook.zone_access import ZONE_ACCESS
 from ownership.errors import ConflictError, RejectedError, UnavailableError
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, NOW
-from tests.controllers.providers.shared.lifecycle.test_rrset import WWW, item, rrset, source
+from tests.controllers.providers.shared.lifecycle.rrsets import WWW, item, rrset, source
 from tests.controllers.providers.shared.planning import ZONE
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType

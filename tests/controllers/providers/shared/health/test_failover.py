@@ -8,7 +8,6 @@ from unittest.mock import MagicMock
 import pytest
 from prometheus_client import REGISTRY
 
-from controllers.api.condition import find_condition
 from controllers.api.routing import Routing, read_health
 from controllers.api.zone_unit import UnitZone
 from controllers.providers.shared.health.check import NO_ROUTE, TIMED_OUT, Result
@@ -16,19 +15,14 @@ from controllers.providers.shared.health.tracker import ItemCodec, ProviderHealt
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Item
 from kube.objects import ObjectKey
+from tests.controllers.providers.shared.health.failover import BACKUP, ONE, TWO, healthy, www
 from tests.controllers.providers.shared.health.fake import CHECK, REFUSED
-from tests.controllers.providers.shared.lifecycle.fake import TARGET, a, cname
+from tests.controllers.providers.shared.lifecycle.fake import TARGET, cname
 from tests.controllers.providers.shared.lifecycle.fake import item as build_item
 from tests.controllers.providers.shared.lifecycle.harness import Cluster
 
-ONE, TWO, BACKUP = "192.0.2.1", "192.0.2.2", "203.0.113.1"
 IPV6 = "2001:db8::1"
 NOT_ALLOWED = "198.51.100.1"
-
-
-def www(*addresses: str, **fields: Any) -> Item:
-    options = {"routing": {"healthCheck": CHECK, "backup": [BACKUP]}}
-    return a("www", *(addresses or (ONE, TWO)), **{"options": options, **fields})
 
 
 @pytest.fixture
@@ -40,13 +34,6 @@ def cluster() -> Cluster:
 
 def served(cluster: Cluster) -> list[str]:
     return sorted(record.value for record in cluster.service.records)
-
-
-def healthy(cluster: Cluster) -> str | None:
-    entry = cluster.entry()
-    assert entry is not None
-    condition = find_condition(entry.conditions, "Healthy")
-    return condition.reason if condition else None
 
 
 def fail(cluster: Cluster, *values: str, rounds: int = 3) -> None:

@@ -28,7 +28,7 @@ from kube.objects import ObjectKey, ObjectReference
 from standalone.patch.json_patch import json_patch
 from tests.controllers.providers.shared.example_provider import BINDING, PenSpec, provider_manifest
 from tests.controllers.providers.shared.health.fake import FakeChecks
-from tests.controllers.providers.shared.lifecycle.fake import CODEC, DOMAIN, NOW, FakeService
+from tests.controllers.providers.shared.lifecycle.fake import CODEC, DOMAIN, NOW, FakeService, item
 
 KEY = ObjectKey("team", "zone")
 CREATED = "2026-01-01T00:00:00Z"
@@ -238,3 +238,7 @@ def _programmed(conditions: Sequence[Condition]) -> Condition:
     condition = find_condition(tuple(conditions), ConditionType.PROGRAMMED)
     assert condition is not None
     return condition
+
+
+def aaaa(name: str = "www", **fields: Any) -> Item:
+    return item("v6", name=name, type="AAAA", aaaa={"addresses": ["2001:db8::66"]}, **fields)

@@ -14,8 +14,8 @@ from controllers.providers.shared.lifecycle.model import Change, Listing, Receip
 from controllers.providers.shared.lifecycle.rrset import RRset, applied_receipt, merge_edits, with_ttl
 from tests.controllers.providers.shared.lifecycle.fake import ADDRESS, OTHER_ADDRESS, FakeService, a
 from tests.controllers.providers.shared.lifecycle.harness import Cluster
-from tests.controllers.providers.shared.lifecycle.test_ownership import check_drift
-from tests.controllers.providers.shared.lifecycle.test_rrset import CODEC, item, rrset
+from tests.controllers.providers.shared.lifecycle.rrsets import CODEC, item, rrset
+from tests.controllers.providers.shared.lifecycle.tracked_zone import check_drift
 from zonemodel.records import MAX_TTL_S
 
 MIN_TTL_S = 300

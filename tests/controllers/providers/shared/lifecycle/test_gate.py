@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
@@ -25,8 +24,10 @@ from tests.controllers.providers.shared.lifecycle.fake import (
     owns,
     plan,
 )
-from tests.controllers.providers.shared.lifecycle.harness import published
-from tests.controllers.providers.shared.lifecycle.test_ownership import (
+from tests.controllers.providers.shared.lifecycle.harness import aaaa, published
+from tests.controllers.providers.shared.lifecycle.rrsets import item as rrset_item
+from tests.controllers.providers.shared.lifecycle.searching import SearchingCluster
+from tests.controllers.providers.shared.lifecycle.tracked_zone import (
     SHOP,
     allow_writes,
     check_drift,
@@ -35,12 +36,6 @@ from tests.controllers.providers.shared.lifecycle.test_ownership import (
     refuse_writes,
     tracked,
 )
-from tests.controllers.providers.shared.lifecycle.test_rrset import item as rrset_item
-from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
-
-
-def aaaa(name: str = "www", **fields: Any) -> Item:
-    return item("v6", name=name, type="AAAA", aaaa={"addresses": ["2001:db8::66"]}, **fields)
 
 
 def foreign(name: str, record_type: str) -> Record:

@@ -12,6 +12,7 @@ from controllers.providers.shared.lifecycle.holders import Holders
 from controllers.providers.shared.lifecycle.model import Item, Listing
 from ownership.entry import RETAINED_KEY, build_entry
 from ownership.member import Member, MemberType
+from tests.controllers.providers.shared.lifecycle.external_dns import Mode, answers, in_both_modes, request, unconnected
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
     CODEC,
@@ -24,9 +25,9 @@ from tests.controllers.providers.shared.lifecycle.fake import (
     item,
     mark_unmanageable,
 )
-from tests.controllers.providers.shared.lifecycle.harness import Cluster, published
-from tests.controllers.providers.shared.lifecycle.test_gate import aaaa
-from tests.controllers.providers.shared.lifecycle.test_ownership import (
+from tests.controllers.providers.shared.lifecycle.harness import Cluster, aaaa, published
+from tests.controllers.providers.shared.lifecycle.searching import SearchingCluster
+from tests.controllers.providers.shared.lifecycle.tracked_zone import (
     ME,
     OTHER,
     OTHER_TEAM,
@@ -45,14 +46,6 @@ from tests.controllers.providers.shared.lifecycle.test_ownership import (
     values,
     with_twin,
 )
-from tests.controllers.providers.shared.lifecycle.test_registry_import import (
-    Mode,
-    answers,
-    in_both_modes,
-    request,
-    unconnected,
-)
-from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
 
 IPV6, OLD_IPV6 = "2001:db8::66", "2001:db8::1"
 RETAIN: dict[str, Any] = {"recordDeletionPolicy": "Retain"}

@@ -13,10 +13,10 @@ from controllers.providers.shared.lifecycle.errors import ProviderError, Scope
 from controllers.providers.shared.lifecycle.model import BatchSize
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.lifecycle.selection import FEW_NAMES
-from tests.controllers.providers.shared.health.test_failover import healthy, www
+from tests.controllers.providers.shared.health.failover import healthy, www
 from tests.controllers.providers.shared.lifecycle.fake import INVALID, OTHER_ADDRESS, a
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, published, zone_class
-from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
+from tests.controllers.providers.shared.lifecycle.searching import SearchingCluster
 
 INTERVALS = Intervals()
 MANY = [a(f"host-{number}") for number in range(FEW_NAMES + 1)]

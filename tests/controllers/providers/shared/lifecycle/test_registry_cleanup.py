@@ -12,6 +12,7 @@ import pytest
 from controllers.providers.shared.lifecycle.abilities import PartialListing
 from controllers.providers.shared.lifecycle.events import ENTRY_NOT_DELETED
 from controllers.providers.shared.lifecycle.model import Item, Listing
+from tests.controllers.providers.shared.lifecycle.external_dns import WWW, imported, registered
 from tests.controllers.providers.shared.lifecycle.fake import (
     DOMAIN,
     INVALID,
@@ -22,11 +23,9 @@ from tests.controllers.providers.shared.lifecycle.fake import (
     cname,
     item,
 )
-from tests.controllers.providers.shared.lifecycle.harness import Cluster, zone_class
-from tests.controllers.providers.shared.lifecycle.test_gate import aaaa
-from tests.controllers.providers.shared.lifecycle.test_ownership import OTHER_TEAM, SHOP, run_for
-from tests.controllers.providers.shared.lifecycle.test_registry_import import WWW, imported, registered
-from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
+from tests.controllers.providers.shared.lifecycle.harness import Cluster, aaaa, zone_class
+from tests.controllers.providers.shared.lifecycle.searching import SearchingCluster
+from tests.controllers.providers.shared.lifecycle.tracked_zone import OTHER_TEAM, SHOP, run_for
 
 GONE = a(deleting=True, **SHOP)
 

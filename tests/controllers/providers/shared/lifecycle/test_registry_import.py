@@ -15,7 +15,7 @@ from controllers.providers.shared.lifecycle.abilities import (
 )
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.events import IMPORTED, NOT_IMPORTED
-from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteZone
+from controllers.providers.shared.lifecycle.model import Item, Listing
 from controllers.providers.shared.lifecycle.registry import Heir, find_imports
 from controllers.providers.shared.lifecycle.registry_import import ImportState
 from controllers.providers.shared.lifecycle.store import IMPORT_KEY, read_stored_zone
@@ -23,6 +23,16 @@ from controllers.providers.shared.ownership import ImportRegistry
 from ownership.entry import TENANT_KEY
 from ownership.errors import QuotaError
 from ownership.naming import tenant_tag
+from tests.controllers.providers.shared.lifecycle.external_dns import (
+    WWW,
+    Mode,
+    answers,
+    imported,
+    in_both_modes,
+    registered,
+    request,
+    unconnected,
+)
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
     CODEC,
@@ -36,7 +46,7 @@ from tests.controllers.providers.shared.lifecycle.fake import (
     mark_unmanageable,
 )
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, zone_class
-from tests.controllers.providers.shared.lifecycle.test_ownership import (
+from tests.controllers.providers.shared.lifecycle.tracked_zone import (
     ME,
     ORIGIN,
     OTHER,
@@ -53,39 +63,7 @@ from tests.controllers.providers.shared.lifecycle.test_ownership import (
     status,
 )
 
-WWW = Record("www")
 GRANTED_OTHER_TEAM: dict[str, Any] = {**OTHER_TEAM, "may_adopt": True}
-Mode = dict[str, str]
-in_both_modes = pytest.mark.parametrize("mode", [TRACKED, {}], ids=["tracked", "untracked"])
-
-
-def registered(label: str = "a-www", owner: str = "prod", resource: str = "ingress/shop/web") -> Record:
-    value = f"heritage=external-dns,external-dns/owner={owner},external-dns/resource={resource}"
-    return Record(f"{label} {value}", value, f"{label}.{DOMAIN}", "TXT")
-
-
-def unconnected(mode: Mode, *records: Record, owner: str = "prod") -> Cluster:
-    cluster = Cluster(ownership=mode, importRegistries=[{"ownerID": owner}])
-    cluster.service.zone = RemoteZone("Z", (), cluster.service.limits)
-    cluster.service.records = list(records or (WWW, registered(owner=owner)))
-    cluster.adopt("Z")
-    return cluster
-
-
-def imported(mode: Mode, *records: Record, owner: str = "prod") -> Cluster:
-    cluster = unconnected(mode, *records, owner=owner)
-    run_for(cluster, 60)
-    return cluster
-
-
-def request(cluster: Cluster, wanted: Item) -> str:
-    cluster.declare(wanted)
-    run_for(cluster, 60)
-    return cluster.condition(wanted.key.name).reason
-
-
-def answers(cluster: Cluster) -> list[str]:
-    return sorted(record.value for record in cluster.service.records if record.type != "TXT")
 
 
 def rebuild(cluster: Cluster) -> None:

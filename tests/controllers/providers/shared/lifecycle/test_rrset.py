@@ -3,41 +3,21 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
 from controllers.api.condition import Reason, condition_false
-from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.shared.lifecycle.model import Adoption, Change, Item, Listing, Receipt, RemoteZone
 from controllers.providers.shared.lifecycle.record_set import NOT_VISIBLE
-from controllers.providers.shared.lifecycle.rrset import Edit, RRset, RRsetCodec, applied_receipt, merge_edits
+from controllers.providers.shared.lifecycle.rrset import Edit, RRset, applied_receipt, merge_edits
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from kube.objects import ObjectKey
 from ownership.member import Member
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, NOW, LostResponseError, a
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, published
+from tests.controllers.providers.shared.lifecycle.rrsets import CODEC, WWW, item, rrset
 from tests.controllers.providers.shared.planning import ZONE, plan_all
 from zonemodel.records import RecordType
-from zonemodel.records.rdata import parse_rdata
-
-CODEC = RRsetCodec()
-WWW = f"www.{DOMAIN}"
-
-
-def rrset(rdtype: str, *texts: str, name: str = WWW, ttl_s: int | None = 60, **fields: Any) -> RRset:
-    kind = RecordType(rdtype)
-    return RRset(name, kind, ttl_s, tuple(sorted(parse_rdata(kind.code, each) for each in texts)), **fields)
-
-
-def source(rdtype: str = "A", **fields: Any) -> UnitRecordSet:
-    required = {"record_set_namespace": "team", "record_set_name": "www", "observed_generation": 1}
-    body = {"a": {"addresses": ["192.0.2.1"]}} if rdtype == "A" else {}
-    return UnitRecordSet.model_validate({**required, "name": "www", "type": rdtype, "ttl": 60, **body, **fields})
-
-
-def item(rdtype: str = "A", **fields: Any) -> Item:
-    return CODEC.convert(source(rdtype, **fields), DOMAIN)
 
 
 def change(of: Item, *records: RRset) -> Change:

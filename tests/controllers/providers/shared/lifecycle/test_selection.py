@@ -2,55 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field, replace
-from typing import Any
+from dataclasses import replace
 
 import pytest
 
 from controllers.api.group import RECONCILE_REQUEST
 from controllers.providers.shared.lifecycle.abilities import (
     CodecAbilities,
-    PartialListing,
 )
 from controllers.providers.shared.lifecycle.errors import ProviderError
-from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteZone
-from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, FakeCodec, FakeService, a, cname, item
-from tests.controllers.providers.shared.lifecycle.harness import Cluster, zone_class
+from controllers.providers.shared.lifecycle.model import Item
+from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, FakeCodec, a, cname, item
+from tests.controllers.providers.shared.lifecycle.harness import zone_class
+from tests.controllers.providers.shared.lifecycle.searching import SearchingCluster
 from tests.ownership.fake_zone import FakeBackend
 
 OTHER = a("other")
 EDITED = a("www", "192.0.2.2", observed_generation=2)
-
-
-@dataclass
-class SearchableService(FakeService):
-    searched: set[str] = field(default_factory=set)
-
-    async def list_names(
-        self, zone: RemoteZone, names: Collection[str], expected_ids: Sequence[tuple[str, ...]]
-    ) -> Listing:
-        self._begin("list_names")
-        self.searched |= {name.removesuffix(f".{DOMAIN}") for name in names}
-        return Listing([record for record in self.records if record.name in names])
-
-
-class SearchingCluster(Cluster):
-    service: SearchableService
-
-    def __init__(self, *items: Item, **parameters: Any) -> None:
-        super().__init__(**parameters)
-        self.service = SearchableService()
-        self.service.more_abilities["partial_listing"] = PartialListing(self.service.list_names, records_per_page=100)
-        self.provider = replace(self.provider, requests_per_s=3.0)
-        self.restart()
-        self.apply(*items)
-        self.service.calls.clear()
-        self.service.searched.clear()
-
-    @property
-    def has_listed(self) -> bool:
-        return "list_records" in self.service.calls
 
 
 @pytest.fixture

@@ -29,9 +29,9 @@ from tests.controllers.providers.shared.lifecycle.fake import (
     a,
     cname,
 )
-from tests.controllers.providers.shared.lifecycle.harness import Cluster, published, zone_class
-from tests.controllers.providers.shared.lifecycle.test_gate import aaaa
-from tests.controllers.providers.shared.lifecycle.test_ownership import (
+from tests.controllers.providers.shared.lifecycle.harness import Cluster, aaaa, published, zone_class
+from tests.controllers.providers.shared.lifecycle.searching import SearchingCluster
+from tests.controllers.providers.shared.lifecycle.tracked_zone import (
     ME,
     ORIGIN,
     OTHER,
@@ -54,7 +54,6 @@ from tests.controllers.providers.shared.lifecycle.test_ownership import (
     values,
     with_twin,
 )
-from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
 from tests.ownership.fake_zone import CallOutcome
 from zonemodel.records import RecordType
 

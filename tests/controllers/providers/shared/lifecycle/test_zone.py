@@ -21,7 +21,7 @@ from controllers.providers.shared.lifecycle.store import read_stored_zone
 from controllers.providers.shared.lifecycle.zone import CREATING, DELETING
 from tests.controllers.providers.shared.lifecycle.fake import INVALID, LostResponseError, a, cname
 from tests.controllers.providers.shared.lifecycle.harness import Cluster, published, zone_class
-from tests.controllers.providers.shared.lifecycle.test_selection import SearchingCluster
+from tests.controllers.providers.shared.lifecycle.searching import SearchingCluster
 from tests.controllers.providers.shared.planning import ZONE
 
 PAST_RESYNC_S = 2 * Intervals().resync_s

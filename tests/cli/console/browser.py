@@ -1,0 +1,81 @@
+"""Fixtures that start Chromium, and a user who operates the console in it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from dataclasses import dataclass
+
+import dns.message
+import dns.query
+import pytest_asyncio
+from axe_playwright_python.base import AXE_SCRIPT
+from playwright.async_api import Browser, Page, async_playwright, expect
+
+from tests.support.requirements import require
+from tools.polling import poll_until
+
+TIMEOUT_MS = 90_000
+AXE_RUN = """async () => (await axe.run({resultTypes: ["violations"], preload: false})).violations
+    .filter(each => ["serious", "critical"].includes(each.impact)).map(each => [each.id, each.nodes[0].html])"""
+
+
+@dataclass
+class User:
+    page: Page
+    server: tuple[str, int]
+    domain: str
+
+    async def click(self, *names: str) -> None:
+        for name in names:
+            await self.page.locator(f':is(a, button):is(:text-is("{name}"), [aria-label="{name}"])').last.click()
+            await self.page.wait_for_load_state()
+
+    async def fill(self, **fields: str) -> None:
+        for name, value in fields.items():
+            await (self.page.select_option if name == "type" else self.page.fill)(f"[name={name}]:visible", value)
+
+    async def sees(self, text: str, selector: str = "main") -> None:
+        await expect(self.page.locator(selector)).to_contain_text(text, timeout=TIMEOUT_MS)
+
+    async def audit(self, text: str) -> None:
+        """Wait for text, and check the accessibility of the page."""
+        await self.sees(text)
+        await self.page.wait_for_load_state()
+        # A live refresh would detach the elements that axe is examining.
+        await self.page.evaluate(
+            "() => { Element.prototype.replace = Element.prototype.replaceWith; Element.prototype.replaceWith = () => {} }"
+        )
+        await self.page.evaluate(AXE_SCRIPT)
+        assert await self.page.evaluate(AXE_RUN) == []
+        await self.page.evaluate("() => { Element.prototype.replaceWith = Element.prototype.replace }")
+
+    async def resolves(self, name: str, *values: str, kind: str = "A") -> None:
+        def matches() -> bool:
+            query = dns.message.make_query(f"{name}.{self.domain}", kind)
+            answer = dns.query.tcp(query, self.server[0], 60, self.server[1]).answer
+            return {each.to_text() for rrset in answer for each in rrset} == set(values)
+
+        await asyncio.to_thread(poll_until, matches, f"{name} to resolve to {values}")
+
+
+@pytest_asyncio.fixture(scope="module", loop_scope="module")
+async def browser() -> AsyncIterator[Browser]:
+    chromium = require("chromium")
+    arguments = ["--disable-gpu", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
+    async with (
+        async_playwright() as playwright,
+        await playwright.chromium.launch(executable_path=chromium, args=arguments) as browser,
+    ):
+        yield browser
+
+
+@pytest_asyncio.fixture(loop_scope="module")
+async def page(browser: Browser) -> AsyncIterator[Page]:
+    """A page with its own cookies and storage."""
+    errors: list[Exception] = []
+    async with await browser.new_page() as page:
+        page.set_default_timeout(TIMEOUT_MS)
+        page.on("pageerror", lambda error: errors.append(error))
+        yield page
+        assert errors == []

@@ -1,0 +1,39 @@
+"""A signed-in HTTP client for the console, for tests that need no browser."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+
+import aiohttp
+
+
+@dataclass
+class Session:
+    http: aiohttp.ClientSession
+    root: str
+    csrf: str
+
+    async def send(self, path: str, form: dict[str, str] | None = None, **headers: str) -> tuple[int, str]:
+        method, data = ("GET", None) if form is None else ("POST", {"csrf": self.csrf, **form})
+        async with self.http.request(method, self.root + path, data=data, headers=headers) as response:
+            assert "default-src 'none'" in response.headers["Content-Security-Policy"]
+            return response.status, await response.text()
+
+
+def form_value(html: str, name: str) -> str:
+    return str(re.findall(rf'name="{name}" value="([^"]+)"', html)[0])
+
+
+@asynccontextmanager
+async def sign_in(url: str) -> AsyncIterator[Session]:
+    async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as http, http.get(url) as response:
+        yield Session(http, str(response.url).rstrip("/"), form_value(await response.text(), "csrf"))
+
+
+async def confirm(session: Session, path: str, form: dict[str, str]) -> str:
+    """Preview a change, apply it, and return the next page."""
+    plan = (await session.send(path, form))[1]
+    return (await session.send(path, form | {"confirm": form_value(plan, "confirm")}))[1]

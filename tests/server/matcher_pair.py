@@ -1,0 +1,70 @@
+"""A Python matcher and a native matcher that serve the same zones, for differential tests."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from server.answer.matcher import Matcher
+from server.answer.responder import AnswerPolicy
+from server.plane.catalog import NativeCatalog
+from server.protocol.cookie import ServerCookies
+from server.protocol.edns import OptionHandler
+from server.protocol.wire import DeferredReply, Reply, Transport
+from server.zone.catalog import Catalog
+from server.zone.index import ZoneChanges, ZoneIndex
+from server.zone.version import Zone
+from tests.server.conftest import ZONES
+from zonemodel.name import WireName
+from zonemodel.zonefile.codec import read_zone_file
+
+CLIENT = "192.0.2.1"
+PAYLOAD_BYTES = 1232
+
+
+class MatcherPair:
+    """A Python matcher and a native matcher that serve the same zones."""
+
+    def __init__(self, payload_bytes: int = PAYLOAD_BYTES) -> None:
+        self.cookies = ServerCookies()
+        policy = AnswerPolicy(payload_bytes, OptionHandler(self.cookies))
+        self.python, self.native = Catalog(), NativeCatalog(payload_bytes, 1)
+        self._matchers = Matcher(self.python, policy), Matcher(self.native, policy)
+        self.cookies.subscribe(self.native.native.set_cookie_secrets)
+        self.native_responses = 0
+
+    def replace(self, zone: Zone) -> None:
+        self.python.replace(zone)
+        self.native.replace(Zone(zone.index))  # A copy, so that the reference keeps its Python index.
+
+    def edit(self, apex: WireName, changes: ZoneChanges) -> None:
+        for catalog in (self.python, self.native):
+            catalog.replace(Zone(catalog.zones[apex].index.with_changes(changes)))
+
+    def assert_native_response(self, packet: bytes) -> None:
+        before = self.native_responses
+        self.assert_same_response(packet)
+        assert self.native_responses == before + 2, packet.hex()
+
+    def complete(self) -> None:
+        self.python.complete = self.native.complete = True
+
+    def assert_same_response(self, packet: bytes) -> None:
+        """Assert that the responses are identical over UDP and TCP."""
+        for transport in (Transport.UDP, Transport.TCP):
+            native, result, expected = self._answers(packet, transport)
+            # Retry once, because the cookie timestamp can advance between the calls.
+            if not (result == expected and native in {None, expected}):
+                native, result, expected = self._answers(packet, transport)
+            self.native_responses += native is not None
+            assert native in {None, expected}, packet.hex()
+            assert result == expected
+
+    def _answers(self, packet: bytes, transport: Transport) -> tuple[Reply, Reply, Reply]:
+        native = self.native.native.answer(packet, CLIENT, transport is Transport.TCP)
+        replies = (each.answer(packet, CLIENT, transport) for each in self._matchers)
+        python, slow_path = (reply.compute() if isinstance(reply, DeferredReply) else reply for reply in replies)
+        return native, slow_path, python
+
+
+def fixture_zones() -> list[Zone]:
+    return [Zone(ZoneIndex.from_zone(read_zone_file(path, None))) for path in sorted(Path(ZONES).glob("*.zone"))]
